@@ -1,0 +1,78 @@
+"""The ``search-*`` options, under the names that Redis 8 gives them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from ...config.kinds import LONG_MAX, BadValue, Choice, Flag, Integer
+from ...config.schema import IMMUTABLE, Option, Table
+
+#: The largest number of results; FT.CONFIG shows it as "unlimited".
+UNLIMITED: Final = 1 << 31
+
+_COUNT: Final = Integer(0, LONG_MAX)
+_POSITIVE: Final = Integer(1, LONG_MAX)
+_NO_FORK: Final = "deleted documents are removed by a background job, without a fork"
+_NO_THREADS: Final = "queries and indexing run in slices on the main thread"
+_NO_ITERATORS: Final = "queries are evaluated on bitmaps"
+_GROWS: Final = "indexes grow as needed"
+
+
+class _Scorer(Choice):
+    """The name of a scorer, kept in upper case."""
+
+    def parse(self, words: Sequence[str]) -> str:
+        name = words[0].upper()
+        if name not in self.choices:
+            raise BadValue("Invalid default scorer value")
+        return name
+
+
+class SearchOptions(Table, title="search"):
+    """Limits and defaults of queries."""
+
+    search_timeout = Option(_COUNT, 500, "Milliseconds that a query may run. 0: no limit.")
+    search_on_timeout = Option(
+        Choice("return", "fail"), "return", "Whether a query that times out returns partial results or an error."
+    )
+    search_default_dialect = Option(Integer(1, 4), 1, "The dialect of queries without DIALECT.")
+    search_default_scorer = Option(
+        _Scorer(
+            "BM25STD", "BM25STD.NORM", "BM25STD.TANH", "BM25", "TFIDF", "TFIDF.DOCNORM", "DISMAX", "DOCSCORE", "HAMMING"
+        ),
+        "BM25STD",
+        "The scorer of queries without SCORER.",
+    )
+    search_bm25std_tanh_factor = Option(Integer(1, 10_000), 4, "BM25STD.TANH divides scores by this before tanh.")
+    search_min_prefix = Option(_POSITIVE, 2, "The minimum length of a prefix, suffix or infix in a query.")
+    search_max_prefix_expansions = Option(_POSITIVE, 200, "The maximum number of terms that a pattern expands to.")
+    search_min_stem_len = Option(Integer(2), 4, "Shorter words are not stemmed.")
+    search_min_phonetic_term_len = Option(_POSITIVE, 3, "Shorter words are not matched phonetically.")
+    search_multi_text_slop = Option(
+        Integer(0), 100, "The gap in positions between the strings of a JSON array.", mutable=IMMUTABLE
+    )
+    search_max_search_results = Option(Integer(0, UNLIMITED), 1_000_000, "The largest LIMIT of FT.SEARCH.")
+    search_max_aggregate_results = Option(Integer(0, UNLIMITED), UNLIMITED, "The largest LIMIT of FT.AGGREGATE.")
+    search_cursor_max_idle = Option(_POSITIVE, 300_000, "Milliseconds after which an unused cursor is deleted.")
+    search_index_cursor_limit = Option(_COUNT, 128, "The maximum number of open cursors per index.")
+    search__print_profile_clock = Option(
+        Flag(), True, "Whether FT.PROFILE reports times.", aliases=("search-_print-profile-clock",), hidden=True
+    )
+
+    search_workers = Option(Integer(0, 8192), 0, "Threads for queries.", no_effect=_NO_THREADS)
+    search_min_operation_workers = Option(Integer(0, 8192), 4, "Threads for loading.", no_effect=_NO_THREADS)
+    search_bg_index_sleep_gap = Option(
+        _POSITIVE, 100, "Keys scanned between pauses of indexing.", mutable=IMMUTABLE, no_effect=_NO_THREADS
+    )
+    search_no_gc = Option(Flag(), False, "Disables garbage collection.", mutable=IMMUTABLE, no_effect=_NO_FORK)
+    search_gc_scan_size = Option(_POSITIVE, 100, "Blocks per collection.", mutable=IMMUTABLE, no_effect=_NO_FORK)
+    search_fork_gc_run_interval = Option(_POSITIVE, 30, "Seconds between collections.", no_effect=_NO_FORK)
+    search_fork_gc_retry_interval = Option(_POSITIVE, 5, "Seconds before a collection is retried.", no_effect=_NO_FORK)
+    search_fork_gc_clean_threshold = Option(_COUNT, 100, "Deletions that start a collection.", no_effect=_NO_FORK)
+    search_fork_gc_sleep_before_exit = Option(_COUNT, 0, "Seconds before the collector exits.", no_effect=_NO_FORK)
+    search_union_iterator_heap = Option(_POSITIVE, 20, "Terms from which a union uses a heap.", no_effect=_NO_ITERATORS)
+    search_max_doctablesize = Option(
+        Integer(1, 100_000_000), 1_000_000, "Buckets of the document table.", mutable=IMMUTABLE, no_effect=_GROWS
+    )
+    search_vss_max_resize = Option(_COUNT, 0, "Bytes by which a vector index grows at once.", no_effect=_GROWS)
