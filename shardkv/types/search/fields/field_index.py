@@ -1,0 +1,88 @@
+"""What the index of one field does, whatever its type."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from pyroaring import BitMap
+
+    from ..schema import Field
+
+
+class Unindexable(Exception):
+    """A value does not fit its field. With ``whole`` the document stays out of the index, else only this field."""
+
+    def __init__(self, text: str, whole: bool = True) -> None:
+        super().__init__(text)
+        self.text = text
+        self.whole = whole
+
+
+class FieldIndex(ABC):
+    """Finds documents by the values of one field.
+
+    Document ids only grow: a key that is written again gets a new one. Results may contain removed documents,
+    because every query is intersected with the live ones.
+    """
+
+    def __init__(self, field: Field, on_json: bool) -> None:
+        self.field = field
+        self.on_json = on_json
+
+    @abstractmethod
+    def prepare(self, values: list[Any]) -> Any:
+        """Convert a hash field's value or a JSONPath's matches for ``add``; None if there is nothing to index.
+
+        Changes nothing. Raises Unindexable.
+        """
+
+    @abstractmethod
+    def add(self, doc: int, prepared: Any) -> None:
+        """Index a document."""
+
+    def remove(self, doc: int) -> None:
+        """A document was removed, which may not have had this field. By default that is left to ``sweep``."""
+        return
+
+    def sweep(self, dead: BitMap) -> Iterator[None]:
+        """Free what removed documents still occupy, in slices."""
+        return iter(())
+
+    @abstractmethod
+    def memory(self) -> int:
+        """The approximate size in bytes, in constant time."""
+
+
+def scalars(values: list[Any]) -> list[Any]:
+    """The matches of a JSONPath with arrays replaced by their elements, and without nulls."""
+    elements = (element for value in values for element in (value if isinstance(value, list) else (value,)))
+    return [element for element in elements if element is not None]
+
+
+def strings(values: list[Any], kind: str) -> list[bytes]:
+    """The strings among the matches of a JSONPath. Raises Unindexable for other types; TAG fields take booleans."""
+    found = []
+    for value in scalars(values):
+        if isinstance(value, str):
+            found.append(value.encode("utf-8", "surrogatepass"))
+        elif isinstance(value, bool) and kind == "TAG":
+            found.append(b"true" if value else b"false")
+        else:
+            raise wrong_json_type(value)
+    return found
+
+
+def wrong_json_type(value: object) -> Unindexable:
+    """The failure for a JSON value that its field cannot hold."""
+    if isinstance(value, bool):
+        return Unindexable("Invalid JSON type: Boolean type can be represent only TAG field")
+    if isinstance(value, str):
+        return Unindexable("Invalid JSON type: String type can represent only TEXT, TAG, GEO or GEOMETRY field")
+    if isinstance(value, int | float):
+        return Unindexable("Invalid JSON type: Numeric type can represent only NUMERIC field")
+    if isinstance(value, list):
+        return Unindexable("Invalid JSON type: Arrays within arrays cannot be indexed")
+    return Unindexable("Invalid JSON type: Object type can represent only GEOMETRY field")

@@ -1,0 +1,1 @@
+"""The replies of FT.SEARCH, FT.PROFILE and FT.INFO."""

@@ -1,0 +1,1 @@
+"""Full-text indexing: words, stems, phonetic codes and posting lists."""
