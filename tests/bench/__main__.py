@@ -21,6 +21,7 @@ from . import (
     fixtures,
     logged,
     memory,
+    modules,
     replicated,
     scripts,
     snapshots,
@@ -134,6 +135,15 @@ def _vectors(chosen: argparse.Namespace) -> list[str]:
     return vectors.missed(rows)
 
 
+def _modules(chosen: argparse.Namespace) -> list[str]:
+    cases = modules.cases(chosen.cases)
+    if not cases:
+        return [f"no case of --modules matches {chosen.cases!r}"]
+    rows = modules.compare(cases, chosen.rounds or (1 if chosen.quick else 3), 10 if chosen.quick else 1, _tell)
+    print(f"\n{modules.as_table(rows)}")
+    return modules.missed(rows)
+
+
 def _fixtures(chosen: argparse.Namespace) -> list[str]:
     waits = fixtures.measure(_tell)
     print(f"\n{fixtures.as_table(waits)}")
@@ -161,6 +171,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "costs": ("time an operation as the data grows to a million", _costs),
     "stalls": ("how long others wait while very much is deleted or expires", _stalls),
     "vectors": ("vector sets: CPU time of VADD and VSIM, and how many of the nearest are found", _vectors),
+    "modules": ("the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory", _modules),
     "fixtures": ("how long tests wait for a client, a node and a cluster", _fixtures),
     "watching": ("what the dashboard and a scrape of the metrics cost a node", _watching),
     "cluster": ("two nodes beside one redis-server, and how fast slots move", _clustered),
@@ -178,6 +189,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--rounds", type=int, help="runs of each test, of which the median counts (3; quick: 1)")
     parser.add_argument("--depth", type=int, action="append", choices=sorted(THOROUGH), help="only this pipeline depth")
     parser.add_argument("--tests", type=lambda text: text.split(","), help=f"only these, of {','.join(names)}")
+    parser.add_argument("--cases", default="", help="with --modules: a file of module_cases, or part of a row's name")
     parser.add_argument("--pin", action="store_true", help="servers on core 0, redis-benchmark on core 1")
     form = parser.add_mutually_exclusive_group()
     form.add_argument("--json", action="store_true", help="print JSON")
