@@ -41,6 +41,7 @@ from .databases import Databases
 from .fast_path.fast_path import ShortWay
 from .fast_path.replica_reads import ReplicaReads
 from .gates import GATES_OF
+from .http_guard import HttpGuard
 from .info import info, memory
 from .info.stats import Stats
 from .instrumentation import EXACT_SECONDS, Observer
@@ -113,6 +114,7 @@ class Engine:
         self.routing = False  #: keys may have to be served elsewhere, or later
         self.messages = Messages(config, world, self.sessions)
         self.access = Access(self)
+        self._http = HttpGuard(world)
         self.watches = Watches(self.observed)
         self.sinks: list[Sink] = []  #: who gets what is propagated
         self.propagation = Propagation(self.databases, self.sinks)
@@ -310,6 +312,8 @@ class Engine:
         command = self.look_up(words)
         if command is None:
             session.last_command = "NULL"
+            if self._http.closes(session, words[0], self.now):
+                return NO_REPLY
             return self._reject(session, None, self._names.unknown(words))
         session.last_command = command.name
         if not command.fewest <= len(words) <= command.most:

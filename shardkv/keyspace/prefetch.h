@@ -8,6 +8,7 @@
 
 #if defined(__GNUC__) && PY_VERSION_HEX >= 0x030B0000 && PY_VERSION_HEX < 0x030F0000 && !defined(Py_GIL_DISABLED)
 #define Py_BUILD_CORE 1
+#undef _PyGC_FINALIZED  /* in Python 3.12 a macro of Python.h, and a function of the internal headers */
 #include "internal/pycore_dict.h"
 #undef Py_BUILD_CORE
 

@@ -579,6 +579,7 @@ class Reactor:
         stats = self._stats
         stats.bytes_out += sent
         stats.writes += 1
+        session.last_seen = self._engine.now  # the time that a client was blocked or paused is not idle time
         if sent == len(data):
             if session.close_after_reply:
                 self._drop(connection)

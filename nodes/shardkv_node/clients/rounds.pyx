@@ -210,7 +210,6 @@ cdef class Rounds:
         cdef long long now = unix_ms()
         if now != self.lane.begun:
             self.engine.begin(now)
-            self.lane.engine_now = self.engine.now
         for i in range(ready):
             fd = events[i].data.fd
             client = &self.clients[fd] if fd < self.places else NULL

@@ -163,6 +163,14 @@ class Nothing:
 cdef Known UNKNOWN = Known(Nothing)
 
 
+cdef inline int restart_clocks(Lane lane) except -1:
+    """Read the clocks again after time has passed that the next command must not be charged with. No run is open."""
+    lane.began = lane.stamp = lane.time()
+    lane.stamped = True
+    lane.engine_now = lane.engine.now
+    return 0
+
+
 cdef class Lane(Keyspace):
     """The lane of one engine. ``host`` is told when Python has to go on:
 
@@ -253,8 +261,7 @@ cdef class Lane(Keyspace):
         cdef bint entered
         cdef size_t mark
         self.begin_replies()
-        self.began = self.time()
-        self.stamped = True
+        restart_clocks(self)
         self.turns, self.turn_count = turns, count
         for i in range(count):
             turns[i].begin = turns[i].at
@@ -503,8 +510,9 @@ cdef class Lane(Keyspace):
         self.hand_over(turn)
         self.spill(turn)
         self.stale = self.busy = True
+        self.close_run()
         self.engine.perform(<object>turn.session, words)
-        return 0
+        return restart_clocks(self)
 
     cdef bint served_here(self, Request *request, Known known, list words) except -1:
         if not self.routing or (known.keyless and known.name not in OF_ALL_SHARDS):
@@ -522,7 +530,7 @@ cdef class Lane(Keyspace):
         cdef double started, ended, seconds
         cdef size_t before = self.size
         cdef Py_ssize_t told
-        cdef bint failed = False
+        cdef bint failed = False, silent
         if known is not self.last or known.keyless or known.scripted:
             self.close_run()
         self.hand_over(turn)
@@ -541,7 +549,7 @@ cdef class Lane(Keyspace):
         if known.scripted:
             self.engine.in_script = True
         told = PyList_GET_SIZE(slot_get(session, SESSION.out))
-        started = self.stamp if self.stamped else self.time()
+        started = self.time()
         try:
             reply = known.run(self.context, words)
         except ReplyError as error:
@@ -550,8 +558,7 @@ cdef class Lane(Keyspace):
         finally:
             if known.scripted:
                 self.engine.in_script = False
-        ended = self.stamp = self.time()
-        self.stamped = True
+        ended = self.time()
         seconds = ended - started
         if failed or isinstance(reply, ReplyError):
             if self.obeying:
@@ -560,16 +567,14 @@ cdef class Lane(Keyspace):
                 slot_add(<PyObject *>known.stats, CALLS.failed, 1)
                 if type(reply) is not ScriptError or not reply.counted:
                     self.stats.error(reply.code)
-        if seconds >= ALONE:
-            self.close_run()
-            self.began = started
-        if known is self.last:
-            self.calls += 1
-        else:
+        self.stamped = True
+        if seconds >= ALONE or known is not self.last or not self.calls:
+            self.stamp = started  # where the run before this call ends
             self.close_run()
             self.began = started
             self.last = known
-            self.calls = 1
+        self.stamp = ended
+        self.calls += 1
         if seconds >= ALONE:
             self.close_run()
             if seconds >= self.slow and (<object>session).blocked is None and not self.replaying:
@@ -584,6 +589,7 @@ cdef class Lane(Keyspace):
         if seconds >= EXACT:
             self.engine.catch_up()
         if PyDict_GET_SIZE(slot_get(<PyObject *>self.waiting, READY)):
+            self.close_run()
             self.waiting.serve()
         if PyList_GET_SIZE(slot_get(session, SESSION.out)) > told:
             # The command has told the client something itself: what was answered before stands in front of that.
@@ -591,7 +597,9 @@ cdef class Lane(Keyspace):
             out.insert(told, PyBytes_FromStringAndSize(self.out + turn.first, self.size - turn.first))
             before = self.size = turn.first
             turn.spilled = True
-        if reply is not NO_REPLY and not self.obeying:
+        # CLIENT REPLY, alone or in a transaction, applies to this reply already.
+        silent = slot_get(session, SESSION.plain) != Py_True and ((<object>session).reply_off or (<object>session).reply_skip)
+        if reply is not NO_REPLY and not self.obeying and not silent:
             self.resp3 = slot_get(session, SESSION.resp3) == Py_True  # HELLO answers in the protocol it has chosen
             if is_large(<PyObject *>reply):
                 self.spill(turn)
@@ -607,7 +615,10 @@ cdef class Lane(Keyspace):
         if slot_get(<PyObject *>self.messages, MESSAGES.held) != Py_None:
             self.spill(turn)
             self.messages.replied()
-        return 0
+        if silent and (<object>session).reply_skip:
+            (<object>session).reply_skip -= 1
+            (<object>session).refresh()
+        return 0 if self.calls else restart_clocks(self)
 
     cdef int respond(self, object reply) except -1:
         """Write what a command answers with."""
@@ -652,6 +663,7 @@ cdef class Lane(Keyspace):
         """Before Python goes on for a session: what was asked for and changed so far is known, and propagated, so that
         WAIT waits for it and nothing overtakes it."""
         self.sync(turn)
+        slot_set(turn.session, SESSION.last_seen, self.engine_now)
         if self.counted:
             self.book_calls()
         if self.log_size:
@@ -680,15 +692,13 @@ cdef class Lane(Keyspace):
         self.stale = self.busy = True
         if self.obeying:
             self.left = start
-            self.began = self.stamp = self.time()
-            return 0
+            return restart_clocks(self)
         rest = PyBytes_FromStringAndSize(start, turn.end - start)
         if turn.owner == Py_None:
             self.rest = rest
         else:
             self.host.leave(<object>turn.owner, rest)
-        self.began = self.stamp = self.time()
-        return 0
+        return restart_clocks(self)
 
     def give_way(self):
         """A command takes long: who has been answered in this round gets that now, and whoever has sent something and
@@ -801,7 +811,6 @@ cdef class Lane(Keyspace):
         turn.at = PyBytes_AS_STRING(<PyObject *>data)
         turn.end = turn.at + PyBytes_GET_SIZE(<PyObject *>data)
         self.rest = b""
-        self.engine_now = self.engine.now
         self.run(&turn, 1)
         if self.size:
             turn.first = 0
@@ -822,7 +831,6 @@ cdef class Lane(Keyspace):
         self.refused = NULL
         self.partial = False
         self.left = turn.end
-        self.engine_now = self.engine.now
         self.obeying = self.stale = True
         self.disagree = disagree
         try:

@@ -1,0 +1,38 @@
+"""Closes connections that send HTTP. A web page can make a browser send a request to a node on localhost, and the lines
+of its body would run as inline commands. Every such request has ``POST`` or ``Host:`` before its body."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from ..commands.context.session import Session
+    from ..commands.context.world import World
+
+_HTTP_WORDS: Final = (b"post", b"host:")
+_WARNING_INTERVAL_MS: Final = 60_000
+
+
+class HttpGuard:
+    """Looks at the names of unknown commands."""
+
+    __slots__ = ("_next_warning", "_world")
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._next_warning = 0
+
+    def closes(self, session: Session, name: bytes, now: int) -> bool:
+        """Whether the name shows an HTTP request; nothing more of that client runs then."""
+        if name.lower() not in _HTTP_WORDS:
+            return False
+        if now >= self._next_warning:
+            self._next_warning = now + _WARNING_INTERVAL_MS
+            self._world.log(
+                "warning",
+                f"Possible SECURITY ATTACK detected: {session.address} sent HTTP (POST or Host:) to the client port, "
+                "as a web page does in Cross Protocol Scripting. The connection was closed.",
+            )
+        session.close_after_reply = True
+        session.refresh()
+        return True

@@ -1,0 +1,79 @@
+"""The lane and the state of sessions: commands that change how a client is served, and the time charged to each."""
+
+from __future__ import annotations
+
+from itertools import product
+
+import pytest
+
+from shardkv.commands.declaration.spec import TABLE
+from tests.support.engine_client import EngineClient
+
+from .test_lane import LaneClient
+
+SWITCHES = [
+    "CLIENT REPLY SKIP",
+    "CLIENT REPLY OFF",
+    "CLIENT REPLY ON",
+    "MULTI;CLIENT REPLY SKIP;EXEC",
+    "MULTI;CLIENT REPLY OFF;EXEC",
+    "MULTI",
+    "EXEC",
+    "CLIENT TRACKING ON OPTIN;CLIENT CACHING YES",
+    "CLIENT NO-TOUCH ON",
+    "HELLO 3",
+    "SELECT 1",
+    "SUBSCRIBE news",
+    "RESET",
+    "QUIT",
+    "POST / HTTP/1.1",
+    "GET",
+    "INCR a",
+]
+
+
+def requests(text: str) -> list[list[str]]:
+    return [request.split() for request in text.split(";")]
+
+
+@pytest.mark.parametrize("first", SWITCHES)
+def test_commands_that_change_a_session_act_alike_on_the_lane(first: str) -> None:
+    lane, plain = LaneClient(), EngineClient()
+    for second, pipelined in product(SWITCHES, (True, False)):
+        script = requests(f"{first};{second};GET a;INCR a;DBSIZE;ECHO end")
+        for client in (lane, plain):
+            client.engine.leave(client.session)
+            client.session = client.engine.open()
+        for batch in [script] if pipelined else [[words] for words in script]:
+            assert lane.pipeline(*batch) == plain.pipeline(*batch), script
+
+
+def test_reply_skip_leaves_out_exactly_one_reply() -> None:
+    assert LaneClient().pipeline(*requests("CLIENT REPLY SKIP;INCR a;INCR a;INCR a")) == b":2\r\n:3\r\n"
+
+
+@pytest.mark.parametrize("text", ["DBSIZE", "GET a", "CONFIG GET save", "MULTI;DBSIZE;EXEC", "NOPE;GET a;DBSIZE"])
+def test_no_command_is_charged_with_the_time_before_it(text: str) -> None:
+    client = LaneClient()
+    client.pipeline(["CONFIG", "RESETSTAT"])
+    client.world.sleep(5)
+    client.pipeline(*requests(text))
+    assert client("SLOWLOG", "LEN") == 0
+    assert sum(command.stats.microseconds for command in TABLE.values()) < 1000
+
+
+@pytest.mark.parametrize("text", ["GET a;KEYS slow;GET a;DBSIZE", "GET a;NOPE;GET a;DBSIZE"])
+def test_work_between_commands_is_charged_to_no_other(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    client = LaneClient()
+    client.pipeline(["CONFIG", "RESETSTAT"])
+    monkeypatch.setattr(client.engine, "perform", lambda *_: client.world.sleep(5))
+    monkeypatch.setattr(type(client.engine.waiting), "serve", lambda _: client.world.sleep(5))
+    monkeypatch.setitem(client.engine.waiting.ready, (0, b"list"), None)
+    client.pipeline(*requests(text))
+    assert sum(command.stats.microseconds for command in TABLE.values()) < 1000
+
+
+def test_the_client_that_asks_is_not_idle() -> None:
+    client = LaneClient()
+    client.wait(5000)
+    assert b" age=5 idle=0 " in client.pipeline(["CLIENT", "INFO"])
