@@ -10,7 +10,7 @@ from contextlib import ExitStack
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.support.oracle import SETTINGS, Redis, Valkey, redis_servers
+from tests.support.oracle import SETTINGS, Redis, Redis88, Valkey, redis_servers
 from tests.support.processes import Node, OptionValue, Server, start_nodes
 
 # A busy machine with two cores makes every deadline a coin toss, so none of the profiles has one.
@@ -22,6 +22,9 @@ settings.register_profile("laws", _common, max_examples=1000)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "dev"))
 
 SEED = int(os.environ.get("SHARDKV_SEED") or random.SystemRandom().randrange(1 << 32))
+os.environ["SHARDKV_SEED"] = str(SEED)  # the same for all workers, and for a second try
+
+pytest_plugins = ["tests.support.failures"]
 
 
 def pytest_report_header() -> str:
@@ -80,6 +83,12 @@ def _valkey_process() -> Iterator[Valkey]:
         yield server
 
 
+@pytest.fixture(scope="session")
+def _redis88_process() -> Iterator[Redis88]:
+    with Redis88(**SETTINGS) as server:
+        yield server
+
+
 @pytest.fixture(scope="module")
 def _node_process() -> Iterator[Node]:
     with Node(**SETTINGS) as server:
@@ -98,6 +107,13 @@ def valkey(_valkey_process: Valkey) -> Valkey:
     """A valkey-server 9.1 with no keys in it, shared by all tests: leave its options as they are."""
     _empty(_valkey_process)
     return _valkey_process
+
+
+@pytest.fixture
+def redis88(_redis88_process: Redis88) -> Redis88:
+    """A redis-server 8.8 with no keys in it, shared by all tests: leave its options as they are."""
+    _empty(_redis88_process)
+    return _redis88_process
 
 
 @pytest.fixture

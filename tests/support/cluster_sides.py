@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 
 from tests.compat.versions import meant
 
@@ -25,6 +25,21 @@ OPTIONS: dict[str, OptionValue] = {
     "appendonly": "no",
 }
 
+#: Where a number in a reply is a port. The same digits may be a slot or a count elsewhere.
+_PORT = re.compile(
+    rb"""( (?:MOVED|ASK)\ \d+\ \S*:    # a redirection
+         | 127\.0\.0\.1: | :(?=\d+@) | @  # an address, with its bus port
+         | port(?:\r\n)?[:=]            # CLUSTER SHARDS, INFO
+         | :(?=\d+\r\n\$40\r\n)         # CLUSTER SLOTS: before the node's id
+         )(\d+)""",
+    re.VERBOSE,
+)
+
+
+def without_ports(raw: bytes, ports: dict[bytes, bytes]) -> bytes:
+    """A reply with these ports replaced."""
+    return _PORT.sub(lambda found: found[1] + ports.get(found[2], found[2]), raw)
+
 
 class Side:
     """The nodes of one kind, ``a`` and perhaps ``b``, and how their names are made alike."""
@@ -32,6 +47,7 @@ class Side:
     def __init__(self, *nodes: Server) -> None:
         self.nodes = dict(zip("ab", nodes, strict=False))
         self.names: list[tuple[bytes, bytes]] = []
+        self.ports: dict[bytes, bytes] = {}
         self.learn()
 
     def learn(self) -> None:
@@ -40,22 +56,20 @@ class Side:
         for letter, node in self.nodes.items():
             with node.client() as client:
                 known = client.must("CLUSTER", "MYID")
-            self.names += [
-                (known, letter.encode() * 40),
-                (b"%d" % node.port, letter.encode() * 5),
-                (b"%d" % (node.port + 10_000), letter.upper().encode() * 5),
-            ]
+            self.names.append((known, letter.encode() * 40))
+            self.ports[b"%d" % node.port] = letter.encode() * 5
+            self.ports[b"%d" % (node.port + 10_000)] = letter.upper().encode() * 5
 
     def filled(self, words: list[bytes]) -> list[bytes]:
-        """A request with this side's own ids and ports in it."""
-        places = {b"<%b>" % shown[:1]: name for name, shown in self.names if len(name) == 40}
+        """A request with this side's own ids in it."""
+        places = {b"<%b>" % shown[:1]: name for name, shown in self.names}
         return [places.get(word, word) for word in words]
 
     def plain(self, raw: bytes) -> bytes:
         """A reply without what belongs to this side only."""
         for name, shown in self.names:
             raw = raw.replace(name, shown)
-        return raw
+        return without_ports(raw, self.ports)
 
 
 def _shape(words: list[bytes], raw: bytes) -> bytes:
@@ -123,16 +137,14 @@ class Player:
 def agree(ours: Side, theirs: Side, script: str) -> None:
     found = []
     for resp3 in (False, True):
-        left, right = Player(ours, resp3), Player(theirs, resp3)
-        for line in requests_of(script):
-            if line[0][-1:] not in (b":", b"<", b">") and line[0] != b"wait":
-                line = [b"a:", *line]
-            got, expected = left.play(line), right.play(line)
-            if got != expected and not meant(theirs.nodes["a"], line[1:], got, expected):
-                shown = b" ".join(line).decode("utf-8", "backslashreplace")
-                found.append(f"RESP{3 if resp3 else 2} {shown}\n    ours   {got!r}\n    theirs {expected!r}")
-        left.close()
-        right.close()
+        with closing(Player(ours, resp3)) as left, closing(Player(theirs, resp3)) as right:
+            for line in requests_of(script):
+                if line[0][-1:] not in (b":", b"<", b">") and line[0] != b"wait":
+                    line = [b"a:", *line]
+                got, expected = left.play(line), right.play(line)
+                if got != expected and not meant(theirs.nodes["a"], line[1:], got, expected):
+                    shown = b" ".join(line).decode("utf-8", "backslashreplace")
+                    found.append(f"RESP{3 if resp3 else 2} {shown}\n    ours   {got!r}\n    theirs {expected!r}")
     assert not found, "\n" + "\n".join(found)
 
 

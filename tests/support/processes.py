@@ -22,6 +22,15 @@ OptionValue: TypeAlias = str | int | Sequence[str | int]
 
 READY_WITHIN = 30.0  # seconds; a machine with every core busy starts Python slowly
 
+#: The logs of servers that were found crashed during the current test.
+crash_logs: list[str] = []
+_CRASH_CODES = (-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT, -signal.SIGILL, -signal.SIGFPE)
+
+
+def shows_crash(log: str) -> bool:
+    """Whether a node's log has an uncaught exception or a fatal signal."""
+    return "Traceback (most recent call last)" in log or "Fatal Python error" in log
+
 
 def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str = "") -> None:
     """Polls until the condition is true; an AssertionError inside it counts as not yet.
@@ -89,6 +98,7 @@ class Server:
             self.stop()
             raise RuntimeError(f"{self.program} never answered:\n{self.log()}") from failure
         if self.process_ended():
+            self._note_crash()
             raise RuntimeError(f"{self.program} ended with {self.process.returncode}:\n{self.log()}")
         return self
 
@@ -153,8 +163,14 @@ class Server:
     def stop(self) -> None:
         """Ends it for good and removes its folder if that was temporary."""
         self.terminate()
+        self._note_crash()
         if self._own_directory:
             shutil.rmtree(self.directory, ignore_errors=True)
+
+    def _note_crash(self) -> None:
+        log = self.log()
+        if shows_crash(log) or (self.process is not None and self.process.returncode in _CRASH_CODES):
+            crash_logs.append(log)
 
     def restart(self) -> Self:
         """Ends it with SIGTERM and starts it again in the same folder, on the same port."""

@@ -9,7 +9,8 @@ import pytest
 from shardkv_testing.ports import BUS_OFFSET, FIRST, LAST
 
 from tests.support import redis_tools
-from tests.support.oracle import SETTINGS, Redis, Valkey
+from tests.support.cluster_sides import without_ports
+from tests.support.oracle import SETTINGS, Redis, Redis88, Valkey
 from tests.support.ports import free_ports, free_run_of_ports
 from tests.support.processes import wait_for
 from tests.support.wire import Client
@@ -103,3 +104,19 @@ def test_the_tools_of_redis_are_at_hand() -> None:
     assert redis_tools.version()
     for tool in redis_tools.TOOLS:
         assert shutil.which(tool), tool
+
+
+def test_a_slot_or_count_with_the_digits_of_a_port_is_left_alone() -> None:
+    for reply in (
+        b"-MOVED 12005 127.0.0.1:PORT\r\n",
+        b"-ERR Slot 12005 is already busy\r\n",
+        b"cluster_slots_assigned:12005\r\n",
+        b" :PORT@1 master - 0 1712005000 1 connected 12005-12006 12005\n",
+        b":12005\r\n:12005\r\n*4\r\n$9\r\n127.0.0.1\r\n:PORT\r\n$40\r\n",
+    ):
+        assert without_ports(reply.replace(b"PORT", b"12005"), {b"12005": b"PORT"}) == reply
+
+
+def test_single_tests_can_ask_the_newest_redis(redis88: Redis88) -> None:
+    with redis88.client() as kv:
+        assert b"redis_version:8.8.0" in kv.raw("INFO", "server")

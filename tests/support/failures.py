@@ -1,0 +1,141 @@
+"""A pytest plugin for failed tests: none takes another with it, and with ``--second-try`` flaky ones are told apart.
+
+A test that fails is run once more, alone and with the same seed. If it passes then, it is listed as flaky with its
+first failure, and the run passes. Deterministic tests, tests that look for lost data or stale reads, and tests in which
+a node crashed get no second try.
+"""
+
+from __future__ import annotations
+
+import gc
+import os
+import subprocess
+import sys
+import warnings
+from collections.abc import Generator
+from fnmatch import fnmatch
+from typing import Final
+
+import pytest
+
+from . import processes
+
+#: Tests that depend on the timing of real processes. All others are deterministic.
+TIMED: Final = ("tests/wire/*", "tests/compat/*", "tests/support/*", "tests/bench/*")
+#: Those of them whose failure may mean lost data or a stale read, which is a finding however rare it is.
+SAFETY: Final = (
+    "*/test_admin_backup.py*",
+    "*/test_append_only*",
+    "*/test_cluster_failover.py*",
+    "*/test_cluster_keys.py*",
+    "*/test_cluster_partition.py*",
+    "*/test_cluster_replicas.py*",
+    "*/test_durability.py*",
+    "*/test_live_import.py*",
+    "*/test_load.py*",
+    "*/test_proxy_faults.py*",
+    "*/test_replica*",
+    "*/test_slot_moves.py*",
+    "*/test_snapshot*",
+    "*::*_los[est]*",
+    "*::*_stale*",
+)
+#: More failures than this in one run are not chance.
+MOST_TRIES: Final = 10
+
+_CRASH: Final = "log of a crashed node"
+_FAILED: Final = pytest.StashKey[bool]()
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--second-try", action="store_true", help="run failed tests once more, and list the flaky ones")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("--second-try") and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(SecondTry())
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Note a failure, and attach the logs of nodes that crashed during the test."""
+    report = yield
+    if report.failed:
+        item.stash[_FAILED] = True
+    if _FAILED in item.stash:
+        folder = (getattr(item, "funcargs", None) or {}).get("tmp_path")
+        logs = [path.read_text(errors="replace") for path in folder.rglob("*.log") if path.is_file()] if folder else []
+        logs += [text for title, text in report.sections if "log of" in title]
+        crashes = [*processes.crash_logs, *filter(processes.shows_crash, logs)]
+        report.sections += [(_CRASH, log[-4000:]) for log in crashes]
+    return report
+
+
+@pytest.hookimpl(wrapper=True, trylast=True)
+def pytest_runtest_teardown(item: pytest.Item) -> Generator[None, None, None]:
+    """After a failure end the shared fixtures too: the next test gets new servers, not half-changed ones."""
+    try:
+        return (yield)
+    finally:
+        if _FAILED in item.stash:
+            item.session._setupstate.teardown_exact(None)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Collect what a failed test left open now, or its ResourceWarning would fail whichever test runs then."""
+    processes.crash_logs.clear()
+    result = yield
+    if _FAILED in item.stash:
+        with warnings.catch_warnings(action="ignore"):
+            for name in ("last_exc", "last_value", "last_traceback", "last_type"):
+                vars(sys).pop(name, None)
+            gc.collect()
+    return result
+
+
+def may_be_flaky(test: str) -> bool:
+    """Whether the test with this id gets a second try."""
+    return any(fnmatch(test, pattern) for pattern in TIMED) and not any(fnmatch(test, pattern) for pattern in SAFETY)
+
+
+class SecondTry:
+    """Runs failed tests again when all others have finished."""
+
+    def __init__(self) -> None:
+        self._failures: dict[str, str] = {}
+        self._crashed: set[str] = set()
+        self._flaky: list[str] = []
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if report.failed:
+            self._failures[report.nodeid] = report.longreprtext
+            self._crashed.add(report.nodeid)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.failed:
+            self._failures.setdefault(report.nodeid, report.longreprtext)
+        worker_died = report.when not in ("setup", "call", "teardown")
+        if worker_died or any(title == _CRASH for title, _ in report.sections):
+            self._crashed.add(report.nodeid)
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        complete = session.exitstatus == pytest.ExitCode.TESTS_FAILED and not session.shouldfail
+        if not complete or not 0 < len(self._failures) <= MOST_TRIES:
+            return
+        tried = [test for test in self._failures if may_be_flaky(test) and test not in self._crashed]
+        self._flaky = [test for test in tried if _passes_alone(test, session.config)]
+        if len(self._flaky) == len(self._failures):
+            session.exitstatus = pytest.ExitCode.OK
+
+    def pytest_unconfigure(self) -> None:
+        """Print the list last of all."""
+        for test in self._flaky:
+            print(f"FLAKY {test} passed on its second try (SHARDKV_SEED={os.environ.get('SHARDKV_SEED')}). At first:")
+            print("\n".join(f"    {line}" for line in self._failures[test].splitlines()[-20:]))
+
+
+def _passes_alone(test: str, config: pytest.Config) -> bool:
+    words = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", test]
+    done = subprocess.run(words, cwd=config.rootpath, capture_output=True, text=True, check=False)
+    return done.returncode == 0 and "1 passed" in done.stdout

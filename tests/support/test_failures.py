@@ -1,0 +1,86 @@
+"""The plugin for failed tests, tried on small suites."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.house.sources import ROOT
+from tests.support.failures import may_be_flaky
+
+HEAD = """
+import gc, pathlib, signal, socket, pytest
+from tests.support.processes import Node
+
+def first_try(name):
+    mark = pathlib.Path(name)
+    first = not mark.exists()
+    mark.touch()
+    return first
+"""
+FLAKY = """
+@pytest.fixture(scope="session")
+def shared():
+    return []
+
+def test_flaky(shared):
+    left_open = [socket.socket()]
+    left_open.append(left_open)
+    shared.append("changed")
+    assert not first_try("flaky"), "bad luck"
+    left_open[0].close()
+
+def test_innocent(shared):
+    gc.collect()
+    assert not shared
+"""
+BROKEN = """
+def test_broken():
+    assert False
+
+@pytest.fixture(scope="module")
+def node():
+    with Node(save="") as node:
+        yield node
+
+def test_crash(node):
+    if first_try("crash"):
+        node.signal(signal.SIGSEGV)
+        node.process.wait()
+    assert node.answers()
+"""
+
+
+def run_suite(folder: Path, text: str, *options: str) -> subprocess.CompletedProcess[str]:
+    (folder / "tests/wire").mkdir(parents=True)
+    (folder / "tests/wire/test_it.py").write_text(HEAD + text)
+    (folder / "pytest.ini").write_text("[pytest]\nfilterwarnings = error\naddopts = -p tests.support.failures\n")
+    environment = os.environ | {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    words = [sys.executable, "-m", "pytest", "-q", "--second-try", *options]
+    return subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize("options", [(), ("-p", "xdist.plugin", "-n", "1")])
+def test_a_flaky_test_is_listed_and_takes_no_other_with_it(tmp_path: Path, options: tuple[str, ...]) -> None:
+    done = run_suite(tmp_path, FLAKY, *options)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "1 failed, 1 passed" in done.stdout
+    assert "bad luck" in done.stdout.partition("FLAKY tests/wire/test_it.py::test_flaky")[2]
+
+
+def test_a_broken_test_and_a_crashed_node_fail_the_run(tmp_path: Path) -> None:
+    done = run_suite(tmp_path, BROKEN)
+    assert done.returncode == 1
+    assert "2 failed" in done.stdout
+    assert "FLAKY" not in done.stdout
+
+
+def test_deterministic_tests_and_tests_of_safety_get_no_second_try() -> None:
+    assert may_be_flaky("tests/wire/test_tls.py::test_a_connection_is_closed")
+    assert not may_be_flaky("tests/wire/test_tls.py::test_no_write_is_lost")
+    for path in ("unit/test_a", "spec/test_a", "laws/test_a", "sim/test_a", "faults/test_a", "wire/test_durability"):
+        assert not may_be_flaky(f"tests/{path}.py::test_it")
