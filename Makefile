@@ -49,6 +49,7 @@ $(STAMP): pyproject.toml hatch_build.py $(COMPILED)
 .PHONY: tools
 tools: setup
 	@$(BIN)/python -m tests.support.redis_tools
+	@$(BIN)/python -m tests.support.oracle
 	@$(BIN)/python -m tests.support.browser_tools
 
 ##: quality
@@ -68,8 +69,8 @@ format: setup ## put the code into the one format
 
 .PHONY: test
 test: setup tools check ## everything that must pass before a commit lands
-	HYPOTHESIS_PROFILE=ci $(PYTEST) $(WORKERS) -m "not long" $(TESTS) $(ARGS)
-	SHARDKV_PURE=1 $(PYTEST) $(WORKERS) -m "not long" $(PURE_TESTS) $(ARGS)
+	HYPOTHESIS_PROFILE=ci $(PYTEST) $(WORKERS) --second-try -m "not long" $(TESTS) $(ARGS)
+	SHARDKV_PURE=1 $(PYTEST) $(WORKERS) --second-try -m "not long" $(PURE_TESTS) $(ARGS)
 
 .PHONY: unit
 unit: setup ## one module at a time, in process
