@@ -1,0 +1,25 @@
+"""The FILTER of FT.CREATE: which keys enter an index."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ....errors import ReplyError
+from .parser import parse_expression
+from .values import Value
+
+
+def compile_filter(text: bytes) -> Callable[[Callable[[bytes], Value]], bool]:
+    """A predicate over a function that looks up a document's properties. Raises ReplyError for a bad expression.
+
+    As in Redis, a document for which the expression cannot be evaluated (a field is missing) is indexed.
+    """
+    expression = parse_expression(text)
+
+    def accepts(look_up: Callable[[bytes], Value]) -> bool:
+        try:
+            return bool(expression.evaluate([look_up(name) for name in expression.properties]))
+        except ReplyError:
+            return True
+
+    return accepts

@@ -1,0 +1,221 @@
+"""Parses an expression into nested closures. No Python source is generated or evaluated."""
+
+from __future__ import annotations
+
+import math
+import re
+from typing import Final, NamedTuple
+
+from ....errors import ReplyError
+from ..arguments import shown
+from .functions import FUNCTIONS, NUMERIC
+from .operators import BINARY, Evaluator, Row, logical, negation
+from .values import NULL, Value, as_number
+
+MAX_DEPTH: Final = 100
+MAX_TOKENS: Final = 10_000
+#: The property through which ``matched_terms()`` gets the terms of a row.
+MATCHED_TERMS: Final = b"\0terms"
+
+_TOKEN: Final = re.compile(
+    rb"""\s*(?:
+      (?P<number>(?:\d++\.?\d*+|\.\d+)(?:[eE][-+]?\d+)?)
+    | @(?P<property>(?:[\w\x80-\xff]|\\.)++)
+    | (?P<symbol>[A-Za-z_]\w*)
+    | (?P<string>"(?:[^"\\]|\\.)*+"|'(?:[^'\\]|\\.)*+')
+    | (?P<sign>[=!<>]=|&&|\|\||\S)
+    | (?P<end>\Z))""",
+    re.VERBOSE | re.DOTALL,
+)
+_ESCAPE: Final = re.compile(rb"\\([\s!-/:-@\[-`{-~])")
+_LEVELS: Final = (b"||", b"&&", b"== != < <= > >=", b"+ -", b"* / %", b"^")
+_PRECEDENCE: Final = {sign: level for level, signs in enumerate(_LEVELS) for sign in signs.split()}
+#: Functions that the parser builds itself, with the least and the most arguments.
+_SPECIAL: Final = {"exists": (1, 1), "case": (3, 3), "matched_terms": (0, 1)}
+
+
+class MissingValue(ReplyError):
+    """An expression needs a property that the row lacks."""
+
+
+class Expression(NamedTuple):
+    """``evaluate`` takes the values of ``properties``, in that order. ``tokens`` is a measure of its cost."""
+
+    evaluate: Evaluator
+    properties: tuple[bytes, ...]
+    tokens: int
+
+
+def parse_expression(text: bytes) -> Expression:
+    """Compile an expression. Raises ReplyError."""
+    parser = _Parser(text)
+    evaluate = parser.expression(0).evaluate
+    if parser.kind != "end":
+        raise parser.syntax_error()
+    return Expression(evaluate, tuple(parser.properties), parser.tokens)
+
+
+class _Node(NamedTuple):
+    evaluate: Evaluator
+    height: int = 0
+
+
+def _check_depth(depth: int) -> int:
+    if depth > MAX_DEPTH:
+        raise ReplyError(f"Expression is nested more than {MAX_DEPTH} levels deep")
+    return depth
+
+
+def _above(evaluate: Evaluator, *operands: _Node) -> _Node:
+    return _Node(evaluate, _check_depth(1 + max((operand.height for operand in operands), default=0)))
+
+
+def _constant(value: Value) -> _Node:
+    return _Node(lambda row: value)
+
+
+class _Parser:
+    """Precedence climbing with one token of lookahead."""
+
+    def __init__(self, text: bytes) -> None:
+        self.properties: dict[bytes, int] = {}
+        self.tokens = self._depth = self._offset = 0
+        self.kind = ""
+        self._text = self._near = b""
+        self._matches = _TOKEN.finditer(text)
+        self._advance()
+
+    def syntax_error(self) -> ReplyError:
+        """The error for the current token."""
+        return ReplyError(f"Syntax error at offset {self._offset} near '{shown(self._near)}'")
+
+    def _advance(self) -> bytes:
+        """Move to the next token and return the text of the current one."""
+        passed, found = self._text, next(self._matches)
+        self.kind = found.lastgroup or "end"
+        self._text = found[self.kind]
+        if self.kind != "end":
+            self._offset = found.start(self.kind) - (self.kind == "property")
+            if self.kind != "sign":
+                self._near = self._text
+        self.tokens += 1
+        if self.tokens > MAX_TOKENS:
+            raise ReplyError(f"Expression has more than {MAX_TOKENS} tokens")
+        return passed
+
+    def _accept(self, sign: bytes) -> bool:
+        return self.kind == "sign" and self._text == sign and bool(self._advance())
+
+    def _expect(self, sign: bytes) -> None:
+        if not self._accept(sign):
+            raise self.syntax_error()
+
+    def expression(self, lowest: int) -> _Node:
+        """An operand and all following operators whose precedence is at least ``lowest``."""
+        self._depth = _check_depth(self._depth + 1)
+        left = self._operand()
+        while (level := _PRECEDENCE.get(self._text, -1)) >= lowest:
+            sign = self._advance()
+            operands = [left, self.expression(level if sign == b"^" else level + 1)]
+            if sign in BINARY:
+                left = _above(BINARY[sign](left.evaluate, operands[1].evaluate), *operands)
+                continue
+            while self._accept(sign):
+                operands.append(self.expression(level + 1))
+            left = _above(logical(sign == b"||", [operand.evaluate for operand in operands]), *operands)
+        self._depth -= 1
+        return left
+
+    def _operand(self) -> _Node:
+        if self.kind == "property":
+            return self._property(_ESCAPE.sub(rb"\1", self._advance()))
+        if self.kind == "string":
+            return _constant(_ESCAPE.sub(rb"\1", self._advance()[1:-1]))
+        if self.kind == "symbol" and self._text != b"inf":
+            return self._symbol(self._advance())
+        if self._accept(b"!"):
+            operand = self.expression(_PRECEDENCE[b"=="])
+            return _above(negation(operand.evaluate), operand)
+        if self._accept(b"("):
+            inner = self.expression(0)
+            self._expect(b")")
+            return inner
+        return _constant(self._number())
+
+    def _number(self) -> float:
+        negative = not self._accept(b"+") and self._accept(b"-")
+        if self.kind != "number" and (self.kind, self._text) != ("symbol", b"inf"):
+            raise self.syntax_error()
+        return math.copysign(float(self._advance()), -1 if negative else 1)
+
+    def _position(self, name: bytes) -> int:
+        return self.properties.setdefault(name, len(self.properties))
+
+    def _property(self, name: bytes) -> _Node:
+        at = self._position(name)
+        message = f"{shown(name)}: has no value, consider using EXISTS if applicable"
+
+        def evaluate(row: Row) -> Value:
+            value = row[at]
+            if value is None:
+                raise MissingValue(message)
+            return value
+
+        return _Node(evaluate)
+
+    def _symbol(self, word: bytes) -> _Node:
+        if not self._accept(b"("):
+            if word != b"NULL":
+                raise ReplyError(f"Unknown symbol '{shown(word)}'")
+            return _constant(NULL)
+        name = word.decode().lower()
+        if name not in FUNCTIONS and name not in _SPECIAL:
+            raise ReplyError(f"Unknown function name '{shown(word)}'")
+        arguments: list[_Node] = []
+        while not self._accept(b")"):
+            if arguments:
+                self._expect(b",")
+            arguments.append(self.expression(0))
+        _check_count(name, len(arguments))
+        return _above(self._call(name, [argument.evaluate for argument in arguments]), *arguments)
+
+    def _call(self, name: str, arguments: list[Evaluator]) -> Evaluator:
+        if name == "exists":
+            return _exists(*arguments)
+        if name == "case":
+            condition, then, otherwise = arguments
+            return lambda row: then(row) if condition(row) else otherwise(row)
+        if name == "matched_terms":
+            return _matched_terms(self._position(MATCHED_TERMS), *arguments)
+        call = FUNCTIONS[name].call
+        return lambda row: call(name, [argument(row) for argument in arguments])
+
+
+def _check_count(name: str, count: int) -> None:
+    least, most = _SPECIAL.get(name) or (FUNCTIONS[name].least, FUNCTIONS[name].most)
+    if least <= count <= most:
+        return
+    if name in NUMERIC:
+        raise ReplyError(f"Invalid number of arguments for {name}")
+    if name == "format" and not count:
+        raise ReplyError("Need at least one argument for format")
+    raise ReplyError(f"Invalid arguments for function '{name}'")
+
+
+def _exists(argument: Evaluator) -> Evaluator:
+    def evaluate(row: Row) -> float:
+        try:
+            argument(row)
+        except MissingValue:
+            return 0.0
+        return 1.0
+
+    return evaluate
+
+
+def _matched_terms(at: int, limit: Evaluator | None = None) -> Evaluator:
+    def evaluate(row: Row) -> Value:
+        most = as_number(limit(row)) if limit else None
+        return (row[at] or ())[: int(most) if most and 1 <= most < 100 else 100] or NULL
+
+    return evaluate

@@ -1,0 +1,1 @@
+"""GEOSHAPE fields: points and polygons, on a plane or on the globe."""

@@ -1,0 +1,3 @@
+from .space import PlainSpace
+
+class Space(PlainSpace): ...

@@ -1,0 +1,160 @@
+"""The vectors of a field's documents, and the two ways to search them: a scan, and a walk of the graph."""
+
+from __future__ import annotations
+
+import math
+from array import array
+from collections.abc import Iterator, Sequence
+from itertools import islice
+from operator import itemgetter
+from typing import Final
+
+from pyroaring import BitMap
+
+from ..arguments import Steps
+from .attributes import Tuning
+from .elements import ELEMENTS, METRICS
+from .graph import Graph
+from .space import ELEMENTS_PER_SLICE, Near, Space
+from .spec import VectorSpec
+
+#: Up to this many vectors are only scanned, which is exact and about as fast as a walk.
+GRAPH_FROM: Final = 1024
+#: Upper limits of M and of the width of a walk. They bound how long one insertion or walk blocks the node.
+MAX_DEGREE: Final = 128
+MAX_WIDTH: Final = 1024
+#: A walk costs about as much as scanning this many vectors for each candidate that it keeps.
+_WALK_COST: Final = 24
+_BYTES_PER_SLOT: Final = 100
+
+
+class VectorStore:
+    """A document's vectors lie in consecutive slots. Those of a removed document stay, but are not in ``live``."""
+
+    def __init__(self, spec: VectorSpec) -> None:
+        degree = width = 0
+        if spec.algorithm != "FLAT":
+            degree, width, _ = spec.graph_parameters()
+            degree = max(2, min(degree, MAX_DEGREE))
+        self.space = Space(ELEMENTS.index(spec["TYPE"]), METRICS.index(spec["DISTANCE_METRIC"]), spec.size, degree)
+        self.graph = Graph(self.space, degree, min(width, MAX_WIDTH)) if degree else None
+        self.documents = BitMap()
+        self.live = BitMap()
+        self.owners = array("I")  #: by slot
+        self._first: dict[int, int] = {}
+        self._most_per_document = 1
+        self._last_removed = range(0)
+        self._slot_size = spec.size + _BYTES_PER_SLOT + 9 * degree
+        self._slice = max(1, ELEMENTS_PER_SLICE // (spec["DIM"] + 128))
+
+    def memory(self) -> int:
+        """Bytes, estimated."""
+        return len(self.owners) * self._slot_size
+
+    def _slots_of(self, doc: int) -> range:
+        first = end = self._first.get(doc, len(self.owners))
+        while end < len(self.owners) and self.owners[end] == doc:
+            end += 1
+        return range(first, end)
+
+    def vectors_of(self, doc: int) -> list[bytes]:
+        """The blobs of a document."""
+        return [self.space.vector(slot) for slot in self._slots_of(doc)]
+
+    def add(self, doc: int, blobs: list[bytes]) -> None:
+        """Add a document. One that was just removed and has the same vectors again keeps its slots and links."""
+        slots, self._last_removed = self._last_removed, range(0)
+        if blobs != [self.space.vector(slot) for slot in slots]:
+            slots = range(len(self.owners), len(self.owners) + len(blobs))
+            for blob in blobs:
+                self.space.append(blob)
+        self.owners[slots.start : slots.stop] = array("I", [doc] * len(slots))
+        self._first[doc] = slots.start
+        self._most_per_document = max(self._most_per_document, len(slots))
+        self.documents.add(doc)
+        self.live.add_range(slots.start, slots.stop)
+        if self.graph is not None and len(self.owners) > GRAPH_FROM:
+            for _ in range(min(len(blobs) + 1, len(self.owners) - self.graph.size)):  # one more, to catch up
+                self.graph.link_next()
+
+    def remove(self, doc: int) -> None:
+        """Remove a document, if it is here."""
+        if doc in self._first:
+            slots = self._last_removed = self._slots_of(doc)
+            del self._first[doc]
+            self.documents.discard(doc)
+            self.live.remove_range(slots.start, slots.stop)
+
+    # ---- searching
+
+    def nearest(self, blob: bytes, k: int, allowed: BitMap | None, tuning: Tuning) -> Steps[dict[int, float]]:
+        """The distances of the ``k`` nearest documents."""
+        candidates = self.documents if allowed is None else self.documents & allowed
+        k = min(k, len(candidates))
+        if not k:
+            return {}
+        width = max(k, tuning.width) * len(self.owners) // len(candidates) if tuning.width else 0
+        for found, _ in self._walks(blob, width, candidates):
+            if len(found) >= k:
+                return (yield from self._scan(blob, self._unlinked(candidates), k, math.inf, found))
+            yield
+        slots = self._slices(self.live) if allowed is None else self._slots_in(candidates)
+        return (yield from self._scan(blob, slots, k, math.inf, {}))
+
+    def within(self, blob: bytes, radius: float, tuning: Tuning) -> Steps[dict[int, float]]:
+        """The distances of the documents that are at most ``radius`` away."""
+        for found, reach in self._walks(blob, 4 * tuning.width, self.documents):
+            inside = {doc: distance for doc, distance in found.items() if distance <= radius}
+            if reach > radius * (1 + tuning.epsilon) and 2 * len(inside) <= len(found):
+                return (yield from self._scan(blob, self._unlinked(self.documents), len(self.owners), radius, inside))
+            yield
+        return (yield from self._scan(blob, self._slices(self.live), len(self.owners), radius, {}))
+
+    def _walks(self, blob: bytes, width: int, candidates: BitMap) -> Iterator[tuple[dict[int, float], float]]:
+        """Ever wider walks, while they are cheaper than a scan: the candidates that each finds, and how far it got."""
+        graph = self.graph
+        while graph is not None and 0 < width <= MAX_WIDTH and width * _WALK_COST < min(graph.size, len(candidates)):
+            nodes = graph.search(blob, width)
+            if len(nodes) < width or sum(len(graph.copies.get(slot, ())) for _, slot in nodes) > MAX_WIDTH:
+                return
+            copies = [(distance, copy) for distance, slot in nodes for copy in graph.copies.get(slot, ())]
+            found: dict[int, float] = {}
+            self._collect(found, [near for near in nodes + copies if self.owners[near[1]] in candidates])
+            yield found, nodes[-1][0]
+            width *= 4
+
+    def _slices(self, numbers: BitMap) -> Iterator[Sequence[int]]:
+        frozen = numbers.to_array()
+        return (frozen[at : at + self._slice] for at in range(0, len(frozen), self._slice))
+
+    def _slots_in(self, documents: BitMap) -> Iterator[Sequence[int]]:
+        for docs in self._slices(documents):
+            if self._most_per_document == 1:
+                yield array("I", [slot for slot in map(self._first.get, docs) if slot is not None])
+            else:
+                yield array("I", [slot for doc in docs for slot in self._slots_of(doc)])
+
+    def _unlinked(self, candidates: BitMap) -> Iterator[Sequence[int]]:
+        return self._slots_in(BitMap(self.owners[self.graph.size if self.graph else 0 :]) & candidates)
+
+    def _collect(self, found: dict[int, float], nearest: list[Near]) -> None:
+        for distance, slot in nearest:
+            doc = self.owners[slot]
+            if distance <= found.get(doc, math.inf):
+                found[doc] = distance
+
+    def _scan(
+        self, blob: bytes, slices: Iterator[Sequence[int]], k: int, bound: float, found: dict[int, float]
+    ) -> Steps[dict[int, float]]:
+        """The ``k`` nearest documents within ``bound``, of ``found`` and of these slots."""
+        for slots in slices:
+            self._collect(found, self.space.scan(blob, slots, k * self._most_per_document, bound))
+            if len(found) >= 2 * k:
+                found = _nearest(found, k)
+                bound = max(found.values())
+            yield
+        return _nearest(found, k) if len(found) > k else found
+
+
+def _nearest(found: dict[int, float], k: int) -> dict[int, float]:
+    return dict(islice(sorted(found.items(), key=itemgetter(1, 0)), k))
