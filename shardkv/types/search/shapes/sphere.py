@@ -1,6 +1,6 @@
 """Maps rings on the globe to the plane of longitude and latitude.
 
-Edges are great circles, so long ones are divided. Longitudes run on past 180 degrees where a ring crosses that meridian.
+Edges are great circles, so long ones are divided. Longitudes run past 180 degrees where a ring crosses that meridian.
 """
 
 from __future__ import annotations
