@@ -9,9 +9,13 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from shardkv_testing import (
+        AsyncConnection,
+        AsyncRedis,
         Clock,
         Cluster,
+        Connection,
         InProcess,
+        Redis,
         Server,
         ServerFault,
         Simulation,
@@ -22,9 +26,13 @@ if TYPE_CHECKING:
 
 __version__ = "0.1.0"
 __all__ = [
+    "AsyncConnection",
+    "AsyncRedis",
     "Clock",
     "Cluster",
+    "Connection",
     "InProcess",
+    "Redis",
     "Server",
     "ServerFault",
     "Simulation",

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import ctypes
 import gc
+import importlib
 import json
 import os
 import select
@@ -49,11 +50,12 @@ class Spawner:
         self._codes: dict[int, int] = {}
         self.owner = os.getpid()
 
-    def spawn(self, words: list[str], output: str) -> int:
-        """Start ``shardkv-node`` with these words, its output in a file; its pid. Raises SpawnFault."""
+    def spawn(self, words: list[str], output: str, path: list[str] | None = None) -> int:
+        """Start ``shardkv-node`` with these words, its output in a file; its pid. ``path`` becomes its ``sys.path``,
+        where it looks for modules. Raises SpawnFault."""
         with self._lock:
             try:
-                self._socket.sendall(_line(words=words, output=output))
+                self._socket.sendall(_line(words=words, output=output, path=path))
                 while True:
                     answer = self._next(None)
                     if "pid" in answer:
@@ -201,6 +203,9 @@ def _become(start: Callable[[list[str]], int], order: dict[str, Any]) -> NoRetur
         os.dup2(output, 1)
         os.dup2(output, 2)
         os.close(output)
+        if order["path"] is not None:
+            sys.path[:] = order["path"]
+            importlib.invalidate_caches()
         code = start(order["words"])
     except SystemExit as leave:
         code = leave.code if isinstance(leave.code, int) else 1

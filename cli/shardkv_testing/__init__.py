@@ -1,7 +1,7 @@
 """What people test with: an engine in their own process, real nodes and clusters, and a simulated one.
 
 All of it is reached as ``shardkv.Server``, ``shardkv.Cluster``, ``shardkv.client`` and so on, or by the fixtures of
-``plugin``. Each part is imported when it is first used: pytest loads this package in every run.
+``plugin``. Each part is imported when it is first used: pytest loads this package in every run. PYTEST_DONT_REWRITE
 """
 
 from __future__ import annotations
@@ -12,14 +12,18 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from .clock import Clock
     from .cluster import Cluster
-    from .in_process import InProcess, async_client, client
+    from .in_process import AsyncConnection, AsyncRedis, Connection, InProcess, Redis, async_client, client
     from .server import Server, ServerFault
     from .simulation import Simulation, simulate
 
 _MODULES: Final = {
+    "AsyncConnection": "in_process",
+    "AsyncRedis": "in_process",
     "Clock": "clock",
     "Cluster": "cluster",
+    "Connection": "in_process",
     "InProcess": "in_process",
+    "Redis": "in_process",
     "Server": "server",
     "ServerFault": "server",
     "Simulation": "simulation",
@@ -29,9 +33,13 @@ _MODULES: Final = {
 }
 
 __all__ = [
+    "AsyncConnection",
+    "AsyncRedis",
     "Clock",
     "Cluster",
+    "Connection",
     "InProcess",
+    "Redis",
     "Server",
     "ServerFault",
     "Simulation",

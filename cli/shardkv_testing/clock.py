@@ -7,10 +7,19 @@ from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
 
-class Clock:
-    """Time never runs backwards here: keys that have expired cannot come back."""
+def monotonic() -> float:
+    """Real seconds for timeouts, from a clock that freezegun and time-machine leave running."""
+    return time.clock_gettime(time.CLOCK_MONOTONIC)
 
-    def __init__(self, source: Callable[[], float] = time.time) -> None:
+
+def _system_time() -> float:
+    return time.time()  # looked up at each call, so that the engine follows a test that patches it
+
+
+class Clock:
+    """It follows its source, and can be advanced or stopped but not turned back."""
+
+    def __init__(self, source: Callable[[], float] = _system_time) -> None:
         """``source`` gives Unix seconds."""
         self._source = source
         self._ahead = 0.0  #: seconds before ``source``
@@ -36,6 +45,11 @@ class Clock:
     def frozen(self) -> bool:
         """Whether it stands still."""
         return self._frozen is not None
+
+    @property
+    def manual(self) -> bool:
+        """Whether timeouts follow this clock alone and ignore real time: it is frozen, or has a source of its own."""
+        return self._frozen is not None or self._source is not _system_time
 
     def advance(self, span: timedelta | float = 0, /, **units: float) -> None:
         """Move on by a span, in seconds or in units that ``timedelta`` knows: ``advance(minutes=2)``. Raises ValueError

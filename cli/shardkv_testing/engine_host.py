@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import secrets
 import time
 from collections import deque
 from collections.abc import Callable, Mapping
 from random import Random
-from threading import Condition, RLock
+from threading import Condition, Event, RLock, Thread
 from typing import TYPE_CHECKING, Final
 
 from shardkv.commands.context.world import Facts
@@ -20,17 +21,22 @@ from shardkv.errors import ReplyError
 from shardkv.resp.encoder import encode
 from shardkv.resp.parser import RequestParser
 
-from .clock import Clock
+from .clock import Clock, monotonic
 from .lone_cluster import LoneCluster
 from .options import words_of
+from .timeouts import RealTimeouts
 
 if TYPE_CHECKING:
     from shardkv.commands.context.session import Session
 
 #: How often somebody who waits looks for what time has brought: expired keys, and the events of them.
 LOOK_SECONDS: Final = 0.05
+#: The same for the timer thread, which looks on behalf of clients that poll.
+TIMER_SECONDS: Final = 0.02
 #: One step of the expire cycle.
 EXPIRE_SECONDS: Final = 0.001
+#: After a jump of at least this length the step may take as long, so that DBSIZE and events are up to date.
+CATCH_UP_SECONDS: Final = 1.0
 #: How many of the last lines of its log are kept.
 LOG_LINES: Final = 1000
 
@@ -47,6 +53,13 @@ class Client:
         self.came = came
         self.unread: deque[bytes] = deque()
         self.ended = False
+        self.polls = False  #: it waits in an event loop or on a descriptor, not in ``EngineHost.wait``
+
+    @property
+    def needs_timer(self) -> bool:
+        """Whether time alone may bring it a reply, which it would not come to look for."""
+        session = self.session
+        return self.polls and bool(session.held or session.subscribed or session.tracking is not None)
 
 
 class EngineHost:
@@ -55,7 +68,8 @@ class EngineHost:
     def __init__(self, clock: Clock, seed: int, options: Mapping[str, object]) -> None:
         """``seed`` decides what is random (SPOP). ``options`` are those of a node. Raises ConfigFault for others."""
         self.clock = clock
-        self._process = os.getpid()
+        self.process = os.getpid()
+        self.reachable = True
         self.lock = RLock()
         self.news = Condition(self.lock)  #: somebody has something to read
         self.probe = secrets.token_bytes(16)
@@ -63,7 +77,10 @@ class EngineHost:
         self._lines = list(cmdline.parse(words_of(options)).lines)
         self.clients: dict[Session, Client] = {}
         self._seed = seed
-        self._expire_at = 0
+        self._expired_at = 0  #: when the expire cycle last ran
+        self._timer: Thread | None = None
+        self._running = False  #: the thread that holds the lock is inside the engine
+        self._leaving: list[Client] = []  #: closed meanwhile, by the garbage collector or a signal handler
         self._begin()
         clock.changed = self.moved
 
@@ -71,7 +88,8 @@ class EngineHost:
         config = Config()
         config.load(self._lines)
         self._world = _World(self)
-        self.engine = self._world.engine = Engine(config, self._world, Random(self._seed), time.perf_counter)
+        self.engine = self._world.engine = Engine(config, self._world, Random(self._seed), monotonic)
+        self._timeouts = RealTimeouts(self.engine)
         self.engine.begin(self.clock.milliseconds)
         if config.cluster_enabled:
             LoneCluster(self.engine, self.clock, self._seed)
@@ -81,9 +99,9 @@ class EngineHost:
         """As if it were new: no clients, no keys, no scripts, the options of the start. What has been done to more than
         keys costs a new engine."""
         with self.lock:
-            for client in list(self.clients.values()):
-                self.disconnect(client)
-            self._expire_at = 0
+            self.set_reachable(False)
+            self.reachable = True
+            self._expired_at = 0
             self.log.clear()
             if settings_made() != self._settings:
                 self._begin()
@@ -98,10 +116,30 @@ class EngineHost:
 
     # ---- clients
 
-    def connect(self, came: Callable[[], None]) -> Client:
-        """A new client. Raises ConnectionRefusedError in another process."""
-        self._refuse_forks()
+    @property
+    def forked(self) -> bool:
+        """Whether this is a forked process's copy, which must not be used."""
+        return os.getpid() != self.process
+
+    @property
+    def has_logins(self) -> bool:
+        """Whether a password or a user has been configured."""
+        users = self.engine.access.users
+        return not users.default.lets_everybody_in or any(user is not users.default for user in users)
+
+    def set_reachable(self, reachable: bool) -> None:
+        """End an outage, or begin one, which closes all connections."""
         with self.lock:
+            self.reachable = reachable
+            if not reachable:
+                for client in list(self.clients.values()):
+                    self.disconnect(client)
+
+    def connect(self, came: Callable[[], None]) -> Client:
+        """A new client. Raises ConnectionRefusedError during an outage."""
+        with self.lock:
+            if not self.reachable:
+                raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused (the engine's connected is False)")
             self.engine.begin(self.clock.milliseconds)
             number = self.engine.next_session
             session = self.engine.open(address=f"127.0.0.1:{number}", local_address="127.0.0.1:0")
@@ -109,45 +147,59 @@ class EngineHost:
             return client
 
     def disconnect(self, client: Client) -> None:
-        """It is gone, or thrown out."""
-        if os.getpid() != self._process:
+        """A client has closed its connection."""
+        if self.forked or client.ended:
             return
         with self.lock:
-            if self.clients.pop(client.session, None) is not None:
-                self.engine.leave(client.session)
-                client.ended = True
-                client.came()
-                self._settle()
+            if self._running:
+                self._leaving.append(client)
+            else:
+                self._run(self.drop, client)
 
-    def _refuse_forks(self) -> None:
-        """What a forked process writes would be seen by nobody else."""
-        if os.getpid() != self._process:
-            raise ConnectionRefusedError(
-                f"the engine is in process {self._process}, which has forked this one: processes share a shardkv.Server"
-            )
+    def drop(self, client: Client) -> None:
+        """End a connection from inside the engine."""
+        if self.clients.pop(client.session, None) is not None:
+            self.engine.leave(client.session)
+            client.ended = True
+            client.came()
 
     def receive(self, client: Client, data: bytes) -> None:
-        """Carry out what a client has sent. Raises BrokenPipeError if its connection has ended, and
-        ConnectionRefusedError in another process."""
-        self._refuse_forks()
+        """Run what a client has sent. Raises BrokenPipeError if its connection has ended or is another process's."""
+        if self.forked:
+            raise BrokenPipeError(errno.EPIPE, "the connection belongs to the parent process")
         with self.lock:
             if client.ended:
-                raise BrokenPipeError("the connection has been closed by the engine")
-            self._pass_time()
-            session, parser, engine = client.session, client.parser, self.engine
-            requests = parser.feed(data)
+                raise BrokenPipeError(errno.EPIPE, "the connection has been closed by the engine")
+            self._run(self._execute, client, data)
+            self.keep_time_for(client)
+
+    def _run(self, work: Callable[..., None], *arguments: object) -> None:
+        """Enter the engine and hand out the replies. The caller holds the lock."""
+        outer, self._running = self._running, True
+        try:
+            work(*arguments)
+            self._settle()
+            while self._leaving and not outer:
+                self.drop(self._leaving.pop())
+                self._settle()
+        finally:
+            self._running = outer
+
+    def _execute(self, client: Client, data: bytes) -> None:
+        self._pass_time()
+        session, parser, engine = client.session, client.parser, self.engine
+        requests = parser.feed(data)
+        if requests:
+            engine.run(session, requests)
+        while not parser.authenticated and session.authenticated:
+            parser.authenticated = True
+            requests = parser.feed(b"")
             if requests:
                 engine.run(session, requests)
-            while not parser.authenticated and session.authenticated:
-                parser.authenticated = True
-                requests = parser.feed(b"")
-                if requests:
-                    engine.run(session, requests)
-            if parser.fault is not None:
-                session.out.append(encode(ReplyError(f"ERR {parser.fault}"), session.resp3))
-                session.close_after_reply = True
-            self._world.woken[session] = None
-            self._settle()
+        if parser.fault is not None:
+            session.out.append(encode(ReplyError(f"ERR {parser.fault}"), session.resp3))
+            session.close_after_reply = True
+        self._world.woken[session] = None
 
     def _settle(self) -> None:
         """Go on with whoever was woken, and hand replies out."""
@@ -163,6 +215,7 @@ class EngineHost:
             client = self.clients.get(session)
             if client is None:
                 continue
+            self._timeouts.track(session)
             if session.out:
                 client.unread.append(b"".join(session.out))
                 session.out.clear()
@@ -177,25 +230,45 @@ class EngineHost:
     def moved(self) -> None:
         """The clock was moved: what is over by now ends, and those who wait look again."""
         with self.lock:
-            self._expire_at = 0
-            self.look(EXPIRE_SECONDS * 1000)
+            self._expired_at = 0
+            self._timeouts = RealTimeouts(self.engine)
+            self.look()
+            for session in list(self.clients):
+                self._timeouts.track(session)
             self.news.notify_all()
 
-    def look(self, seconds: float = EXPIRE_SECONDS) -> None:
-        """See what time has brought. ``seconds``: how long to look for expired keys at most."""
+    def look(self) -> None:
+        """See what time has brought."""
         with self.lock:
-            self._pass_time(seconds)
-            self._settle()
+            self._run(self._pass_time)
 
-    def _pass_time(self, seconds: float = EXPIRE_SECONDS) -> None:
+    def _pass_time(self) -> None:
         engine, now = self.engine, self.clock.milliseconds
         deadline = engine.deadline
         if deadline is not None and now >= deadline:
             engine.tick(now)
-        if now >= self._expire_at:
-            engine.expiring.step(now, seconds)
-            self._expire_at = now + int(1000 / engine.config.hz)
+        elapsed = abs(now - self._expired_at) / 1000  # a patched time may jump back
+        if elapsed * engine.config.hz >= 1:
+            engine.expiring.step(now, CATCH_UP_SECONDS if elapsed >= CATCH_UP_SECONDS else EXPIRE_SECONDS)
+            self._expired_at = now
         engine.begin(now)
+        if not self.clock.manual:
+            self._timeouts.expire()
+
+    def keep_time_for(self, client: Client) -> None:
+        """Start the timer thread if a client needs it. The caller holds the lock."""
+        if self._timer is None and client.needs_timer:
+            self._timer = Thread(target=self._keep_time, name="shardkv clock", daemon=True)
+            self._timer.start()
+
+    def _keep_time(self) -> None:
+        pause = Event()  # tests mock time.sleep
+        while not pause.wait(TIMER_SECONDS):
+            with self.lock:
+                if not any(client.needs_timer for client in list(self.clients.values())):
+                    self._timer = None
+                    return
+                self.look()
 
     def wait(self, seconds: float | None) -> None:
         """Let others work until there is news, for so long at most (None: until time itself may have brought some)."""
@@ -254,7 +327,7 @@ class _World(NoWorld):
         """The session ends."""
         client = self._host.clients.get(session)
         if client is not None:
-            self._host.disconnect(client)
+            self._host.drop(client)
 
     def save(self) -> None:
         """There is no disk that could be asked: SAVE and BGSAVE note that a snapshot has been made, and make none."""

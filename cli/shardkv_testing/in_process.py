@@ -2,20 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
-from typing import Any
+import asyncio
+from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager
+from typing import Any, Final, Self
 
 import redis
 import redis.asyncio
+import redis.asyncio.client
 import redis.asyncio.connection
+import redis.client
 import redis.connection
+from redis import ConnectionPool
+from redis.asyncio import ConnectionPool as AsyncConnectionPool
 from redis.cluster import RedisCluster
 
+from . import arguments as redis_arguments
+from . import forks
 from .clock import Clock
 from .engine_host import EngineHost
-from .sockets import EngineSocket, can_read
-from .streams import open_stream
+from .listener import listen
+from .options import node_options
+from .redirect import close_stream, open_socket, open_stream, redirect
+from .sockets import can_read
+
+_BY_ADDRESS: Final[dict[str, InProcess]] = {}
 
 
 class InProcess:
@@ -24,148 +35,218 @@ class InProcess:
     def __init__(self, *, clock: Clock | None = None, seed: int = 0, **options: object) -> None:
         """``seed`` decides what is random (SPOP, RANDOMKEY). Raises ConfigFault for a bad option."""
         self.clock = clock or Clock()
-        self._host = EngineHost(self.clock, seed, options)
+        self._host = EngineHost(self.clock, seed, node_options(options))
+        self._connection_classes: dict[type, type] = {}
+        forks.share(self._host)
+
+    def __deepcopy__(self, memo: object) -> Self:
+        """A copy of settings that name an engine names the same engine."""
+        return self
+
+    @staticmethod
+    def at(address: str = "localhost:6379") -> InProcess:
+        """The engine that ``shardkv.Redis`` and ``shardkv.Connection`` use for a ``host:port`` or a socket path."""
+        return _BY_ADDRESS.get(address) or _BY_ADDRESS.setdefault(address, InProcess())
 
     @property
     def log(self) -> list[str]:
         """The last lines of its log."""
         return list(self._host.log)
 
-    def client(self, **arguments: Any) -> InProcessRedis:
-        """A ``redis.Redis``. ``arguments`` are redis-py's: ``decode_responses=True``, ``db=1`` ..."""
-        return InProcessRedis(self, **arguments)
+    @property
+    def connected(self) -> bool:
+        """Set it to False for an outage: connections are closed and new ones refused. The data stay."""
+        return self._host.reachable
 
-    def async_client(self, **arguments: Any) -> InProcessAsyncRedis:
+    @connected.setter
+    def connected(self, connected: bool) -> None:
+        self._host.set_reachable(connected)
+
+    def client(self, **arguments: Any) -> Redis:
+        """A ``redis.Redis``. ``arguments`` are redis-py's: ``decode_responses=True``, ``db=1`` ..."""
+        return Redis(self, **arguments)
+
+    def async_client(self, **arguments: Any) -> AsyncRedis:
         """A ``redis.asyncio.Redis`` of the same engine."""
-        return InProcessAsyncRedis(self, **arguments)
+        return AsyncRedis(self, **arguments)
 
     def cluster_client(self, **arguments: Any) -> RedisCluster:
         """A ``RedisCluster`` that finds one node with all slots: keys of one request have to share a slot, as in any
         cluster. The engine needs ``cluster_enabled=True``."""
-        host = self._host
+        connection_class = self._bound(Connection)
 
         class Pool(redis.ConnectionPool):
             """Connects to the engine, whatever the address."""
 
             def __init__(self, **others: Any) -> None:
-                others["connection_class"] = _connection_class(host)
+                others["connection_class"] = connection_class
                 super().__init__(**others)
 
         # With a URL all versions of redis-py use the pool.
         return RedisCluster(url="redis://127.0.0.1:6379", connection_pool_class=Pool, **arguments)
 
     def reset(self) -> None:
-        """As new: without clients, keys and scripts, with the options and the clock of the start."""
+        """As new: connected, without clients, keys and scripts, with the options and the clock of the start."""
         self.clock.reset()
         self._host.reset()
 
-    @contextmanager
-    def redirect(self, *addresses: str) -> Iterator[None]:
-        """Have redis-py connect here while this lasts, whoever makes the client: connections to ``addresses``
-        (``"cache:6379"``), or all without any. Connections made before stay as they are."""
-        chosen = frozenset(addresses)
-        host = self._host
+    def redirect(self, *addresses: str) -> AbstractContextManager[None]:
+        """Inside the block, new connections of redis-py to ``addresses`` (``"cache:6379"``) reach this engine. Without
+        addresses all do, except those to a ``Server`` or a ``Cluster``. Open connections stay as they are."""
+        return redirect(self._host, addresses)
 
-        def here(connection: Any) -> bool:
-            return not chosen or f"{getattr(connection, 'host', '')}:{getattr(connection, 'port', '')}" in chosen
+    def listen(self, port: int = 0) -> AbstractContextManager[int]:
+        """Inside the block, also serve a TCP port of 127.0.0.1 (0: a free one): ``with server.listen() as port``."""
+        return listen(self._host, port)
 
-        undo: list[tuple[type, str, Any]] = []
-
-        def put(owner: Any, name: str, value: Any) -> None:
-            undo.append((owner, name, owner.__dict__.get(name)))
-            setattr(owner, name, value)
-
-        def patch(owner: Any) -> None:
-            connect = owner._connect
-
-            def connect_here(connection: Any) -> Any:
-                return EngineSocket(host, connection.socket_timeout) if here(connection) else connect(connection)
-
-            put(owner, "_connect", connect_here)
-
-        def patch_async(owner: Any) -> None:
-            connect = owner._connect
-
-            async def connect_here(connection: Any) -> None:
-                if here(connection):
-                    connection._reader, connection._writer = open_stream(host)
-                else:
-                    await connect(connection)
-
-            put(owner, "_connect", connect_here)
-
-        connections = redis.connection
-        for owner in (connections.Connection, connections.SSLConnection, connections.UnixDomainSocketConnection):
-            patch(owner)
-        check = connections.AbstractConnection.can_read
-        put(
-            connections.AbstractConnection,
-            "can_read",
-            lambda connection, timeout=0: can_read(connection, timeout, lambda t: check(connection, t)),
-        )
-        aside = redis.asyncio.connection
-        for async_owner in (aside.Connection, aside.UnixDomainSocketConnection):
-            patch_async(async_owner)
-        try:
-            yield
-        finally:
-            for owner, name, value in reversed(undo):
-                if value is None:
-                    delattr(owner, name)
-                else:
-                    setattr(owner, name, value)
+    def _bound(self, base: type) -> type:
+        """A connection class for this engine. Libraries copy the arguments of a pool, so the engine is not one."""
+        if base not in self._connection_classes:
+            self._connection_classes[base] = type(base.__name__, (base,), {"server": self})
+        return self._connection_classes[base]
 
 
-class InProcessRedis(redis.Redis):
-    """A ``redis.Redis`` like any other, but for where its requests go. ``server`` is the engine, ``clock`` its
-    clock."""
+class _EngineConnection:
+    """What both connection classes share: which engine they connect to."""
 
-    def __init__(self, server: InProcess, **arguments: Any) -> None:
-        kind = _connection_class(server._host)
-        super().__init__(connection_pool=redis.ConnectionPool(connection_class=kind, **arguments))
-        self.auto_close_connection_pool = True
-        self.server = server
-        self.clock = server.clock
+    server: InProcess
 
-
-class InProcessAsyncRedis(redis.asyncio.Redis):
-    """The same for asyncio."""
-
-    def __init__(self, server: InProcess, **arguments: Any) -> None:
-        kind = type("EngineConnection", (_AsyncConnection,), {"engine_host": server._host})
-        super().__init__(connection_pool=redis.asyncio.ConnectionPool(connection_class=kind, **arguments))
-        self.auto_close_connection_pool = True
-        self.server = server
-        self.clock = server.clock
+    def __init__(self, server: InProcess | None = None, **arguments: Any) -> None:
+        arguments = redis_arguments.with_defaults(arguments)
+        self.server = server or getattr(self, "server", None) or _implicit_engine(arguments)
+        super().__init__(**redis_arguments.without_transport(arguments))
 
 
-def client(**arguments: Any) -> InProcessRedis:
-    """A ``redis.Redis`` on a new engine in this process; ``arguments`` are redis-py's. ``client().server`` makes more
-    clients of the same engine."""
-    return InProcess().client(**arguments)
-
-
-def async_client(**arguments: Any) -> InProcessAsyncRedis:
-    """The same for asyncio."""
-    return InProcess().async_client(**arguments)
-
-
-class _Connection(redis.Connection):
-    engine_host: EngineHost
+class Connection(_EngineConnection, redis.Connection):
+    """A ``connection_class`` for redis-py's pools. It connects to ``server``, or else to the engine of its address."""
 
     def _connect(self) -> Any:
-        return EngineSocket(self.engine_host, self.socket_timeout)
+        return open_socket(self.server._host, self)
 
     def can_read(self, timeout: float | None = 0) -> bool:
         return can_read(self, timeout, super().can_read)
 
 
-class _AsyncConnection(redis.asyncio.Connection):
-    engine_host: EngineHost
+class AsyncConnection(_EngineConnection, redis.asyncio.Connection):
+    """The same for asyncio."""
 
     async def _connect(self) -> None:
-        self._reader, self._writer = open_stream(self.engine_host)
+        await open_stream(self.server._host, self)
+
+    def __del__(self, _warnings: Any = None) -> None:
+        close_stream(self)
 
 
-def _connection_class(host: EngineHost) -> type[redis.Connection]:
-    return type("EngineConnection", (_Connection,), {"engine_host": host})
+class Redis(redis.client.Redis):
+    """A ``redis.Redis`` on an engine in this process, with the same arguments. The engine is ``server``, or else the
+    one of the given address (``InProcess.at``), or else a new one."""
+
+    server: InProcess
+    clock: Clock
+
+    def __init__(self, *positional: Any, **arguments: Any) -> None:
+        if positional and isinstance(positional[0], InProcess):
+            arguments["server"], positional = positional[0], positional[1:]
+        if positional:
+            arguments = dict(**dict(zip(redis_arguments.parameters(Redis), positional, strict=False)), **arguments)
+        prepared = _prepare(self, arguments, ConnectionPool, Connection)
+        super().__init__(**prepared)
+        self.auto_close_connection_pool = prepared["connection_pool"] is not arguments.get("connection_pool")
+
+    @classmethod
+    def from_url(cls, url: str, **arguments: Any) -> Self:
+        """A client of the engine of the URL's address, or of ``server``."""
+        parse_url: Callable[[str], dict[str, Any]] = redis.connection.parse_url
+        return cls(**redis_arguments.with_defaults(arguments | parse_url(url)))
+
+
+class AsyncRedis(redis.asyncio.client.Redis):
+    """The same for asyncio. It may be used in one event loop after another, and need not be closed."""
+
+    server: InProcess
+    clock: Clock
+
+    def __init__(self, server: InProcess | None = None, **arguments: Any) -> None:
+        arguments["server"] = server
+        prepared = _prepare(self, arguments, AsyncConnectionPool, AsyncConnection)
+        super().__init__(**prepared)
+        self._single_conn_lock = _AnyLoopLock()
+        if prepared["connection_pool"] is not arguments.get("connection_pool"):
+            self.auto_close_connection_pool = True
+            self.connection_pool._lock = _AnyLoopLock()
+
+    @classmethod
+    def from_url(cls, url: str, **arguments: Any) -> Self:  # type: ignore[override]  # the rest are keywords here
+        """A client of the engine of the URL's address, or of ``server``."""
+        return cls(**redis_arguments.with_defaults({**arguments, **redis.asyncio.connection.parse_url(url)}))
+
+    def __del__(self, *_: Any, **__: Any) -> None:
+        """There is no socket to warn about."""
+
+
+class _AnyLoopLock(asyncio.Lock):
+    """A lock that does not stay bound to the first event loop in which a task waited for it."""
+
+    def _get_loop(self) -> asyncio.AbstractEventLoop:
+        return asyncio.get_running_loop()
+
+
+InProcessRedis = Redis
+InProcessAsyncRedis = AsyncRedis
+
+
+def client(*, modules: str | Iterable[str] = (), loadmodule: str | Iterable[str] = (), **arguments: Any) -> Redis:
+    """A ``redis.Redis`` on a new engine in this process; ``arguments`` are redis-py's. ``modules`` (or ``loadmodule``)
+    names modules to load. ``client().server`` makes more clients of the same engine."""
+    return Redis(**_on_new_engine(arguments, modules=modules, loadmodule=loadmodule))
+
+
+def async_client(
+    *, modules: str | Iterable[str] = (), loadmodule: str | Iterable[str] = (), **arguments: Any
+) -> AsyncRedis:
+    """The same for asyncio."""
+    return AsyncRedis(**_on_new_engine(arguments, modules=modules, loadmodule=loadmodule))
+
+
+def _on_new_engine(arguments: dict[str, Any], **options: Any) -> dict[str, Any]:
+    if "server" in arguments:
+        raise TypeError("this function makes a new engine; for an existing one use server.client(...)")
+    _drop_credentials(arguments)
+    return arguments | {"server": InProcess(**options)}
+
+
+def _implicit_engine(arguments: dict[str, Any]) -> InProcess:
+    """The engine for a client that names none. Credentials are taken out of ``arguments`` if it has no use for them."""
+    address = redis_arguments.address(arguments)
+    server = InProcess() if address is None else InProcess.at(address)
+    if not server._host.has_logins:
+        _drop_credentials(arguments)
+    return server
+
+
+def _drop_credentials(arguments: dict[str, Any]) -> None:
+    """An application's settings hold those of its real server, which an engine without users would refuse."""
+    for name in ("username", "password", "credential_provider"):
+        arguments.pop(name, None)
+
+
+def _prepare(
+    owner: Redis | AsyncRedis, arguments: dict[str, Any], pool_class: type, connection: type
+) -> dict[str, Any]:
+    """Choose the engine of a client, and return the arguments for its base class."""
+    server = arguments.pop("server", None) or getattr(owner, "server", None)
+    if not isinstance(server, InProcess | None):
+        raise TypeError(f"server must be a shardkv.InProcess, not {type(server).__name__}")
+    connected = arguments.pop("connected", True)
+    redis_arguments.check(arguments, type(owner), pool_class, connection)
+    pool = arguments.get("connection_pool")
+    settings = arguments if pool is None else redis_arguments.with_defaults(pool.connection_kwargs)
+    if pool is not None and issubclass(pool.connection_class, connection):
+        server = settings.get("server") or getattr(pool.connection_class, "server", None) or _implicit_engine(settings)
+    else:  # a pool of real connections only lends its settings
+        server = server or _implicit_engine(settings)
+        pool = pool_class(connection_class=server._bound(connection), **redis_arguments.for_pool(settings))
+    if not connected:
+        server.connected = False
+    owner.server, owner.clock = server, server.clock
+    return redis_arguments.for_client(arguments) | {"connection_pool": pool}

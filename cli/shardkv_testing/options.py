@@ -2,7 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+
+
+def node_options(options: Mapping[str, object]) -> dict[str, object]:
+    """The options under a node's names. ``modules`` and ``loadmodule`` both take one name or several."""
+    named = {name.replace("_", "-"): value for name, value in options.items()}
+    modules: list[object] = []
+    for spelling in ("loadmodule", "modules"):
+        given = named.pop(spelling, None) or ()
+        modules += given if isinstance(given, Iterable) and not isinstance(given, str) else [given]
+    if modules:
+        named["loadmodule"] = list(dict.fromkeys(modules))
+    return named
 
 
 def words_of(options: Mapping[str, object]) -> list[str]:

@@ -2,19 +2,24 @@
 
 Loaded in every run of pytest where shardkv is installed, so it imports nothing before a test asks for a fixture.
 Servers are kept for the next test that wants the same, wiped; what a test has killed or reconfigured is replaced.
+
+PYTEST_DONT_REWRITE
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from importlib.machinery import ModuleSpec, PathFinder
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 import pytest
 
 if TYPE_CHECKING:
     from .cluster import Cluster
-    from .in_process import InProcess, InProcessRedis
+    from .in_process import InProcess, Redis
     from .server import Server, Started
 
 #: Fixtures that start processes: the one that forks them gets ready while other tests run.
@@ -23,6 +28,18 @@ _WITH_PROCESSES: Final = frozenset({"shardkv_server", "shardkv_cluster", "shardk
 LOG_TAIL: Final = 4000
 Kept = TypeVar("Kept", bound="Started")
 _POOL: Final = pytest.StashKey["Pool"]()
+_ENGINES: Final = pytest.StashKey["Engines"]()
+_PACKAGES: Final = frozenset({"shardkv", "shardkv_node", "shardkv_cli", "shardkv_testing"})
+
+
+class _PlainImports:
+    """Finds shardkv's modules before pytest's import hook does. That hook rewrites the assertions of every package
+    that comes with a plugin, and would compile the whole engine again instead of using its bytecode."""
+
+    @staticmethod
+    def find_spec(name: str, path: Sequence[str] | None = None, target: object = None) -> ModuleSpec | None:
+        spec = PathFinder.find_spec(name, path) if name.partition(".")[0] in _PACKAGES else None
+        return spec if spec is not None and spec.loader is not None else None
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -37,6 +54,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
     group.addoption("--shardkv-shards", type=int, metavar="N", help="primaries of shardkv_cluster (3)")
     group.addoption("--shardkv-replicas", type=int, metavar="N", help="replicas of each of them (1)")
+    redirect = "for the whole run, connect redis-py to an engine in this process: all, or HOST:PORT ..."
+    listen = "for the whole run, serve that engine on this port of 127.0.0.1, for subprocesses"
+    group.addoption("--shardkv-redirect", metavar="ADDRESSES", help=redirect)
+    group.addoption("--shardkv-listen", metavar="PORT", help=listen)
+    parser.addini("shardkv_redirect", redirect)
+    parser.addini("shardkv_listen", listen)
     parser.addini("shardkv_options", "options of every node, a line each: maxmemory=10mb", type="linelist")
     parser.addini("shardkv_shards", "primaries of shardkv_cluster", default="3")
     parser.addini("shardkv_replicas", "replicas of each of them", default="1")
@@ -45,12 +68,51 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
+    """Get ready before a conftest.py or another plugin imports the code under test."""
+    _begin_run(early_config, early_config.known_args_namespace)
+
+
+def _begin_run(config: pytest.Config, flags: Any) -> None:
+    cleanup = ExitStack()
+    config.add_cleanup(cleanup.close)
+    sys.meta_path.insert(0, _PlainImports)
+    cleanup.callback(sys.meta_path.remove, _PlainImports)
+    engines = config.stash[_ENGINES] = Engines()
+    addresses = (flags.shardkv_redirect or config.getini("shardkv_redirect")).split()
+    port = flags.shardkv_listen or config.getini("shardkv_listen")
+    if not (addresses or port):
+        return
+    from shardkv.config import ConfigFault
+
+    try:
+        server = cleanup.enter_context(engines.hold(_run_options(config, flags)))
+        if addresses:
+            cleanup.enter_context(server.redirect(*(() if addresses == ["all"] else addresses)))
+        if port:
+            if not (port.isdecimal() and 0 < int(port) < 1 << 16):
+                raise ValueError(f"shardkv_listen takes a port from 1 to 65535, not {port!r}")
+            cleanup.enter_context(server.listen(int(port)))
+    except (ConfigFault, ModuleNotFoundError, OSError, ValueError) as fault:
+        raise pytest.UsageError(f"shardkv: {fault}") from None
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Declare the marker."""
     config.addinivalue_line(
         "markers", "shardkv(shards=3, replicas=1, **options): what the nodes of this test are started with"
     )
     config.stash[_POOL] = Pool()
+    if _ENGINES not in config.stash:  # loaded late, by pytest_plugins of a conftest.py
+        _begin_run(config, config.option)
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Begin a redirect that outlasts a test before other fixtures of its scope, such as ``setUpClass``."""
+    if config.getini("shardkv_scope") != "function":
+        for item in items:
+            getattr(item, "fixturenames", []).sort(key=lambda name: name != "shardkv_redirect")
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
@@ -69,15 +131,14 @@ def pytest_unconfigure(config: pytest.Config) -> None:
         config.stash[_POOL].close()
 
 
-@pytest.hookimpl(wrapper=True)
+@pytest.hookimpl(hookwrapper=True)  # wrapper=True needs pluggy 1.2
 def pytest_runtest_makereport(item: pytest.Item) -> Any:
     """Show the logs of a failed test's nodes."""
-    report = yield
+    report = (yield).get_result()
     if report.failed and report.when != "teardown":
         for started in item.config.stash[_POOL].lent:
             for node in getattr(started, "nodes", [started]):
                 report.sections.append((f"log of the node on port {node.port}", node.log[-LOG_TAIL:]))
-    return report
 
 
 class Pool:
@@ -115,60 +176,92 @@ class Pool:
             self._idle.clear()
 
 
+class Engines:
+    """The engines in this process, by their options. Tests use them one after the other."""
+
+    def __init__(self) -> None:
+        self._engines: dict[str, InProcess] = {}
+        self._holders: Counter[str] = Counter()
+
+    @contextmanager
+    def hold(self, options: dict[str, Any], *, isolated: bool = False) -> Iterator[InProcess]:
+        """An engine, which is reset when its last holder is done. ``isolated``: it is reset before and after this use
+        even if there are other holders."""
+        from . import InProcess
+
+        key = repr(sorted(options.items()))
+        if key not in self._engines:
+            self._engines[key] = InProcess(**options)
+        server = self._engines[key]
+        if isolated and self._holders[key]:
+            server.reset()
+        self._holders[key] += 1
+        try:
+            yield server
+        finally:
+            self._holders[key] -= 1
+            if isolated or not self._holders[key]:
+                server.reset()
+
+
 def _scope(fixture_name: str, config: pytest.Config) -> Any:
     return str(config.getini("shardkv_scope"))
 
 
-def _options(request: pytest.FixtureRequest, given: dict[str, Any]) -> dict[str, Any]:
-    """The options of the ini file, the command line, the test's marks and the call; the last word wins."""
-    config = request.config
+def _run_options(config: pytest.Config, flags: Any) -> dict[str, Any]:
+    """The options of the ini file and the command line."""
     options: dict[str, Any] = {}
-    for line in [*config.getini("shardkv_options"), *config.getoption("--shardkv-option")]:
+    for line in [*config.getini("shardkv_options"), *flags.shardkv_option]:
         name, equals, value = line.partition("=")
         if not equals:
             raise pytest.UsageError(f"an option of shardkv has the form NAME=VALUE, not {line!r}")
-        options[name.strip().replace("-", "_")] = value.strip()
+        options = _merged(options, {name.strip(): value.strip()})
+    return options
+
+
+def _options(request: pytest.FixtureRequest, given: dict[str, Any]) -> dict[str, Any]:
+    """The options of the run, the test's marks and the call."""
+    options = _run_options(request.config, request.config.option)
     for mark in reversed(list(request.node.iter_markers("shardkv"))):
-        options |= mark.kwargs
-    return options | given
+        options = _merged(options, dict(mark.kwargs))
+    return _merged(options, given)
+
+
+def _merged(earlier: dict[str, Any], later: dict[str, Any]) -> dict[str, Any]:
+    """The later value of an option wins, but modules add up."""
+    from .options import node_options
+
+    later = node_options(later)
+    modules = later.pop("loadmodule", ())
+    return node_options({**earlier, **later, "modules": modules})
 
 
 def _sizes(request: pytest.FixtureRequest) -> dict[str, int]:
     config = request.config
-    return {
-        name: int(config.getoption(f"--shardkv-{name}") or config.getini(f"shardkv_{name}"))
-        for name in ("shards", "replicas")
-    }
-
-
-@pytest.fixture(scope="session")
-def _shardkv_engines() -> dict[str, InProcess]:
-    """The engines in this process, by their options: each is used by one test after the other."""
-    return {}
+    flags = {name: config.getoption(f"--shardkv-{name}") for name in ("shards", "replicas")}
+    return {name: int(config.getini(f"shardkv_{name}") if flag is None else flag) for name, flag in flags.items()}
 
 
 @pytest.fixture
-def shardkv(request: pytest.FixtureRequest, _shardkv_engines: dict[str, InProcess]) -> Iterator[InProcessRedis]:
-    """A redis-py client on an engine in this process: no socket, no server. ``shardkv.clock.advance(minutes=2)`` moves
-    its time, ``shardkv.server.client()`` makes another client."""
-    from .in_process import InProcess
-
-    options = _options(request, {})
-    key = repr(sorted(options.items()))
-    server = _shardkv_engines.get(key)
-    if server is None:
-        server = _shardkv_engines[key] = InProcess(**options)
-    with server.client() as client:
+def shardkv(request: pytest.FixtureRequest) -> Iterator[Redis]:
+    """A redis-py client on an empty engine in this process: no socket, no server. ``shardkv.clock.advance(minutes=2)``
+    moves its time, ``shardkv.server.client()`` makes another client."""
+    with request.config.stash[_ENGINES].hold(_options(request, {}), isolated=True) as server, server.client() as client:
         yield client
-    server.reset()
 
 
-@pytest.fixture
-def shardkv_redirect(shardkv: InProcessRedis) -> Iterator[InProcessRedis]:
-    """The same, and every connection that redis-py makes while the test runs reaches that engine, whatever its
-    address: the code under test needs no change."""
-    with shardkv.server.redirect():
-        yield shardkv
+@pytest.fixture(scope=_scope)
+def shardkv_redirect(request: pytest.FixtureRequest) -> Iterator[Redis]:
+    """The same, and every connection that redis-py makes meanwhile reaches that engine, whatever its address: the code
+    under test needs no change. The redirect and the data last for ``shardkv_scope``."""
+    with ExitStack() as cleanup:
+        if request.scope == "function":
+            client = request.getfixturevalue("shardkv")
+        else:
+            server = cleanup.enter_context(request.config.stash[_ENGINES].hold(_options(request, {})))
+            client = cleanup.enter_context(server.client())
+        with client.server.redirect():
+            yield client
 
 
 @pytest.fixture

@@ -10,6 +10,9 @@ BUS_OFFSET: Final = 10_000
 #: Both the port and its bus port stay below 32768, where Linux begins to hand out ports to connections that leave.
 FIRST, LAST = 11_000, 22_000
 
+#: The ``host:port`` of each node that this process has started and not stopped. Redirects leave them alone.
+NODE_ADDRESSES: Final[set[str]] = set()
+
 _pick = random.SystemRandom()
 
 

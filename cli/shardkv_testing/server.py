@@ -6,6 +6,7 @@ import atexit
 import os
 import shutil
 import signal
+import sys
 import tempfile
 import time
 from abc import ABC, abstractmethod
@@ -17,8 +18,9 @@ from shardkv_cli.spawner import Spawner, SpawnFault
 
 from shardkv.errors import ReplyError
 
-from .options import words_of
-from .ports import free_port
+from .clock import monotonic
+from .options import node_options, words_of
+from .ports import NODE_ADDRESSES, free_port
 from .requests import Requests
 
 if TYPE_CHECKING:
@@ -62,10 +64,10 @@ def close_spawner() -> None:
 
 def wait_for(condition: Callable[[], object], seconds: float, what: str) -> None:
     """Look until it is so. Raises TimeoutError."""
-    until = time.monotonic() + seconds
+    until = monotonic() + seconds
     pause = 0.001
     while not condition():
-        if time.monotonic() > until:
+        if monotonic() > until:
             raise TimeoutError(f"not within {seconds:g} s: {what}")
         time.sleep(pause)
         pause = min(pause * 1.3, 0.05)
@@ -105,7 +107,7 @@ class Server(Started):
     host = "127.0.0.1"
 
     def __init__(self, *, port: int | None = None, **options: object) -> None:
-        self.options: dict[str, object] = DEFAULTS | {name.replace("_", "-"): value for name, value in options.items()}
+        self.options: dict[str, object] = DEFAULTS | node_options(options)
         self.port = port or free_port()
         self._port_is_ours = port is None
         self.folder = Path(tempfile.mkdtemp(prefix="shardkv-"))
@@ -136,14 +138,16 @@ class Server(Started):
     def begin(self) -> None:
         """Start the node and return at once. Raises ServerFault."""
         words = words_of({"port": self.port, "dir": self.folder, **self.options})
+        NODE_ADDRESSES.add(f"{self.host}:{self.port}")
         try:
-            self.pid = spawner().spawn(words, str(self.folder / "node.log"))
+            self.pid = spawner().spawn(words, str(self.folder / "node.log"), [*map(os.path.abspath, sys.path)])
         except SpawnFault as fault:
             raise ServerFault(str(fault)) from None
 
     def move(self, port: int) -> None:
         """Use another port from the next start on."""
         self.request.close()
+        NODE_ADDRESSES.discard(f"{self.host}:{self.port}")
         self.port, self.request = port, Requests(self.host, port, self.password)
 
     def ask_to_end(self) -> None:
@@ -155,6 +159,7 @@ class Server(Started):
         """End the node in order, and remove its folder."""
         self.request.close()
         self.terminate()
+        NODE_ADDRESSES.discard(f"{self.host}:{self.port}")
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def terminate(self) -> int | None:

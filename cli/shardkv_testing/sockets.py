@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import os
 import socket
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from threading import Thread
 from typing import Any, Final
 
-from .engine_host import LOOK_SECONDS, EngineHost
+from .clock import monotonic
+from .engine_host import EngineHost
 
 #: A descriptor that never has anything to read, for those who poll one though ``pending`` has told them all.
 _QUIET: Final[list[int]] = []
@@ -23,7 +22,6 @@ class EngineSocket:
         self._host = host
         self._timeout = timeout
         self._client = host.connect(self._came)
-        self._waits = 0  #: threads that wait for this client's replies
         self._pipe: tuple[int, int] | None = None  #: readable whenever there is something to read
         self._signalled = False
         self._looking = False
@@ -83,10 +81,10 @@ class EngineSocket:
         client, host = self._client, self._host
         if client.unread or client.ended:
             return True
-        until = None if seconds is None else time.monotonic() + seconds
+        until = None if seconds is None else monotonic() + seconds
         with host.lock:
             while not (client.unread or client.ended):
-                left = None if until is None else until - time.monotonic()
+                left = None if until is None else until - monotonic()
                 if left is not None and left <= 0:
                     return False
                 host.wait(left)
@@ -95,17 +93,18 @@ class EngineSocket:
     # ---- for those who poll
 
     def fileno(self) -> int:
-        """A descriptor that is readable whenever this is. From the first call on a thread of its own lets time pass for
-        the engine, since whoever polls the descriptor does not come by here."""
+        """A descriptor that is readable whenever there is something to read."""
         if self._looking:
             if not _QUIET:
                 _QUIET.extend(os.pipe())
             return _QUIET[0]
-        if self._pipe is None:
-            self._pipe = os.pipe()
-            self._show()
-            Thread(target=self._keep_time, name="shardkv clock", daemon=True).start()
-        return self._pipe[0]
+        with self._host.lock:
+            if self._pipe is None:
+                self._pipe = os.pipe()
+                self._show()
+                self._client.polls = True
+                self._host.keep_time_for(self._client)
+            return self._pipe[0]
 
     @contextmanager
     def looked_at(self) -> Iterator[None]:
@@ -115,11 +114,6 @@ class EngineSocket:
             yield
         finally:
             self._looking = False
-
-    def _keep_time(self) -> None:
-        while not self._client.ended:
-            time.sleep(LOOK_SECONDS)
-            self._host.look()
 
     def _came(self) -> None:
         self._host.news.notify_all()
@@ -167,6 +161,8 @@ class EngineSocket:
 
     def close(self) -> None:
         """The same."""
+        if self._host.forked:
+            return  # the connection is the parent's, and the lock may have been copied while held
         self._host.disconnect(self._client)
         with self._host.lock:
             pipe, self._pipe = self._pipe, None

@@ -1,108 +1,122 @@
-"""The same for asyncio: a stream reader and writer with an engine in this process behind them."""
+"""What redis.asyncio uses as the reader and writer of a connection to an engine in this process."""
 
 from __future__ import annotations
 
 import asyncio
+from asyncio import sleep  # by name: tests that mock asyncio.sleep must not see these calls
 from collections.abc import Iterable
-from threading import get_ident
-from typing import Any
+from contextlib import suppress
+from typing import Any, Self
 
-from .engine_host import LOOK_SECONDS, EngineHost
+from .engine_host import EngineHost
 
 
-class EngineTransport(asyncio.Transport):
-    """Feeds what the engine replies to a protocol. Everything happens in the loop's own thread."""
+class EngineStream:
+    """The parts of ``asyncio.StreamReader`` and ``StreamWriter`` that clients use. Unlike those it belongs to no event
+    loop: only a read that has to wait uses the loop that is running then."""
 
-    def __init__(self, host: EngineHost, protocol: asyncio.BaseProtocol, loop: asyncio.AbstractEventLoop) -> None:
-        super().__init__({"peername": ("127.0.0.1", 0)})
+    def __init__(self, host: EngineHost) -> None:
         self._host = host
-        self._protocol: Any = protocol
-        self._loop = loop
-        self._thread = get_ident()
-        self._closing = False
-        self._client = host.connect(self._came)
-        self._pacemaker: asyncio.TimerHandle | None = None
-        protocol.connection_made(self)
+        self._received = bytearray()
+        self._waiter: asyncio.Future[None] | None = None
+        self._client = host.connect(self._wake)
+        self._client.polls = True
 
-    def write(self, data: Any) -> None:
-        """Carry out the requests in ``data``."""
-        if not self._closing:
+    def __bool__(self) -> bool:
+        """False once closed, so that redis-py does not warn of an unclosed connection."""
+        return not self.is_closing()
+
+    # ---- reading
+
+    @property
+    def _buffer(self) -> bytearray:
+        """All unread replies. redis-py reads this private attribute of ``StreamReader``."""
+        unread = self._client.unread
+        while unread:
+            self._received += unread.popleft()
+        return self._received
+
+    async def read(self, size: int) -> bytes:
+        """Up to ``size`` bytes, as soon as there are any; empty at the end of the connection."""
+        await self._fill(1)
+        return self._take(size)
+
+    async def readexactly(self, size: int) -> bytes:
+        """Exactly ``size`` bytes. Raises IncompleteReadError."""
+        if not await self._fill(size):
+            raise asyncio.IncompleteReadError(self._take(size), size)
+        return self._take(size)
+
+    async def readline(self) -> bytes:
+        """One line, or the rest at the end of the connection."""
+        await self._fill(1)  # replies arrive whole
+        return self._take(self._received.find(b"\n") + 1 or len(self._received))
+
+    def _take(self, size: int) -> bytes:
+        data = bytes(self._received[:size])
+        del self._received[:size]
+        return data
+
+    async def _fill(self, size: int) -> bool:
+        """Wait until ``size`` bytes are buffered; False if the connection ends first."""
+        while len(self._buffer) < size and not self.is_closing():
+            if self._waiter is not None and self._waiter.get_loop() is asyncio.get_running_loop():
+                raise RuntimeError("read() called while another coroutine is already waiting for incoming data")
+            waiter = self._waiter = asyncio.get_running_loop().create_future()
             try:
-                self._host.receive(self._client, bytes(data))
-            except BrokenPipeError:
-                self.close()
-            self._pace()
+                if not (self._client.unread or self._client.ended):  # another thread may have replied just now
+                    await waiter
+            finally:
+                if self._waiter is waiter:
+                    self._waiter = None
+        return len(self._buffer) >= size
 
-    def writelines(self, pieces: Iterable[Any]) -> None:
-        """The same for several pieces."""
-        self.write(b"".join(pieces))
+    def _wake(self) -> None:
+        """Called from any thread."""
+        if (waiter := self._waiter) is not None:
+            with suppress(RuntimeError):  # its loop was closed while it waited
+                waiter.get_loop().call_soon_threadsafe(_resolve, waiter)
 
-    def _pace(self) -> None:
-        """While this client waits for something, nobody but the loop lets time pass."""
-        session = self._client.session
-        if self._pacemaker is None and (session.held or session.subscribed or session.tracking is not None):
-            self._pacemaker = self._loop.call_later(LOOK_SECONDS, self._look)
+    def at_eof(self) -> bool:
+        """Whether the connection has ended and everything was read."""
+        return self.is_closing() and not self._buffer
 
-    def _look(self) -> None:
-        self._pacemaker = None
-        if not self._closing:
-            self._host.look()
-            self._pace()
+    def exception(self) -> None:
+        """Reading never fails."""
 
-    def _came(self) -> None:
-        """Called by whoever made the reply, from any thread."""
-        if get_ident() == self._thread:
-            self._loop.call_soon(self._feed)
-        elif not self._loop.is_closed():
-            self._loop.call_soon_threadsafe(self._feed)
+    # ---- writing
 
-    def _feed(self) -> None:
-        with self._host.lock:
-            data = b"".join(self._client.unread)
-            self._client.unread.clear()
-        if data and not self._closing:
-            self._protocol.data_received(data)
-        if self._client.ended and not self._closing:
-            self.close()
+    def writelines(self, pieces: Iterable[bytes]) -> None:
+        """Run the requests in ``pieces``. Raises BrokenPipeError."""
+        self._host.receive(self._client, b"".join(pieces))
+
+    async def drain(self) -> None:
+        """Let other tasks run, as a round trip to a server would."""
+        await sleep(0)
+
+    @property
+    def transport(self) -> Self:
+        """The stream is its own transport."""
+        return self
+
+    def get_extra_info(self, name: str, default: Any = None) -> Any:
+        """There is no socket to describe."""
+        return ("127.0.0.1", 0) if name == "peername" else default
 
     def is_closing(self) -> bool:
-        """Whether it ends, or has ended."""
-        return self._closing
+        """Whether the connection has ended, or belongs to the parent process."""
+        return self._client.ended or self._host.forked
 
     def close(self) -> None:
         """End the connection."""
-        if self._closing:
-            return
-        self._closing = True
-        if self._pacemaker is not None:
-            self._pacemaker.cancel()
         self._host.disconnect(self._client)
-        if not self._loop.is_closed():
-            self._loop.call_soon(self._protocol.connection_lost, None)
 
-    def abort(self) -> None:
-        """The same."""
-        self.close()
+    abort = close
 
-    def can_write_eof(self) -> bool:
-        """A client that has nothing to say closes."""
-        return False
-
-    def get_write_buffer_size(self) -> int:
-        """Everything is taken at once."""
-        return 0
-
-    def pause_reading(self) -> None:
-        """The reader may hold more than its limit: the engine has made the replies already."""
-
-    def resume_reading(self) -> None:
-        """See ``pause_reading``."""
+    async def wait_closed(self) -> None:
+        """Closing takes no time."""
 
 
-def open_stream(host: EngineHost) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-    """What ``asyncio.open_connection`` gives, for an engine. To be called in a running loop."""
-    loop = asyncio.get_running_loop()
-    reader = asyncio.StreamReader(loop=loop)
-    protocol = asyncio.StreamReaderProtocol(reader, loop=loop)
-    transport = EngineTransport(host, protocol, loop)
-    return reader, asyncio.StreamWriter(transport, protocol, reader, loop)
+def _resolve(waiter: asyncio.Future[None]) -> None:
+    if not waiter.done():
+        waiter.set_result(None)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import select
 import threading
 import time
@@ -190,18 +189,6 @@ def test_whoever_polls_the_descriptor_hears_of_a_reply() -> None:
     assert connection.read_response() is None
     assert not select.select([sock], [], [], 0)[0]
     connection.disconnect()
-
-
-def test_a_forked_process_is_told_that_it_has_a_copy(client: Any) -> None:
-    client.ping()
-    pid = os.fork()
-    if not pid:
-        try:
-            client.set("lost", "write")
-        except redis.ConnectionError as refusal:
-            os._exit(0 if "processes share a shardkv.Server" in str(refusal) else 2)
-        os._exit(1)
-    assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 0
 
 
 def test_snapshots_are_noted(client: Any) -> None:

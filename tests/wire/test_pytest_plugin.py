@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.ports import free_port
+
 pytestmark = pytest.mark.wire
 
 
@@ -92,6 +94,68 @@ def test_a_run_without_it_imports_nothing_of_it(tmp_path: Path) -> None:
 import sys
 def test_it():
     assert [name for name in sys.modules if name.startswith("shardkv")] == ["shardkv_testing", "shardkv_testing.plugin"]
+"""
+    said = run(tmp_path, tests)
+    assert "1 passed" in said, said
+
+
+def test_a_redirect_for_the_run_covers_imports_and_subprocesses(tmp_path: Path) -> None:
+    (tmp_path / "conftest.py").write_text("import redis\nredis.Redis(unix_socket_path='none.sock').incr('a')\n")
+    port = free_port()
+    tests = f"""
+import redis, subprocess, sys
+client = redis.Redis(unix_socket_path="none.sock")
+client.incr("a")
+
+def test_kept():
+    assert client.incr("a") == 3
+
+def test_subprocess():
+    subprocess.run([sys.executable, "-c", "import redis; redis.Redis('127.0.0.1', {port}).incr('a')"], check=True)
+    assert client.get("a") == b"4"
+
+def test_real_nodes_are_not_redirected(shardkv_server):
+    assert shardkv_server.client().info()["process_id"] == shardkv_server.pid
+
+def test_emptied_on_request(shardkv):
+    assert client.incr("a") == 1
+    assert shardkv.get("a") == b"1"
+"""
+    said = run(tmp_path, tests, ini=f"shardkv_redirect = all\nshardkv_listen = {port}\n")
+    assert "4 passed" in said, said
+
+
+@pytest.mark.parametrize(("scope", "second"), [("class", 1), ("session", 2)])
+def test_the_redirect_fixture_lasts_for_its_scope(tmp_path: Path, scope: str, second: int) -> None:
+    tests = f"""
+import pytest, redis, unittest
+
+@pytest.mark.usefixtures("shardkv_redirect")
+class TestFirst(unittest.TestCase):
+    expected = 1
+
+    @classmethod
+    def setUpClass(cls):
+        cls.client = redis.Redis(unix_socket_path="none.sock")
+        cls.client.incr("a")
+
+    def test_it(self):
+        assert int(self.client.get("a")) == self.expected
+
+class TestSecond(TestFirst):
+    expected = {second}
+"""
+    said = run(tmp_path, tests, ini=f"shardkv_scope = {scope}\n")
+    assert "2 passed" in said, said
+
+
+def test_pytest_does_not_rewrite_the_engine(tmp_path: Path) -> None:
+    # What pytest does itself for an installed wheel, but not for an editable checkout.
+    (tmp_path / "conftest.py").write_text("import pytest\npytest.register_assert_rewrite('shardkv')\n")
+    tests = """
+import sys
+def test_it(shardkv):
+    assert type(sys.modules["shardkv.engine.engine"].__loader__).__name__ == "SourceFileLoader"
 """
     said = run(tmp_path, tests)
     assert "1 passed" in said, said

@@ -1,0 +1,108 @@
+"""Connects redis-py's connections to an engine in this process instead of the address that they were given."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from typing import Any, Final
+
+import redis.asyncio.connection
+import redis.connection
+
+from . import forks
+from .engine_host import EngineHost
+from .ports import NODE_ADDRESSES
+from .sockets import EngineSocket, can_read
+from .streams import EngineStream
+
+#: The redirects in effect, the newest last: an engine and its addresses (none: all).
+_active: Final[dict[object, tuple[EngineHost, Collection[str]]]] = {}
+_patches: Final = ExitStack()
+
+
+def open_socket(host: EngineHost, connection: Any) -> Any:
+    """The socket for a synchronous connection."""
+    if not host.forked:
+        return EngineSocket(host, connection.socket_timeout)
+    sock = forks.connect(host)
+    sock.settimeout(connection.socket_timeout)
+    return sock
+
+
+async def open_stream(host: EngineHost, connection: Any) -> None:
+    """Give an asyncio connection its reader and writer."""
+    if host.forked:
+        connection._reader, connection._writer = await asyncio.open_unix_connection(sock=forks.connect(host))
+    else:
+        connection._reader = connection._writer = EngineStream(host)
+
+
+def close_stream(connection: Any) -> None:
+    """Close an asyncio connection that is being garbage collected, if it leads to an engine."""
+    writer = getattr(connection, "_writer", None)
+    if isinstance(writer, EngineStream):
+        writer.close()
+
+
+@contextmanager
+def redirect(host: EngineHost, addresses: Collection[str]) -> Iterator[None]:
+    """Patch redis-py inside the block. Redirects may end in any order; the newest that matches wins."""
+    for address in addresses:
+        if "://" in address or not ("/" in address or address.partition(":")[2].rpartition(":")[2].isdigit()):
+            raise ValueError(f"an address to redirect is HOST:PORT or the path of a Unix socket, not {address!r}")
+    if not _active:
+        _patch_redis()
+    token = object()
+    _active[token] = (host, addresses)
+    try:
+        yield
+    finally:
+        del _active[token]
+        if not _active:
+            _patches.close()
+
+
+def _target(connection: Any) -> EngineHost | None:
+    address = str(getattr(connection, "path", None) or f"{connection.host}:{connection.port}")
+    for host, addresses in reversed(list(_active.values())):
+        if address in addresses or not (addresses or address in NODE_ADDRESSES):
+            return host
+    return None
+
+
+def _patch_redis() -> None:
+    plain, asynchronous = redis.connection, redis.asyncio.connection
+    for owner in (plain.Connection, plain.SSLConnection, plain.UnixDomainSocketConnection):
+        _wrap(owner, "_connect", _connect)
+    _wrap(plain.AbstractConnection, "can_read", _can_read)
+    _wrap(asynchronous.Connection, "_connect", _connect_async)
+    _wrap(asynchronous.UnixDomainSocketConnection, "_connect", _connect_async)
+    _wrap(asynchronous.AbstractConnection, "__del__", _finalize)
+
+
+def _wrap(owner: type, name: str, wrapper: Callable[..., Any]) -> None:
+    """Replace a method by ``wrapper``, which gets the original as its first argument."""
+    original = getattr(owner, name)
+    _patches.callback(setattr, owner, name, original)
+    setattr(owner, name, lambda *args, **kwargs: wrapper(original, *args, **kwargs))
+
+
+def _connect(original: Callable[..., Any], connection: Any) -> Any:
+    host = _target(connection)
+    return original(connection) if host is None else open_socket(host, connection)
+
+
+async def _connect_async(original: Callable[..., Any], connection: Any) -> None:
+    host = _target(connection)
+    await (original(connection) if host is None else open_stream(host, connection))
+
+
+def _can_read(original: Callable[..., Any], connection: Any, timeout: float | None = 0) -> bool:
+    return can_read(connection, timeout, partial(original, connection))
+
+
+def _finalize(original: Callable[..., Any], connection: Any) -> None:
+    close_stream(connection)
+    original(connection)
