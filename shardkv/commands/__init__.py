@@ -29,8 +29,8 @@ from .server import (
 )
 from .sets import algebra as set_algebra
 from .sets import sets
-from .streams import claims, deleting, groups, info, pending, reading, streams
-from .strings import bitfields, bitmaps, conditional, counters, hyperloglog, lcs, strings
+from .streams import claims, deleting, groups, idempotence, info, pending, reading, releasing, streams
+from .strings import bitfields, bitmaps, bounded_counters, conditional, counters, hyperloglog, lcs, strings
 from .vectors import changing as vector_changes
 from .vectors import reading as vector_facts
 from .vectors import similarity

@@ -108,6 +108,20 @@ class Integer(Kind[int]):
         return str(value)
 
 
+class PowerOfTwo(Integer):
+    """A power of two between two bounds. ``name`` is the option's, for the error."""
+
+    def __init__(self, name: str, least: int, most: int) -> None:
+        super().__init__(least, most)
+        self._name = name
+
+    def parse(self, words: Sequence[str]) -> int:
+        value = super().parse(words)
+        if value.bit_count() != 1:
+            raise BadValue(f"{self._name} must be a power of two")
+        return value
+
+
 class Octal(Integer):
     """A number in base 8: the permissions of a file."""
 

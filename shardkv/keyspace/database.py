@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ..values.buckets import Buckets
 from ..values.deadlines import Deadlines
+from .extended_values import is_extended
 from .key_usage import LFU_START, Frequency, Recency, Usage
 from .lazy_free import LONG, Freeing
 from .slots import SLOT_COUNT, SLOT_MASK, key_slot
@@ -55,6 +56,7 @@ class Database:
         "dirty",
         "expires",
         "expiring",
+        "extended",
         "filled",
         "freeing",
         "hash_times",
@@ -94,6 +96,7 @@ class Database:
         self.hash_times = (
             Deadlines()
         )  #: the hashes that have fields which expire, each with the first time or an earlier
+        self.extended = Deadlines()  #: see ``extended_values``; each key with the time of its next visit
         self.freeing = Freeing()  #: large values that are gone
         #: Keys of the latest collections, to be packed as soon as they are full grown (``engine/memory/packing``).
         self.newborn: deque[bytes] = deque(maxlen=NEWBORN_MAX)
@@ -225,6 +228,11 @@ class Database:
         if known is None or first < known:
             self.hash_times.set(key, first)
 
+    def note_extended(self, key: bytes) -> None:
+        """List a key if its value needs a recent RDB version."""
+        if self.extended.get(key) is None and is_extended(self.get(key)):
+            self.extended.set(key, self.clock * 1000)
+
     # ---- use
 
     def idle_seconds(self, key: bytes, now: int) -> int:
@@ -268,6 +276,7 @@ class Database:
         self.live = []
         self.occupied = bytearray(SLOT_COUNT)
         self.hash_times = Deadlines()
+        self.extended = Deadlines()
         if self.usage is not None:
             self.usage.clear()
         if self.accounting is not None:
@@ -288,6 +297,7 @@ class Database:
             "place",
             "occupied",
             "hash_times",
+            "extended",
         ):
             setattr(self, name, getattr(other, name))
         if self.usage is not None and type(self.usage) is type(other.usage):
@@ -307,6 +317,8 @@ class Database:
             first = other.hash_times.get(key)
             if first is not None:
                 self.note_fields(key, first)
+        for key in other.extended:
+            self.note_extended(key)
         self.access = list(map(max, self.access, other.access))
 
     @property

@@ -12,7 +12,7 @@ from functools import lru_cache
 from typing import Final
 
 #: The letters that ``A`` stands for.
-ALL: Final = "g$lshzxetd"
+ALL: Final = "g$lshzxetda"
 
 _EVENTS: Final = {
     "g": "del expire persist rename_from rename_to move_from move_to copy_to restore",
@@ -23,6 +23,7 @@ _EVENTS: Final = {
     "z": "zadd zincr zrem zremrangebyscore zremrangebyrank zremrangebylex zpopmin zpopmax zunionstore zinterstore "
     "zdiffstore zrangestore geosearchstore georadiusstore",
     "t": "xadd xdel xtrim xsetid xgroup-create xgroup-createconsumer xgroup-delconsumer xgroup-destroy xgroup-setid",
+    "a": "arset armset arinsert arring arseek ardel ardelrange",
     "x": "expired",
     "e": "evicted",
     "m": "keymiss",

@@ -10,6 +10,7 @@ from .numbers import format_double
 from .replies import (
     NO_REPLY,
     BigNumber,
+    DoubleText,
     Encoded,
     Named,
     NullArray,
@@ -244,6 +245,13 @@ def _verbatim(parts: list[bytes], reply: Verbatim, resp3: bool) -> None:
         _bulk(parts, reply.text, resp3)
 
 
+def _double_text(parts: list[bytes], reply: DoubleText, resp3: bool) -> None:
+    if resp3:
+        parts.append(b",%b\r\n" % reply.digits)
+    else:
+        _bulk(parts, reply.digits, resp3)
+
+
 def _big_number(parts: list[bytes], reply: BigNumber, resp3: bool) -> None:
     if resp3:
         parts.append(b"(%b\r\n" % reply.digits)
@@ -274,6 +282,7 @@ _WORKERS: Final[dict[type, _Worker]] = {
     Named: _named,
     Verbatim: _verbatim,
     BigNumber: _big_number,
+    DoubleText: _double_text,
     Push: _push,
     Encoded: _encoded,
     ReplyError: _error,

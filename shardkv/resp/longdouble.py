@@ -6,6 +6,9 @@ most 64 bits. Every operation is exact and then rounded once to nearest, ties to
 
 from __future__ import annotations
 
+from decimal import Context, Decimal
+from fractions import Fraction
+from math import inf
 from typing import Final, TypeAlias
 
 from ..errors import NotAFloat, ReplyError
@@ -17,6 +20,8 @@ except ImportError:
     sum_of = None  # type: ignore[assignment]  # nothing is compiled
 
 LongDouble: TypeAlias = tuple[int, int]
+#: The exact value of a long double, which can be compared. Only infinities and NaN are floats.
+Exact: TypeAlias = int | Fraction | float
 
 _BITS: Final = 64
 _LOWEST: Final = -16445
@@ -140,3 +145,41 @@ def incr_by_float(old: bytes, by: bytes) -> bytes:
     if total is None:
         raise ReplyError("ERR increment would produce NaN or Infinity")
     return format_long_double(total)
+
+
+def _exact(value: LongDouble | None, negative: bool) -> Exact:
+    if value is None:
+        return -inf if negative else inf
+    mantissa, exponent = value
+    return mantissa << exponent if exponent >= 0 else Fraction(mantissa, 1 << -exponent)
+
+
+def parse_exact(word: bytes) -> Exact:
+    """The long double that ``word`` writes. Raises NotAFloat."""
+    return _exact(parse_long_double(word), word.startswith(b"-"))
+
+
+def add_exact(one: Exact, other: Exact) -> Exact:
+    """The sum, rounded to a long double."""
+    if isinstance(one, float) or isinstance(other, float):
+        return sum(part for part in (one, other) if isinstance(part, float))
+    total = one + other
+    if type(total) is int and total.bit_length() <= _BITS:
+        return total
+    return _exact(_round(total.numerator, total.denominator), total < 0)
+
+
+def format_exact(value: Exact) -> bytes:
+    """A finite value as INCRBYFLOAT prints it."""
+    numerator, denominator = value.as_integer_ratio()
+    return format_long_double((numerator, 1 - denominator.bit_length()))
+
+
+def format_significant(value: Exact) -> bytes:
+    """A value with 17 significant digits, as C's ``%.17Lg`` prints it."""
+    if isinstance(value, float):
+        return b"%f" % value
+    context = Context(prec=_PLACES)
+    rounded = context.normalize(context.divide(Decimal(value.numerator), Decimal(value.denominator)))
+    power = rounded.adjusted()
+    return (f"{rounded:f}" if -4 <= power < _PLACES else f"{context.scaleb(rounded, -power):f}e{power:+03d}").encode()

@@ -17,6 +17,7 @@ bool                   boolean (``:1``/``:0`` in RESP2)
 ``Named``              map of names (an array of pairs in RESP2: XREAD)
 ``Verbatim``           verbatim string (a bulk string in RESP2)
 ``BigNumber``          big number (a bulk string in RESP2)
+``DoubleText``         double with given digits (a bulk string in RESP2)
 ``Push``               out-of-band push (an array in RESP2)
 ``ReplyError``         error; may also stand inside an array (EXEC)
 ``Encoded``            bytes that are already in their final form
@@ -86,6 +87,13 @@ class Verbatim:
 @dataclass(frozen=True, slots=True)
 class BigNumber:
     """An integer of any size as decimal digits."""
+
+    digits: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class DoubleText:
+    """A floating point number that is already formatted, since it has more digits than a ``float``."""
 
     digits: bytes
 

@@ -21,6 +21,7 @@ from ..resp.numbers import format_double
 from ..resp.replies import (
     NO_REPLY,
     BigNumber,
+    DoubleText,
     Encoded,
     Named,
     NullArray,
@@ -94,6 +95,7 @@ class Converter:
             Push: lambda reply: self._array(reply.items),
             Verbatim: lambda reply: reply.text,
             BigNumber: lambda reply: reply.digits,
+            DoubleText: lambda reply: reply.digits,
             Encoded: lambda reply: self.to_lua(decoded(reply), False),
         }
         self._rows3: dict[type, Callable[[Any], Any]] = self._rows | {
@@ -112,6 +114,7 @@ class Converter:
                 {b"verbatim_string": table({b"string": reply.text, b"format": reply.format})}
             ),
             BigNumber: lambda reply: table({b"big_number": reply.digits}),
+            DoubleText: lambda reply: table({b"double": float(reply.digits)}),
             Encoded: lambda reply: self.to_lua(decoded(reply), True),
         }
 

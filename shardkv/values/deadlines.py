@@ -27,6 +27,9 @@ class Deadlines:
     def __len__(self) -> int:
         return len(self._at)
 
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self._at)
+
     def get(self, name: bytes) -> int | None:
         """A name's time, or None."""
         return self._at.get(name)

@@ -1,10 +1,12 @@
 """Consumer groups: what was delivered to whom and is not acknowledged yet.
 
 A group holds each pending entry once, under its id, with its owner; a consumer holds only the ids of its own, in order.
+An entry that XNACK has released stays pending and is owned by ``NO_CONSUMER``.
 """
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Iterator
 from typing import Final
 
@@ -14,6 +16,8 @@ from .stream_ids import MAX_ID
 
 #: ``entries_read`` of a group of which nobody knows how many entries it has read.
 UNKNOWN: Final = -1
+#: Delivery counts stop here; XNACK FATAL sets this count.
+MAX_DELIVERIES: Final = 2**63 - 1
 
 #: Estimated bytes: a group or a consumer with no entries, and a pending entry.
 GROUP_OVERHEAD: Final = 700
@@ -35,6 +39,10 @@ class Consumer:
         self.ids: SortedList[int] = SortedList()  #: of its pending entries
 
 
+#: The owner of released entries. Its ``ids`` stay empty: see ``Group.released``.
+NO_CONSUMER: Final = Consumer(b"", 0)
+
+
 class Delivery:
     """A pending entry: whose it is, when it was delivered last (Unix milliseconds), and how often."""
 
@@ -45,11 +53,20 @@ class Delivery:
         self.time = time
         self.count = count
 
+    def count_again(self) -> None:
+        """Count one more delivery."""
+        if self.count < MAX_DELIVERIES:
+            self.count += 1
+
+    def is_idle(self, least_idle: int, now: int) -> bool:
+        """Whether it has been pending for this many milliseconds. A released entry always has."""
+        return not least_idle or now - self.time >= least_idle or self.owner is NO_CONSUMER
+
 
 class Group:
     """A consumer group. ``entries_read`` is UNKNOWN or a count."""
 
-    __slots__ = ("consumers", "entries_read", "idle_from", "ids", "last_id", "pending")
+    __slots__ = ("consumers", "entries_read", "idle_from", "ids", "last_id", "pending", "released")
 
     def __init__(self, last_id: int, entries_read: int = UNKNOWN) -> None:
         self.last_id = last_id  #: delivered last
@@ -58,6 +75,7 @@ class Group:
         self.pending: dict[int, Delivery] = {}
         self.ids: SortedList[int] = SortedList()  #: of the pending entries
         self.idle_from = 0  #: no pending entry that is still in the stream was delivered before this time
+        self.released: OrderedDict[int, None] = OrderedDict()  #: pending entries without an owner, in order of release
 
     # ---- consumers
 
@@ -102,16 +120,33 @@ class Group:
         delivery.time = time
         self.idle_from = min(self.idle_from, time)
 
+    def release(self, id: int, count: int) -> None:
+        """Make an entry pending without an owner, behind those that were released before."""
+        delivery = self.pending.get(id)
+        if delivery is None:
+            self.ids.add(id)
+        else:
+            self._disown(id, delivery)
+        self.pending[id] = Delivery(NO_CONSUMER, 0, count)
+        self.released[id] = None
+
+    def _disown(self, id: int, delivery: Delivery) -> None:
+        if delivery.owner is NO_CONSUMER:
+            del self.released[id]
+        else:
+            delivery.owner.ids.remove(id)
+
     def idle_ids(self, before: int, now: int) -> tuple[list[int], int]:
         """The ids of the entries that were delivered at this time or earlier, the longest idle first; and since when
-        the others are pending at the earliest."""
+        the others are pending at the earliest. Released entries are left out."""
         if self.idle_from > before:
             return [], self.idle_from
         idle: list[tuple[int, int]] = []
         others = now
         for id, delivery in self.pending.items():
             if delivery.time <= before:
-                idle.append((delivery.time, id))
+                if delivery.owner is not NO_CONSUMER:
+                    idle.append((delivery.time, id))
             elif delivery.time < others:
                 others = delivery.time
         idle.sort()
@@ -120,7 +155,7 @@ class Group:
     def move(self, id: int, delivery: Delivery, consumer: Consumer) -> None:
         """Make a pending entry another consumer's."""
         if delivery.owner is not consumer:
-            delivery.owner.ids.remove(id)
+            self._disown(id, delivery)
             delivery.owner = consumer
             consumer.ids.add(id)
 
@@ -130,7 +165,7 @@ class Group:
         if delivery is None:
             return False
         self.ids.remove(id)
-        delivery.owner.ids.remove(id)
+        self._disown(id, delivery)
         return True
 
     def pending_ids(self, start: int = 0, end: int = MAX_ID, consumer: Consumer | None = None) -> Iterator[int]:
@@ -149,17 +184,19 @@ class Group:
             twin.active = consumer.active
             twin.ids = SortedList(consumer.ids)
         for id, delivery in self.pending.items():
-            made.pending[id] = Delivery(made.consumers[delivery.owner.name], delivery.time, delivery.count)
+            owner = NO_CONSUMER if delivery.owner is NO_CONSUMER else made.consumers[delivery.owner.name]
+            made.pending[id] = Delivery(owner, delivery.time, delivery.count)
+        made.released = self.released.copy()
         made.ids = SortedList(self.ids)
         return made
 
     def take_apart(self) -> Iterator[object]:
         """Free the group part by part, each time a part is asked for. Nothing may use it any more."""
-        pending = self.pending
-        while pending:
-            for _ in range(min(_PORTION, len(pending))):
-                pending.popitem()
-            yield None
+        for pending in (self.pending, self.released):
+            while pending:
+                for _ in range(min(_PORTION, len(pending))):
+                    pending.popitem()
+                yield None
         for ids in (self.ids, *(consumer.ids for consumer in self.consumers.values())):
             # There is no public way that is not a walk. The greatest of each part is held twice.
             parts, greatest = ids._lists, ids._maxes
@@ -175,4 +212,5 @@ class Group:
         assert list(self.ids) == sorted(self.pending)
         owned = {id: consumer for consumer in self.consumers.values() for id in consumer.ids}
         assert len(owned) == sum(len(consumer.ids) for consumer in self.consumers.values())
+        owned = dict.fromkeys(self.released, NO_CONSUMER) | owned
         assert owned == {id: delivery.owner for id, delivery in self.pending.items()}

@@ -15,6 +15,7 @@ from .stream_groups import Group
 from .stream_ids import MAX_ID, SEQ_BITS, SEQ_MASK, format_id, make_id, radix_nodes
 from .stream_listpacks import unfold
 from .stream_nodes import ENTRY_BYTES_MAX, NODE_OVERHEAD, Node
+from .stream_producers import Producers
 from .stream_progress import Progress
 
 #: An empty stream, in bytes.
@@ -26,7 +27,7 @@ _first: Final = attrgetter("first")
 class StreamValue(Progress):
     """A stream. Ids are integers (see ``stream_ids``), 0 where there is none."""
 
-    __slots__ = ("_held", "_radix", "_top", "groups", "nodes")
+    __slots__ = ("_held", "_radix", "_top", "groups", "nodes", "producers")
 
     type_name: Final = "stream"
     encoding: Final = "stream"
@@ -36,6 +37,7 @@ class StreamValue(Progress):
         super().__init__()
         self.nodes: list[Node] = []
         self.groups: dict[bytes, Group] = {}
+        self.producers: Producers | None = None  #: None until IDMP or XCFGSET is used
         self._held = 0  #: bytes of packed entries
         self._top: int | None = 0  #: the id of the last entry, None: to be looked up
         self._radix: int | None = None
@@ -285,6 +287,7 @@ class StreamValue(Progress):
         made.max_deleted_id = self.max_deleted_id
         made.entries_added = self.entries_added
         made.groups = {name: group.copy() for name, group in self.groups.items()}
+        made.producers = self.producers and self.producers.copy()
         made._held = self._held
         made._top = self._top
         return made
@@ -301,7 +304,8 @@ class StreamValue(Progress):
     def memory(self, samples: int | None = None) -> int:
         """An estimate of the bytes held, without a walk over the entries: what they take is counted all the time."""
         groups = sum(group.memory() for group in self.groups.values())
-        return OVERHEAD + NODE_OVERHEAD * len(self.nodes) + self._held + groups
+        producers = 0 if self.producers is None else self.producers.memory()
+        return OVERHEAD + NODE_OVERHEAD * len(self.nodes) + self._held + groups + producers
 
     def rest(self) -> bool:
         """Entries are always packed; only the spare room of the last node can be given back. False: nothing was."""

@@ -58,13 +58,17 @@ CHANGED: Final[dict[tuple[str, str], tuple[str, str]]] = {
     ("geopos", "syntax"): ("key [member [member ...]]", "7.4 documents that there may be no member"),
     ("pfmerge", "syntax"): ("destkey [sourcekey [sourcekey ...]]", "7.4 documents that there may be no source"),
     ("xadd", "syntax"): (
-        "key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [<MAXLEN|MINID> [=|~] threshold [LIMIT count]] <*|id> field value "
-        "[field value ...]",
-        "8.2 minds references",
+        "key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [IDMPAUTO pid|IDMP pid iid] "
+        "[<MAXLEN|MINID> [=|~] threshold [LIMIT count]] <*|id> field value [field value ...]",
+        "8.2 minds references, 8.6 has idempotent producers",
+    ),
+    ("xread", "syntax"): (
+        "[COUNT count] [MAXCOUNT maxcount] [MAXSIZE maxsize] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
+        "8.10 limits the whole reply",
     ),
     ("xreadgroup", "syntax"): (
-        "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...] "
-        "id [id ...]",
+        "GROUP group consumer [COUNT count] [MAXCOUNT maxcount] [MAXSIZE maxsize] [BLOCK milliseconds] "
+        "[CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]",
         "8.4 claims",
     ),
     ("xtrim", "syntax"): (
@@ -181,7 +185,9 @@ def test_a_command_that_came_later_is_declared_as_there(name: str) -> None:
 
 
 def test_commands_that_redis_7_0_has_not_came_with_a_later_version() -> None:
-    assert TABLE.keys() - ROWS.keys() - LATER.keys() == {"commandlog"}  # there are rows for its parts only
+    assert TABLE.keys() - ROWS.keys() - LATER.keys() == {
+        "commandlog",  # there are rows for its parts only
+    }
 
 
 def test_no_command_is_forgotten() -> None:

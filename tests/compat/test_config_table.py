@@ -67,6 +67,8 @@ LATER = {
     "tls-auto-reload-interval": "Valkey 8 and 9",
     "replica-full-sync-buffer-limit": "Redis 8",
     "cluster-compatibility-sample-ratio": "Redis 8",
+    **dict.fromkeys(("stream-idmp-duration", "stream-idmp-maxsize"), "Redis 8.6"),
+    **dict.fromkeys(("array-slice-size", "array-sparse-kmax", "array-sparse-kmin"), "Redis 8.8"),
     "cluster-auth-secret": "shardkv",
     "cluster-proxy": "shardkv",
     "cluster-seeds": "shardkv",

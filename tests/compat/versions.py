@@ -10,9 +10,10 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from tests.support.engine_client import decode_all
-from tests.support.oracle import Redis, Version
+from tests.support.oracle import Redis, Valkey, Version
 from tests.support.processes import Server
 
+from .machine.before_8_8 import BEFORE_8_8
 from .machine.cases import Case, Difference, texts
 from .machine.clients import name_of
 from .machine.differences import GETKEYS_OF_A_WORD, NOT_IN_SCRIPTS
@@ -95,7 +96,7 @@ CHANGES: Final[Mapping[Version, tuple[Difference, ...]]] = {
         Difference("DUMP", "the version of the format is later", _dumped),
     ),
 }
-BEFORE: Final[Mapping[Version, tuple[Difference, ...]]] = {(8, 0): OLDER}
+BEFORE: Final[Mapping[Version, tuple[Difference, ...]]] = {(8, 0): OLDER, (8, 8): BEFORE_8_8}
 
 
 #: What tests ask for by name, and since when it is so.
@@ -172,11 +173,11 @@ def changes(version: Version) -> tuple[Difference, ...]:
 
 def meant(server: Server, words: Sequence[bytes], ours: bytes, theirs: bytes) -> bool:
     """Whether the replies of both to a request, as they came over the wire, differ only as they are meant to."""
-    if not isinstance(server, Redis):
-        return False
-    if server.version() < (7, 4) and b" ".join(words) in SINCE_7_0:
+    if isinstance(server, Redis) and server.version() < (7, 4) and b" ".join(words) in SINCE_7_0:
         return True
     one, other = (replies[0] if len(replies) == 1 else replies for replies in map(decode_all, (ours, theirs)))
     case = Case(name_of(words), tuple(words), one, other)
+    if not isinstance(server, Redis):
+        return isinstance(server, Valkey) and any(change.fits(case) for change in BEFORE_8_8)
     earlier = (NOT_IN_SCRIPTS, GETKEYS_OF_A_WORD) if server.version() < (7, 2) else ()
     return any(change.fits(case) for change in (*earlier, *changes(server.version())))

@@ -292,7 +292,7 @@ def test_xinfo_stream_full_tells_all(filled: EngineClient) -> None:
     assert (told["length"], told["entries"]) == (5, [["1-1", ["f", "1"]]])
     consumer = {"name": "ann", "seen-time": BEGIN, "active-time": BEGIN, "pel-count": 1, "pending": [["1-1", BEGIN, 1]]}
     assert told["groups"] == [
-        {"name": "g", "last-delivered-id": "1-1", "entries-read": 1, "lag": 4, "pel-count": 1}
+        {"name": "g", "last-delivered-id": "1-1", "entries-read": 1, "lag": 4, "pel-count": 1, "nacked-count": 0}
         | {"pending": [["1-1", "ann", BEGIN, 1]], "consumers": [consumer]}
     ]
 

@@ -147,7 +147,7 @@ class Carrier:
         self._later.clear()
         self._cutter = None
         before = await self._target.names(self.scope)
-        restores = Restores(snapshot.file)
+        restores = Restores(snapshot.file, valkey=self._target.servers.valkey)
         parcels: list[Parcel] = []
         size = 0
         for name, request in restores:
@@ -300,7 +300,8 @@ class Carrier:
         for at, (name, value) in enumerate(values.items()):
             if value is not None and error_in(answers[at]).startswith("ERR DUMP payload version"):
                 # of a newer Redis than the target
-                parcels[at].steps = [writing(name, value._replace(payload=repacked(value.payload)))]
+                payload = repacked(value.payload, valkey=self._target.servers.valkey)
+                parcels[at].steps = [writing(name, value._replace(payload=payload))]
                 (answers[at],) = await self._target.servers.send([parcels[at]])
             if not error_in(answers[at]):
                 self._doubts.settle(name)

@@ -10,7 +10,8 @@ from shardkv.config import Config
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import SLOT_COUNT
 from shardkv.persist.rdb.faults import RdbFault
-from shardkv.persist.rdb.payload import dump, load, unsealed
+from shardkv.persist.rdb.packing import Packing
+from shardkv.persist.rdb.payload import dump_packed, load, unsealed
 
 from ..client import Reply
 from ..cluster.view import parse_info
@@ -70,10 +71,10 @@ def digest_of(payload: bytes) -> bytes:
         raise Failure(f"a value of the source cannot be read: {fault}") from None
 
 
-def repacked(payload: bytes) -> bytes:
+def repacked(payload: bytes, *, valkey: bool = False) -> bytes:
     """The payload in the oldest version that can hold the value. Raises Failure."""
     body = unsealed(payload)
     try:
-        return payload if body is None else dump(load(*body, _CONFIG), _CONFIG)
+        return payload if body is None else dump_packed(load(*body, _CONFIG), Packing.of(_CONFIG, valkey=valkey))
     except RdbFault as fault:
         raise Failure(f"a value of the source cannot be read: {fault}") from None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from shardkv.keyspace.slots import key_slot
+from shardkv.values.stream_producers import content_id
 
 from ..exits import Failure
 from .changes import Change, Name, Step
@@ -16,6 +17,12 @@ _PROLONG: Final = frozenset((b"EXPIRE", b"PEXPIRE", b"EXPIREAT", b"PEXPIREAT", b
 #: The same for fields of a hash; the reply says whether a field was missing.
 _PROLONG_FIELDS: Final = frozenset((b"HEXPIRE", b"HPEXPIRE", b"HEXPIREAT", b"HPEXPIREAT", b"HPERSIST"))
 _NO_FIELD: Final = -2
+#: The options before XADD's ID, each with its number of words.
+_XADD_OPTIONS: Final = {
+    **dict.fromkeys((b"NOMKSTREAM", b"KEEPREF", b"DELREF", b"ACKED"), 1),
+    **dict.fromkeys((b"MAXLEN", b"MINID", b"LIMIT", b"IDMPAUTO"), 2),
+    b"IDMP": 3,
+}
 
 
 def parcel_of(change: Change) -> Parcel:
@@ -24,9 +31,29 @@ def parcel_of(change: Change) -> Parcel:
     for database, words in change.steps:
         if words[0].upper() in _PROLONG:
             steps.append((database, [b"PTTL", words[1]]))
-        steps.append((database, words))
+        steps += [(database, request) for request in _for_clients(words)]
     slot = key_slot(change.names[0][1]) if change.names else 0
     return Parcel(slot, steps, together=len(change.steps) > 1)
+
+
+def _for_clients(words: list[bytes]) -> list[list[bytes]]:
+    """A request of the replication stream in a form that a client may send: XADD IDMP cannot name the entry's ID."""
+    if words[0].upper() != b"XADD":
+        return [words]
+    at, option = 2, slice(0)
+    while at + 1 < len(words) and (size := _XADD_OPTIONS.get(token := words[at].upper())):
+        if token.startswith(b"IDMP"):
+            option = slice(at, at + size)
+        elif words[at + 1] in (b"=", b"~"):
+            at += 1
+        at += size
+    if not option.stop or at >= len(words):
+        return [words]
+    if words[at] == b"*":  # a duplicate: it added nothing, and must not at the target
+        return [[b"XLEN", words[1]]]
+    _, producer, *iid = words[option]
+    record = [b"XIDMPRECORD", words[1], producer, iid[0] if iid else content_id(words[at + 1 :]), words[at]]
+    return [words[: option.start] + words[option.stop :], record]
 
 
 def agrees(parcel: Parcel, answer: Answer) -> bool:

@@ -91,6 +91,7 @@ class Servers:
     clustered: bool
     places: list[Address]  #: its primaries
     owners: dict[int, Address] = field(default_factory=dict)  #: by slot
+    valkey: bool = field(default=False, kw_only=True)  #: it stores hashes with field expiry in Valkey's format
     _lines: dict[Address, _Line] = field(default_factory=dict)
 
     async def send(self, parcels: Sequence[Parcel]) -> list[Answer]:
@@ -232,6 +233,7 @@ async def reach(address: Address, access: Access) -> Servers:
     if facts.get("role") == "slave":
         raise Failure(f"{address} is a replica: data go to its primary (nothing was changed)")
     target = Servers(address, access, facts.get("cluster_enabled") == "1", [address])
+    target.valkey = "valkey_version" in facts
     if target.clustered:
         target.learn(await look(address, access))
     return target

@@ -8,7 +8,8 @@ from typing import IO, Final
 from shardkv.config import Config
 from shardkv.persist.rdb.events import Aux, Library, Select
 from shardkv.persist.rdb.faults import RdbFault
-from shardkv.persist.rdb.payload import dump
+from shardkv.persist.rdb.packing import Packing
+from shardkv.persist.rdb.payload import dump_packed
 from shardkv.persist.rdb.reader import RdbReader
 
 from ..exits import Failure
@@ -21,7 +22,8 @@ class Restores:
     """Walks over a snapshot once. ``libraries`` and ``selected`` (the database in which the stream goes on) are known
     at the end."""
 
-    def __init__(self, file: IO[bytes]) -> None:
+    def __init__(self, file: IO[bytes], *, valkey: bool = False) -> None:
+        self._valkey = valkey
         self._file = file
         self.libraries: list[bytes] = []
         self.selected = 0
@@ -30,6 +32,7 @@ class Restores:
         """Each key with its RESTORE. Raises Failure."""
         config = Config()
         reader = RdbReader(config)
+        packing = Packing.of(config, valkey=self._valkey)
         database = 0
         try:
             self._file.seek(0)
@@ -37,7 +40,14 @@ class Restores:
                 for event in reader.feed(chunk):
                     if isinstance(event, tuple):
                         key, value, at, idle, frequency = event
-                        request = [b"RESTORE", key, b"%d" % (at or 0), dump(value, config), b"REPLACE", b"ABSTTL"]
+                        request = [
+                            b"RESTORE",
+                            key,
+                            b"%d" % (at or 0),
+                            dump_packed(value, packing),
+                            b"REPLACE",
+                            b"ABSTTL",
+                        ]
                         request += [b"IDLETIME", b"%d" % idle] if idle is not None else []
                         request += [b"FREQ", b"%d" % frequency] if frequency is not None else []
                         yield (database, key), request

@@ -19,6 +19,14 @@ from .servers import Answer, Parcel, Servers, error_in, passes
 T = TypeVar("T")
 
 
+def _about_key(step: Step) -> str:
+    """The key and the RDB type of a RESTORE, for an error message."""
+    database, words = step
+    if words[0] != b"RESTORE":
+        return ""
+    return f" (key {words[1][:100].decode('utf-8', 'backslashreplace')!r}, database {database}, RDB type {words[3][0]})"
+
+
 class Target:
     """``distrusted``: a node was gone, and may have lost what it had confirmed."""
 
@@ -52,7 +60,7 @@ class Target:
         now = trio.current_time()
         self._trouble_since = self._trouble_since or now
         if not passes(answer) or now - self._trouble_since > PATIENCE:
-            raise Failure(f"the target answered {step[1][0].decode()} with: {error_in(answer)}")
+            raise Failure(f"the target answered {step[1][0].decode()} with: {error_in(answer)}{_about_key(step)}")
         self.distrusted = True
         await trio.sleep(PAUSE)
         await self.servers.look_again()

@@ -28,6 +28,7 @@ LENGTH: Final = {
     "zset": "ZCARD",
     "hash": "HLEN",
     "stream": "XLEN",
+    "array": "ARCOUNT",
     "vectorset": "VCARD",
 }
 

@@ -22,7 +22,7 @@ from .plans import Views
 _ERROR: Final = ord("-")
 _ASKED: Final = b"-ASK "
 _ALL: Final = b"%d" % (2**31 - 1)
-_TYPES: Final = frozenset({b"string", b"list", b"set", b"zset", b"hash", b"stream", b"vectorset"})
+_TYPES: Final = frozenset({b"string", b"list", b"set", b"zset", b"hash", b"stream", b"array", b"vectorset"})
 #: Until it is tried again to reach both sides.
 _AGAIN_SECONDS: Final = 0.05
 

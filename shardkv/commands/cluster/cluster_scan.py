@@ -29,7 +29,7 @@ _FINGERPRINT: Final = b"shardkv"
 _CURSOR: Final = re.compile(rb"([^-]*)-[^-]*-[ \t\n\v\f\r]*\+?([0-9]{1,20})")
 _PLACES: Final = 1 << 64
 _DONE: Final = b"0"
-_TYPES: Final = frozenset({"string", "list", "set", "zset", "hash", "stream", "vectorset"})
+_TYPES: Final = frozenset({"string", "list", "set", "zset", "hash", "stream", "array", "vectorset"})
 
 
 @dataclass(slots=True)

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from ...errors import WrongType
+from ...keyspace.extended_values import EXTENDED_TYPES
 from ...keyspace.lazy_free import LONG
 from ...keyspace.slots import key_slot
 from ...resp.replies import NO_REPLY
@@ -191,6 +192,8 @@ class Context:
             first = value.next_expiry
             if first is not None:
                 db.note_fields(key, first)
+        elif type(value) in EXTENDED_TYPES:
+            db.note_extended(key)
         db.access[slot] = db.clock
         if db.accounting is not None:
             db.accounting.put(db, slot, key, old, value)

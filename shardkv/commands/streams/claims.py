@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int_or
-from ...values.stream_groups import Consumer, Delivery, Group
+from ...values.stream_groups import NO_CONSUMER, Consumer, Delivery, Group
 from ...values.stream_ids import format_id
 from ..context.context import Context
 from ..declaration.flags import Flags, KeyUse
@@ -64,7 +64,11 @@ def position_words(name: bytes, group_name: bytes, group: Group) -> list[bytes]:
 
 def replicate_claim(ctx: Context, name: bytes, group_name: bytes, group: Group, id: bytes, delivery: Delivery) -> None:
     """Propagate where a pending entry stands now."""
-    ctx.replicate(*claim_words(name, group_name, group, id, delivery))
+    if delivery.owner is NO_CONSUMER:  # a released entry that was deleted from the stream
+        ctx.replicate(b"XACK", name, group_name, id)
+        replicate_position(ctx, name, group_name, group)
+    else:
+        ctx.replicate(*claim_words(name, group_name, group, id, delivery))
 
 
 def replicate_position(ctx: Context, name: bytes, group_name: bytes, group: Group) -> None:
@@ -169,7 +173,7 @@ def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
         else:
             if delivery is None:
                 delivery = group.deliver(id, consumer, options.time, 1)
-            elif least_idle and ctx.now - delivery.time < least_idle:
+            elif not delivery.is_idle(least_idle, ctx.now):
                 continue
             _hand_over(ctx, group, id, delivery, consumer, options)
             claimed.append(format_id(id) if options.just_ids else [format_id(id), entry])
@@ -189,7 +193,7 @@ def _hand_over(
     if options.count is not None:
         delivery.count = options.count
     elif not options.just_ids:
-        delivery.count += 1
+        delivery.count_again()
     group.move(id, delivery, consumer)
     consumer.active = ctx.now
 
@@ -246,11 +250,12 @@ def xautoclaim(ctx: Context, words: list[bytes]) -> list[Any]:
                 ctx.dirty += 1
                 group.forget(id)
                 deleted.append(format_id(id))
-            elif least_idle and ctx.now - delivery.time < least_idle:
+            elif not delivery.is_idle(least_idle, ctx.now):
                 continue
             else:
                 delivery.time = ctx.now
-                delivery.count += not just_ids
+                if not just_ids:
+                    delivery.count_again()
                 group.move(id, delivery, consumer)
                 consumer.active = ctx.now
                 claimed.append(format_id(id) if just_ids else [format_id(id), entry])

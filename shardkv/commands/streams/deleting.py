@@ -15,7 +15,7 @@ from .ids import find_stream, parse_id, read_stream
 from .trimming import CHOICES, REFERENCES
 
 #: ``IDS numids id [id ...]``
-_IDS: Final[Arg] = block("ids", integer("numids"), value("id", many=True), token="IDS")
+IDS: Final[Arg] = block("ids", integer("numids"), value("id", many=True), token="IDS")
 _NO_SUCH, _DELETED, _STAYS = -1, 1, 2
 
 
@@ -50,7 +50,7 @@ def _tell(deleted: bool | None) -> int:
     "XDELEX",
     key("key", KeyUse.RW | KeyUse.DELETE),
     REFERENCES,
-    _IDS,
+    IDS,
     flags=Flags.WRITE | Flags.FAST,
     group="stream",
     since="8.2.0",
@@ -80,7 +80,7 @@ def xdelex(ctx: Context, words: list[bytes]) -> list[int]:
     key("key", KeyUse.RW | KeyUse.UPDATE | KeyUse.DELETE),
     value("group"),
     REFERENCES,
-    _IDS,
+    IDS,
     flags=Flags.WRITE | Flags.FAST,
     group="stream",
     since="8.2.0",

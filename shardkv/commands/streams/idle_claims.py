@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
+from itertools import islice
 from typing import Any, Final
 
 from ...errors import NotAnInteger, ReplyError
@@ -11,6 +13,7 @@ from ...values.stream_ids import format_id
 from ...values.streams import StreamValue
 from ..context.context import Context
 from .claims import replicate_claim
+from .reply_limit import Entry, ReplyLimit
 
 #: Entries that are looked up at once.
 _PORTION: Final = 128
@@ -23,7 +26,7 @@ def parse_least_idle(word: bytes) -> int:
     try:
         least_idle = parse_int(word)
     except NotAnInteger:
-        raise ReplyError("ERR min-idle-time is not an integer") from None
+        raise ReplyError("ERR min-idle-time is not an integer or out of range") from None
     if least_idle < 0:
         raise ReplyError("ERR min-idle-time must be a positive integer")
     return least_idle
@@ -37,32 +40,38 @@ def claim_idle(
     consumer: Consumer,
     least_idle: int,
     count: int | None,
+    limit: ReplyLimit,
 ) -> list[Any]:
-    """Make the consumer the owner of entries that have been pending for so long, the longest first, and return them
-    with their idle times and how often they were delivered before. Entries that were deleted stay as they are."""
+    """Make the consumer the owner of released entries, then of those that have been pending for so long, the longest
+    first. Returns them with their idle times and earlier deliveries. Entries that were deleted stay as they are."""
     group = held.groups[group_name]
-    idle, others_since = group.idle_ids(ctx.now - least_idle, ctx.now)
     claimed: list[Any] = []
-    for at in range(0, len(idle), _PORTION):
-        portion = idle[at : at + _PORTION]
-        entries = held.look_up(portion)
-        for id in portion:
-            if len(claimed) == count:
-                return claimed
-            entry = entries.get(id)
-            if entry is None:
-                continue
-            delivery = group.pending[id]
-            shown = format_id(id)
-            claimed.append([shown, entry, ctx.now - delivery.time, delivery.count])
-            delivery.time = ctx.now
-            delivery.count += 1
-            group.move(id, delivery, consumer)
-            consumer.active = ctx.now
-            replicate_claim(ctx, name, group_name, group, shown, delivery)
-            ctx.dirty += 1
-    group.idle_from = others_since
+    for id, entry in list(limit.take(_claimable(held, group, least_idle, ctx.now), count)):
+        delivery = group.pending[id]
+        shown = format_id(id)
+        claimed.append([shown, entry, ctx.now - delivery.time, delivery.count])
+        group.redeliver(delivery, ctx.now)
+        delivery.count_again()
+        group.move(id, delivery, consumer)
+        consumer.active = ctx.now
+        replicate_claim(ctx, name, group_name, group, shown, delivery)
+        ctx.dirty += 1
     return claimed
+
+
+def _claimable(held: StreamValue, group: Group, least_idle: int, now: int) -> Iterator[Entry]:
+    """The entries in the order in which they are claimed. A caller that exhausts it must claim them all."""
+    yield from _existing(held, group.released)
+    idle, others_since = group.idle_ids(now - least_idle, now)
+    yield from _existing(held, idle)
+    group.idle_from = others_since
+
+
+def _existing(held: StreamValue, ids: Iterable[int]) -> Iterator[Entry]:
+    rest = iter(ids)
+    while portion := list(islice(rest, _PORTION)):
+        entries = held.look_up(portion)
+        yield from ((id, entries[id]) for id in portion if id in entries)
 
 
 def next_look(groups: list[Group], least_idle: int, now: int) -> int:

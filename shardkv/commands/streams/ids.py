@@ -116,9 +116,9 @@ def no_group(text: str, *words: bytes) -> ReplyError:
     return ReplyError("NOGROUP " + text.format(*(word.decode("utf-8", "surrogateescape") for word in words)))
 
 
-def group_of(ctx: Context, name: bytes, group_name: bytes) -> tuple[StreamValue, Group]:
+def group_of(ctx: Context, name: bytes, group_name: bytes, *, writes: bool = False) -> tuple[StreamValue, Group]:
     """The stream and its group, which have to be there. Raises ReplyError."""
-    held = read_stream(ctx, name)
+    held = find_stream(ctx, name) if writes else read_stream(ctx, name)
     group = None if held is None else held.groups.get(group_name)
     if held is None or group is None:
         raise no_group("No such key '{}' or consumer group '{}'", name, group_name)

@@ -14,6 +14,7 @@ from ..context.context import Context
 from ..declaration.flags import READ, Flags
 from ..declaration.grammar import block, flag, integer, key, maybe, value
 from ..declaration.spec import command, container
+from .idempotence import current_producers
 from .ids import entry_replies, no_group, read_stream, wrong_subcommand
 
 _KEY: Final = key("key", READ)
@@ -51,6 +52,7 @@ def xinfo_stream(ctx: Context, words: list[bytes]) -> dict[bytes, Any]:
     """Tells about a stream; with FULL also its entries and all about its groups."""
     held = _stream(ctx, words[2])
     count = _read_full(words)
+    producers = current_producers(ctx, held)
     found: dict[bytes, Any] = {
         b"length": held.length,
         b"radix-tree-keys": len(held.nodes),
@@ -59,6 +61,12 @@ def xinfo_stream(ctx: Context, words: list[bytes]) -> dict[bytes, Any]:
         b"max-deleted-entry-id": format_id(held.max_deleted_id),
         b"entries-added": held.entries_added,
         b"recorded-first-entry-id": format_id(held.first_id),
+        b"idmp-duration": producers.duration,
+        b"idmp-maxsize": producers.maxsize,
+        b"pids-tracked": len(producers.by_name),
+        b"iids-tracked": producers.tracked,
+        b"iids-added": producers.added,
+        b"iids-duplicates": producers.duplicates,
     }
     if count is None:
         found[b"groups"] = len(held.groups)
@@ -97,6 +105,7 @@ def _full_group(held: StreamValue, name: bytes, group: Group, limit: int | None)
         b"entries-read": _entries_read(group),
         b"lag": held.lag(group),
         b"pel-count": len(group.pending),
+        b"nacked-count": len(group.released),
         b"pending": pending,
         b"consumers": [_full_consumer(group, consumer, limit) for consumer in group.sorted_consumers()],
     }

@@ -7,7 +7,7 @@ from typing import Any, Final
 from ...errors import SyntaxFault
 from ...resp.numbers import parse_int
 from ...resp.replies import NullArray
-from ...values.stream_groups import Group
+from ...values.stream_groups import NO_CONSUMER, Group
 from ...values.stream_ids import format_id
 from ..context.context import Context
 from ..declaration.flags import READ, Flags, KeyUse
@@ -97,9 +97,9 @@ def xpending(ctx: Context, words: list[bytes]) -> list[Any]:
         if len(found) == count:
             break
         delivery = group.pending[id]
-        idle = ctx.now - delivery.time
-        if not least_idle or idle >= least_idle:
-            found.append([format_id(id), delivery.owner.name, max(0, idle), delivery.count])
+        if delivery.is_idle(least_idle, ctx.now):
+            idle = -1 if delivery.owner is NO_CONSUMER else max(0, ctx.now - delivery.time)
+            found.append([format_id(id), delivery.owner.name, idle, delivery.count])
     return found
 
 

@@ -6,7 +6,7 @@ from itertools import islice
 from typing import Any, Final
 
 from ...errors import NotAnInteger, ReplyError, SyntaxFault, WrongType
-from ...resp.numbers import INT64_MAX, parse_int
+from ...resp.numbers import INT64_MAX, parse_int, parse_int_or
 from ...resp.replies import Named, NullArray
 from ...values.stream_groups import Consumer, Group
 from ...values.stream_ids import MAX_ID, format_id
@@ -18,6 +18,7 @@ from ..declaration.spec import command
 from .claims import consumer_of, replicate_claim, replicate_position
 from .idle_claims import claim_idle, next_look, parse_least_idle
 from .ids import entry_replies, no_group, parse_id, propagate_only, read_stream
+from .reply_limit import ReplyLimit
 
 #: What an id can be beside an id.
 _NEW: Final = MAX_ID  #: ``>``: what the group has not delivered yet; Redis takes the largest id for it as well
@@ -31,13 +32,14 @@ _MEANINGLESS: Final = (
 
 _STREAMS: Final = block("streams", key("key", READ, many=True), value("id", many=True), token="STREAMS")
 _COUNT: Final = maybe(integer("count", token="COUNT"))
+_LIMITS: Final = (maybe(integer("maxcount", token="MAXCOUNT")), maybe(integer("maxsize", token="MAXSIZE")))
 _BLOCK: Final = maybe(integer("milliseconds", token="BLOCK"))
 
 
 class _Request:
     """The words of XREAD or XREADGROUP, understood."""
 
-    __slots__ = ("consumer", "count", "deadline", "group", "ids", "keys", "least_idle", "noack", "waits")
+    __slots__ = ("consumer", "count", "deadline", "group", "ids", "keys", "least_idle", "limit", "noack", "waits")
 
     def __init__(self, ctx: Context, words: list[bytes], *, grouped: bool) -> None:
         self.count: int | None = None  #: entries of each stream
@@ -46,7 +48,10 @@ class _Request:
         self.group: bytes | None = None
         self.consumer = b""
         self.least_idle: int | None = None  #: of the entries that are claimed
+        self.limit = ReplyLimit()
         at = self._options(ctx, words, grouped)
+        if self.count is not None and self.limit.count < self.count:
+            raise ReplyError("ERR MAXCOUNT must be greater than or equal to COUNT")
         half = (len(words) - at) // 2
         self.keys = words[at : at + half]
         self.ids: list[int] = []
@@ -70,6 +75,12 @@ class _Request:
                 count = parse_int(words[at + 1])
                 self.count = count if count > 0 else None
                 at += 1
+            elif token == b"MAXCOUNT" and more:
+                at += 1
+                self.limit.count = parse_int_or(words[at], "ERR MAXCOUNT must be a positive integer", 1)
+            elif token == b"MAXSIZE" and more:
+                at += 1
+                self.limit.size = parse_int_or(words[at], "ERR MAXSIZE must be a positive integer", 1)
             elif token == b"STREAMS" and more:
                 streams_at = at + 1
                 break
@@ -148,6 +159,7 @@ def _answer(found: list[tuple[bytes, list[Any]]]) -> Any:
 @command(
     "XREAD",
     _COUNT,
+    *_LIMITS,
     _BLOCK,
     _STREAMS,
     flags=Flags.READONLY | Flags.BLOCKING,
@@ -187,11 +199,9 @@ def _read(ctx: Context, request: _Request, streams: list[StreamValue | None]) ->
     for name, id, held in zip(request.keys, request.ids, streams, strict=True):
         if held is None or not held.length:
             continue
-        top = held.top_id
-        if id == _LAST:
-            found.append((name, entry_replies(held.range(top))))
-        elif top > id:
-            found.append((name, entry_replies(islice(held.range(id + 1), request.count))))
+        start = held.top_id if id == _LAST else id + 1
+        if start <= held.top_id and (entries := entry_replies(request.limit.take(held.range(start), request.count))):
+            found.append((name, entries))
     return _answer(found)
 
 
@@ -202,6 +212,7 @@ def _read(ctx: Context, request: _Request, streams: list[StreamValue | None]) ->
     "XREADGROUP",
     block("group-block", value("group"), value("consumer"), token="GROUP"),
     _COUNT,
+    *_LIMITS,
     _BLOCK,
     maybe(integer("min-idle-time", token="CLAIM")),
     maybe(flag("NOACK")),
@@ -284,11 +295,15 @@ def _read_group(ctx: Context, request: _Request) -> Any:
     for name, id in zip(request.keys, request.ids, strict=True):
         held, group, consumer = _enter(ctx, request, name)
         if id != _NEW:
-            found.append((name, _history(ctx, request, held, group, consumer, id)))
+            history = _history(ctx, request, held, group, consumer, id)
+            if history or request.limit.count:  # an empty list would say that nothing is pending
+                found.append((name, history))
             continue
         entries: list[Any] = []
         if request.least_idle is not None:
-            entries = claim_idle(ctx, name, request.group, held, consumer, request.least_idle, request.count)
+            entries = claim_idle(
+                ctx, name, request.group, held, consumer, request.least_idle, request.count, request.limit
+            )
         if held.top_id > group.last_id and len(entries) != request.count:
             entries += _deliver(ctx, request, name, held, group, consumer, len(entries))
         if entries:
@@ -300,12 +315,13 @@ def _history(
     ctx: Context, request: _Request, held: StreamValue, group: Group, consumer: Consumer, id: int
 ) -> list[Any]:
     """What is pending for a consumer, behind an id. Entries that were deleted meanwhile are null."""
-    ids = list(islice(group.pending_ids(id + 1, consumer=consumer), request.count))
+    ids = list(islice(group.pending_ids(id + 1, consumer=consumer), request.count or request.limit.count))
     entries = held.look_up(ids)
-    for id in entries:
+    ids = [id for id, _ in request.limit.take(((id, entries.get(id, [])) for id in ids), None)]
+    for id in entries.keys() & ids:
         delivery = group.pending[id]
         delivery.time = ctx.now
-        delivery.count += 1
+        delivery.count_again()
     return [[format_id(id), entries.get(id, NullArray)] for id in ids]
 
 
@@ -316,7 +332,7 @@ def _deliver(
     assert request.group is not None
     replies: list[Any] = []
     most = None if request.count is None else request.count - claimed
-    for id, entry in islice(held.range(group.last_id + 1), most):
+    for id, entry in request.limit.take(held.range(group.last_id + 1), most):
         held.delivered(group, id)
         shown = format_id(id)
         if not request.noack:
@@ -324,7 +340,8 @@ def _deliver(
             consumer.active = ctx.now
             replicate_claim(ctx, name, request.group, group, shown, delivery)
         replies.append([shown, entry] if request.least_idle is None else [shown, entry, 0, 0])
-    # Claims tell the last id, but not how many entries were read up to it.
-    replicate_position(ctx, name, request.group, group)
-    ctx.dirty += 1
+    if replies:
+        # Claims tell the last id, but not how many entries were read up to it.
+        replicate_position(ctx, name, request.group, group)
+        ctx.dirty += 1
     return replies

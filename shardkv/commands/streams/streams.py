@@ -13,12 +13,14 @@ from ...resp.numbers import parse_int
 from ...resp.replies import OK, NullArray, Simple
 from ...values.stream_ids import MAX_ID, format_id
 from ...values.stream_nodes import ENTRY_BYTES_MAX
+from ...values.stream_producers import content_id
 from ...values.streams import StreamValue
 from ..context.context import Context
 from ..declaration.flags import READ, Flags, KeyUse
 from ..declaration.grammar import block, flag, integer, key, maybe, one_of, value
 from ..declaration.spec import command
 from ..server.digest import digests, mix
+from .idempotence import IDMP, current_producers, own_producers
 from .ids import entry_replies, find_stream, notice, parse_end, parse_id, parse_start, read_stream
 from .trimming import REFERENCES, TRIM, TRIM_WITH_REFERENCES, TrimOptions, read_trim
 
@@ -42,6 +44,7 @@ def _digest(digest: bytes, held: StreamValue) -> bytes:
     key("key", _UPDATE),
     maybe(flag("NOMKSTREAM")),
     REFERENCES,
+    IDMP,
     maybe(TRIM),
     one_of("id-selector", flag("*", "auto-id"), value("id")),
     block("data", value("field"), value("value"), many=True),
@@ -53,6 +56,7 @@ def _digest(digest: bytes, held: StreamValue) -> bytes:
         "6.2.0": "Added the `NOMKSTREAM` option, `MINID` trimming strategy and the `LIMIT` option.",
         "7.0.0": "Added support for the `<ms>-*` explicit ID form.",
         "8.2.0": "Added the `KEEPREF`, `DELREF` and `ACKED` options.",
+        "8.6.0": "Added the `IDMP` and `IDMPAUTO` options.",
     },
     tips=("nondeterministic_output",),
     raw=True,  # options stand before the id, and the id ends them
@@ -73,6 +77,10 @@ def xadd(ctx: Context, words: list[bytes]) -> bytes | None:
     held = find_stream(ctx, name)
     if held is None and options is not None and not options.make:
         return None
+    if options is not None and options.producer:
+        options.iid = options.iid or content_id(data)
+        if held is not None and options.id is None and (first := _duplicate_of(ctx, held, options)) is not None:
+            return format_id(first)
     id = _new_id(ctx, _EMPTY if held is None else held, options)
     if sum(map(len, data)) > ENTRY_BYTES_MAX:
         raise ReplyError("ERR Elements are too large to be stored")
@@ -81,10 +89,26 @@ def xadd(ctx: Context, words: list[bytes]) -> bytes | None:
         ctx.create(name, held)
     config = ctx.host.config
     held.append(id, data, config.stream_node_max_entries, config.stream_node_max_bytes)
+    if options is not None and options.producer:
+        own_producers(ctx, name, held).record(options.producer, options.iid, id)
     shown = format_id(id)
     ctx.touch(name, "xadd")
     _finish(ctx, words, held, options, shown)
     return shown
+
+
+def _duplicate_of(ctx: Context, held: StreamValue, options: TrimOptions) -> int | None:
+    """The entry that an idempotent XADD repeats, if any.
+
+    Redis propagates duplicates with ``*``, so from a primary or an AOF such a request never adds an entry, even if the
+    idempotent ID has expired here. Duplicates are not propagated from here: a Redis replica might add them.
+    """
+    producers = current_producers(ctx, held)
+    first = producers.find(options.producer, options.iid)
+    if first is None and not ctx.obeying:
+        return None
+    producers.duplicates += 1
+    return first or 0
 
 
 def _new_id(ctx: Context, held: StreamValue, options: TrimOptions | None) -> int:

@@ -43,10 +43,12 @@ class TrimOptions:
         "approximately",
         "id",
         "id_at",
+        "iid",
         "limit",
         "make",
         "maxlen",
         "minid",
+        "producer",
         "references",
         "sequence_given",
         "threshold_at",
@@ -57,6 +59,8 @@ class TrimOptions:
         self.id: int | None = None  #: of the new entry; None: ``*``
         self.sequence_given = True
         self.id_at = 0
+        self.producer = b""  #: of IDMP or IDMPAUTO
+        self.iid = b""  #: of IDMP
         self.maxlen: int | None = None
         self.minid: int | None = None
         self.approximately = False
@@ -122,8 +126,12 @@ def read_trim(ctx: Context, words: list[bytes], *, adding: bool) -> TrimOptions:
         elif adding and token == b"NOMKSTREAM":
             options.make = False
             at += 1
+        elif adding and ((token == b"IDMP" and more >= 2) or (token == b"IDMPAUTO" and more)):
+            at = _read_producer(options, words, at)
         elif adding:
             options.id, options.sequence_given = parse_new_id(word)
+            if options.producer and not ctx.obeying:
+                raise ReplyError("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
             options.id_at = at
             break
         else:
@@ -134,6 +142,22 @@ def read_trim(ctx: Context, words: list[bytes], *, adding: bool) -> TrimOptions:
         raise ReplyError("ERR syntax error, XTRIM must be called with a trimming strategy")
     options.limit = _limit(ctx, options, limit)
     return options
+
+
+def _read_producer(options: TrimOptions, words: list[bytes], at: int) -> int:
+    """IDMP or IDMPAUTO, which stands at ``at``; returns where to go on."""
+    token = words[at].upper().decode()
+    if options.producer:
+        raise ReplyError("ERR syntax error, IDMP/IDMPAUTO specified multiple times")
+    options.producer = words[at + 1]
+    if not options.producer:
+        raise ReplyError(f"ERR syntax error, {token} requires a non-empty producer ID")
+    if token == "IDMPAUTO":
+        return at + 2
+    options.iid = words[at + 2]
+    if not options.iid:
+        raise ReplyError("ERR syntax error, IDMP requires a non-empty idempotent ID")
+    return at + 3
 
 
 def _read_threshold(options: TrimOptions, words: list[bytes], at: int, *, length: bool) -> int:

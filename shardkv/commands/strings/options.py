@@ -109,3 +109,9 @@ def expiry_time(ctx: Context, word: bytes, *, seconds: bool, relative: bool) -> 
 def invalid_expiry(ctx: Context) -> ReplyError:
     """The error for an expiry time that is out of range."""
     return ReplyError(f"ERR invalid expire time in '{ctx.command.name}' command")
+
+
+def delete_expired(ctx: Context, name: bytes) -> None:
+    """Delete a key, if it exists, in place of giving it an expiry time that has passed."""
+    if ctx.delete(name):
+        ctx.replicate(b"DEL", name)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from ..kinds import INT_MIN, LONG_MAX, Choice, Flag, Integer, Limit, Memory, Text
+from ..kinds import INT_MIN, LONG_MAX, Choice, Flag, Integer, Limit, Memory, PowerOfTwo, Text
 from ..listkinds import OomScores
 from ..schema import IMMUTABLE, Option, Table
 
@@ -151,6 +151,24 @@ class Encodings(Table, title="encodings"):
     hll_sparse_max_bytes = Option(SIZE, 3000, "The size up to which a HyperLogLog is held sparse.")
     stream_node_max_bytes = Option(SIZE, 4096, "The most bytes of a stream's node. 0: any.")
     stream_node_max_entries = Option(COUNT, 100, "The most entries of a stream's node. 0: any.")
+    stream_idmp_duration = Option(
+        Integer(1, 86_400), 100, "Seconds for which a stream tracks idempotent IDs (XADD IDMP); see XCFGSET."
+    )
+    stream_idmp_maxsize = Option(
+        Integer(1, 10_000), 100, "How many idempotent IDs a stream tracks for each producer; see XCFGSET."
+    )
+    array_slice_size = Option(
+        PowerOfTwo("array-slice-size", 256, 65_536),
+        4096,
+        "How many indexes ARINFO counts as one slice: a power of two. It does not change how arrays are stored.",
+    )
+    array_sparse_kmax = Option(Integer(0, 256), 10, "The most elements of a slice that ARINFO counts as sparse.")
+    array_sparse_kmin = Option(
+        Integer(0, 256),
+        5,
+        "The number of elements below which a dense slice becomes sparse again.",
+        no_effect="dense and sparse arrays have the same layout",
+    )
 
 
 class Kernel(Table, title="kernel and threads"):

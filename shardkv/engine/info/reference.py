@@ -19,6 +19,7 @@ _TITLES: Final = {
     "hyperloglog": "HyperLogLog",
     "geo": "Geo",
     "stream": "Streams",
+    "array": "Arrays",
     "generic": "Keys",
     "connection": "Connection",
     "pubsub": "Pub/sub",

@@ -13,7 +13,7 @@ from sortedcontainers import SortedList
 
 from ...commands.streams.claims import claim_words, position_words
 from ...commands.streams.trimming import limit_of
-from ...values.stream_groups import UNKNOWN, Consumer, Delivery, Group
+from ...values.stream_groups import MAX_DELIVERIES, UNKNOWN, Consumer, Delivery, Group
 from ...values.stream_nodes import ENTRY_BYTES_MAX, Node
 from ...values.streams import StreamValue
 from .borrowed cimport (
@@ -73,6 +73,7 @@ cdef enum:
 cdef PyObject *STREAM = <PyObject *>StreamValue
 cdef Py_ssize_t NODES = slot_offset(StreamValue, b"nodes")
 cdef Py_ssize_t GROUPS = slot_offset(StreamValue, b"groups")
+cdef Py_ssize_t PRODUCERS = slot_offset(StreamValue, b"producers")
 cdef Py_ssize_t HELD = slot_offset(StreamValue, b"_held")
 cdef Py_ssize_t TOP = slot_offset(StreamValue, b"_top")
 cdef Py_ssize_t LENGTH = slot_offset(StreamValue, b"length")
@@ -93,13 +94,14 @@ NODE.data = slot_offset(Node, b"data")
 NODE.size = slot_offset(Node, b"size")
 
 cdef struct GroupSlots:
-    Py_ssize_t consumers, entries_read, ids, last_id, pending
+    Py_ssize_t consumers, entries_read, ids, last_id, pending, released
 cdef GroupSlots GROUP
 GROUP.consumers = slot_offset(Group, b"consumers")
 GROUP.entries_read = slot_offset(Group, b"entries_read")
 GROUP.ids = slot_offset(Group, b"ids")
 GROUP.last_id = slot_offset(Group, b"last_id")
 GROUP.pending = slot_offset(Group, b"pending")
+GROUP.released = slot_offset(Group, b"released")
 
 cdef struct ConsumerSlots:
     Py_ssize_t active, ids, name, seen
@@ -961,7 +963,8 @@ cdef int say_history(
         number = make_id(found[at])
         delivery = PyDict_GetItemWithError(slot_get(group, GROUP.pending), <PyObject *>number)
         slot_set(delivery, TIME, now)
-        slot_add(delivery, COUNT, 1)
+        if <object>slot_get(delivery, COUNT) < MAX_DELIVERIES:
+            slot_add(delivery, COUNT, 1)
     return True
 
 
@@ -1038,7 +1041,10 @@ cdef int xack(Lane lane, Request *request) except -1:
         delivery = <object>found
         PyDict_DelItem(pending, <PyObject *>id)
         take_out(<object>slot_get(group, GROUP.ids), id, ids[i])
-        take_out(<object>slot_get(slot_get(<PyObject *>delivery, OWNER), CONSUMER.ids), id, ids[i])
+        if PyDict_GET_SIZE(slot_get(group, GROUP.released)) and id in <object>slot_get(group, GROUP.released):
+            del (<object>slot_get(group, GROUP.released))[id]
+        else:
+            take_out(<object>slot_get(slot_get(<PyObject *>delivery, OWNER), CONSUMER.ids), id, ids[i])
         count += 1
     lane.hits += 1
     if count:
@@ -1107,9 +1113,9 @@ cdef int tell_stream(Lane lane, Request *request) except -1:
     cdef PyObject *held = request.value
     cdef size_t before = lane.size
     cdef Id first, last
-    if held == NULL or type_of(held) != STREAM:
+    if held == NULL or type_of(held) != STREAM or slot_get(held, PRODUCERS) != Py_None:
         return LEFT
-    say(lane, b"%10\r\n" if lane.resp3 else b"*20\r\n", 5)
+    say(lane, b"%16\r\n" if lane.resp3 else b"*32\r\n", 5)
     say_bulk(lane, b"length", 6)
     say_integer(lane, slot_int(held, LENGTH))
     say_bulk(lane, b"radix-tree-keys", 15)
@@ -1127,6 +1133,14 @@ cdef int tell_stream(Lane lane, Request *request) except -1:
     say_bulk(lane, b"recorded-first-entry-id", 23)
     read_id(slot_get(held, FIRST_ID), &first)
     say_id(lane, first)
+    config = lane.engine.config
+    say_bulk(lane, b"idmp-duration", 13)
+    say_integer(lane, config.stream_idmp_duration)
+    say_bulk(lane, b"idmp-maxsize", 12)
+    say_integer(lane, config.stream_idmp_maxsize)
+    for counter in (b"pids-tracked", b"iids-tracked", b"iids-added", b"iids-duplicates"):
+        say_bulk(lane, counter, len(counter))
+        say_integer(lane, 0)
     say_bulk(lane, b"groups", 6)
     say_integer(lane, PyDict_GET_SIZE(slot_get(held, GROUPS)))
     say_bulk(lane, b"first-entry", 11)

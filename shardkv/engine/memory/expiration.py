@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from ...commands.hashes.expired_fields import expire_fields
 from ...keyspace.expiry import ExpireCycle
+from ...keyspace.extended_values import revisit
 from .removals import deletion, have_gone
 
 if TYPE_CHECKING:
@@ -87,6 +88,7 @@ class Expiring:
     def step(self, now: int, budget_seconds: float) -> bool:
         """One bounded step over all databases (``now`` in Unix milliseconds). True if there is more to do at once."""
         engine = self._engine
+        self._revisit_extended(now, budget_seconds)
         if not self.active or engine.pausing.until is not None:
             return False
         if engine.following:
@@ -105,6 +107,15 @@ class Expiring:
         if engine.waiting.ready:
             engine.waiting.serve()
         return more
+
+    def _revisit_extended(self, now: int, budget_seconds: float) -> None:
+        """Propagates nothing, so it also runs on replicas and during a pause."""
+        stopwatch = self._engine.stopwatch
+        for database in self._engine.databases.opened:
+            if database.extended:
+                until = stopwatch() + budget_seconds
+                while revisit(database, now) and stopwatch() < until:
+                    pass
 
     def _keys_due(self, now: int, until: float) -> bool:
         """Every cycle goes on until the stopwatch shows ``until``; whether much of what was seen was stale."""

@@ -9,11 +9,13 @@ from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ...resp.numbers import format_double
+from ...values.arrays import ArrayValue
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
 from ...values.stream_groups import Group
 from ...values.stream_ids import format_id
+from ...values.stream_producers import Producers
 from ...values.streams import StreamValue
 from ...values.strings import string_bytes
 from ...values.vectors import VectorSet
@@ -81,6 +83,15 @@ def _stream(key: bytes, value: StreamValue) -> Commands:
     ]  # fmt: skip
     for name, group in value.sorted_groups():
         yield from _group(key, name, group)
+    if value.producers is not None:
+        yield from _producers(key, value.producers)
+
+
+def _producers(key: bytes, producers: Producers) -> Commands:
+    yield [b"XCFGSET", key, b"IDMP-DURATION", b"%d" % producers.duration, b"IDMP-MAXSIZE", b"%d" % producers.maxsize]
+    for name, ids in producers.by_name.items():
+        for iid, id in ids.items():
+            yield [b"XIDMPRECORD", key, name, iid, format_id(id)]
 
 
 def _group(key: bytes, name: bytes, group: Group) -> Commands:
@@ -94,6 +105,16 @@ def _group(key: bytes, name: bytes, group: Group) -> Commands:
                 b"XCLAIM", key, name, consumer.name, b"0", format_id(id), b"TIME", b"%d" % delivery.time,
                 b"RETRYCOUNT", b"%d" % delivery.count, b"JUSTID", b"FORCE",
             ]  # fmt: skip
+    for id in group.released:
+        count = b"%d" % group.pending[id].count
+        yield [b"XNACK", key, name, b"FAIL", b"IDS", b"1", format_id(id), b"RETRYCOUNT", count, b"FORCE"]
+
+
+def _array(key: bytes, value: ArrayValue) -> Commands:
+    for items in _batches(value.items()):
+        yield [b"ARMSET", key, *chain.from_iterable((b"%d" % index, text) for index, text in items)]
+    if value.cursor:
+        yield [b"ARSEEK", key, b"%d" % value.cursor]
 
 
 def _vector_set(key: bytes, value: VectorSet) -> Commands:
@@ -110,6 +131,7 @@ _WRITERS: Final[dict[type, Callable[[bytes, Any], Commands]]] = {
     ZSetValue: _zset,
     HashValue: _hash,
     StreamValue: _stream,
+    ArrayValue: _array,
     VectorSet: _vector_set,
 }
 

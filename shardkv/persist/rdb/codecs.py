@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from ...values.arrays import ArrayValue
 from ...values.corruption import Malformed
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
@@ -17,7 +18,18 @@ from ...values.sets import SetValue
 from ...values.streams import StreamValue
 from ...values.vectors import VectorSet
 from ...values.zsets import ZSetValue
-from . import hash_codec, list_codec, opcodes, set_codec, stream_codec, vector_codec, ziplist, zipmap, zset_codec
+from . import (
+    array_codec,
+    hash_codec,
+    list_codec,
+    opcodes,
+    set_codec,
+    stream_codec,
+    vector_codec,
+    ziplist,
+    zipmap,
+    zset_codec,
+)
 from .packing import Packing
 from .primitives import read_string
 from .rows import Decode, Encode
@@ -61,6 +73,7 @@ ENCODERS: Final[dict[type, Encode]] = {
     ZSetValue: zset_codec.encode_zset,
     HashValue: hash_codec.encode_hash,
     StreamValue: stream_codec.encode,
+    ArrayValue: array_codec.encode,
     VectorSet: vector_codec.encode,
 }
 """What encodes a value, by its class."""
@@ -94,6 +107,9 @@ DECODERS: Final[dict[int, Decode]] = {
     opcodes.HASH_LISTPACK_TIMES_OLD: _PREVIEW,
     opcodes.HASH_FIELD_TIMES: hash_codec.decode_timed_hash,
     opcodes.HASH_LISTPACK_TIMES: hash_codec.decode_timed_listpack,
+    opcodes.STREAM_4: stream_codec.decoder(opcodes.STREAM_4),
+    opcodes.STREAM_5: stream_codec.decoder(opcodes.STREAM_5),
+    opcodes.ARRAY: array_codec.decode,
 }
 """What decodes a value, by its type in files of Redis."""
 
@@ -106,5 +122,7 @@ KEEPERS: Final[dict[int, Decode]] = {
     opcodes.LIST_QUICKLIST_2: list_codec.keep_quicklist_2,
     opcodes.STREAM_2: stream_codec.keeper(opcodes.STREAM_2),
     opcodes.STREAM_3: stream_codec.keeper(opcodes.STREAM_3),
+    opcodes.STREAM_4: stream_codec.keeper(opcodes.STREAM_4),
+    opcodes.STREAM_5: stream_codec.keeper(opcodes.STREAM_5),
 }
 """What leaves small collections packed as they are, by the type, where a check sum vouches for their inside."""

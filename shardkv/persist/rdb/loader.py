@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from ...keyspace.database import LARGE_SLOT
+from ...keyspace.extended_values import EXTENDED_TYPES
 from ...keyspace.slots import SLOT_MASK, key_slot
 from ...values.corruption import DamagedValue
 from ...values.hashes import HashValue
@@ -146,6 +147,8 @@ class RdbLoader:
                 first = value.next_expiry
                 if first is not None:
                     database.hash_times.set(key, first)
+            elif type(value) in EXTENDED_TYPES:
+                database.note_extended(key)
         self._book(accounted)
 
     def _repair(self, key: bytes, reason: str) -> None:

@@ -13,8 +13,12 @@ MAGIC_SIZE: Final = 9
 VERSION_WRITTEN: Final = 10
 #: What is written when fields of hashes have times of their own: Redis 7.4.
 VERSION_FIELD_TIMES: Final = 12
+#: What is written when streams have idempotent producers: Redis 8.6.
+VERSION_PRODUCERS: Final = 13
+#: What is written when there are arrays or released stream entries: Redis 8.8.
+VERSION_ARRAYS: Final = 14
 #: The highest version of Redis's that is read.
-VERSION_READ: Final = 12
+VERSION_READ: Final = 14
 #: The version of Valkey's that is read.
 VERSION_VALKEY: Final = 80
 
@@ -63,6 +67,9 @@ HASH_FIELD_TIMES_OLD: Final = 22  #: before Redis 7.4 was released; Valkey 9: it
 HASH_LISTPACK_TIMES_OLD: Final = 23
 HASH_FIELD_TIMES: Final = 24
 HASH_LISTPACK_TIMES: Final = 25
+STREAM_4: Final = 26  #: with idempotent producers
+STREAM_5: Final = 27  #: with released entries
+ARRAY: Final = 28
 
 # ---- lengths: the two highest bits of the first byte, or the whole of it
 

@@ -9,9 +9,9 @@ from ...values.corruption import Malformed
 from . import opcodes
 from .codecs import DECODERS, DECODERS_VALKEY, ENCODERS
 from .faults import EmptyValue, Mended, RdbFault, Short
-from .hash_codec import needs_field_times
 from .packing import Packing
 from .primitives import crc64
+from .versions import version_of
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -35,7 +35,7 @@ def dump_packed(value: Any, packing: Packing) -> bytes:
         return body + _CRC.pack(crc64(body))
     out = [b""]
     out[0] = bytes((ENCODERS[type(value)](value, out, packing),))
-    return sealed(b"".join(out), opcodes.VERSION_FIELD_TIMES if needs_field_times(value) else opcodes.VERSION_WRITTEN)
+    return sealed(b"".join(out), version_of(value, valkey=packing.valkey))
 
 
 def sealed(body: bytes, version: int = opcodes.VERSION_WRITTEN) -> bytes:
@@ -62,7 +62,7 @@ def load(body: bytes, version: int, config: Config) -> Any:
     decoders = DECODERS_VALKEY if version == opcodes.VERSION_VALKEY else DECODERS
     decode = decoders.get(body[0]) if body else None
     if decode is None:
-        raise RdbFault(0, "no type of value that is known here")
+        raise RdbFault(0, f"a value of the unknown RDB type {body[0]}" if body else "an empty payload")
     try:
         value, end = decode(body, 1, config)
     except Mended as mended:

@@ -697,7 +697,7 @@ cdef int put_stream(Sheet *out, Sheet *pack, object value, bint compressed) exce
     """A stream without groups."""
     cdef Py_ssize_t before = out.size, count = 0
     cdef object node
-    if value.groups:
+    if value.groups or value.producers is not None:
         return BY_PYTHON
     for node in value.nodes:
         if node.count:

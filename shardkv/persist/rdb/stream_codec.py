@@ -3,6 +3,8 @@
 A node is a listpack: how many entries it has and how many were deleted, the fields of the first entry, a zero; then for
 each entry its flags, its distance from the node's id in milliseconds and sequence, its fields unless they are the
 first's, its values, and how many elements these were.
+
+Type 26 adds the idempotent producers behind the groups; type 27 also has each group's released entries.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ from ...values.stream_groups import UNKNOWN, Consumer, Group
 from ...values.stream_ids import SEQ_BITS, SEQ_MASK
 from ...values.stream_listpacks import kept_node, read_node
 from ...values.stream_nodes import Node
+from ...values.stream_producers import DEFAULT_LIMITS, MAX_DURATION, MAX_SIZE, Producers
 from ...values.streams import StreamValue
 from . import opcodes
 from .faults import Mended
@@ -34,8 +37,16 @@ _TIME: Final = Struct("<q").pack
 # ---- writing
 
 
+def type_for(value: StreamValue) -> int:
+    """The oldest type that holds this stream."""
+    if any(group.released for group in value.groups.values()):
+        return opcodes.STREAM_5
+    return opcodes.STREAM_2 if value.producers is None else opcodes.STREAM_4
+
+
 def encode(value: StreamValue, out: list[bytes], packing: Packing) -> int:
     """What stands behind the type, which is returned."""
+    kind = type_for(value)
     nodes = [node for node in value.nodes if node.count]
     out.append(length_bytes(len(nodes)))
     for node in nodes:
@@ -44,8 +55,10 @@ def encode(value: StreamValue, out: list[bytes], packing: Packing) -> int:
     out += (length_bytes(value.entries_added), length_bytes(len(value.groups)))
     for name, group in value.sorted_groups():
         out.append(packing.text(name))
-        _encode_group(group, out, packing)
-    return opcodes.STREAM_2
+        _encode_group(group, out, packing, kind)
+    if kind >= opcodes.STREAM_4:
+        _encode_producers(value.producers or Producers(*DEFAULT_LIMITS), out, packing)
+    return kind
 
 
 def _id(id: int) -> tuple[bytes, bytes]:
@@ -82,25 +95,38 @@ def _node_blob(node: Node) -> bytes:
     return listpack.wrap(parts, len(parts))
 
 
-def _encode_group(group: Group, out: list[bytes], packing: Packing) -> None:
+def _encode_group(group: Group, out: list[bytes], packing: Packing, kind: int) -> None:
     out += (*_id(group.last_id), length_bytes(group.entries_read & SEQ_MASK), length_bytes(len(group.pending)))
     for id in group.pending_ids():
         delivery = group.pending[id]
         out += (id.to_bytes(_ID_BYTES), _TIME(delivery.time), length_bytes(delivery.count))
     out.append(length_bytes(len(group.consumers)))
     for consumer in group.sorted_consumers():
-        out += (packing.text(consumer.name), _TIME(consumer.seen), length_bytes(len(consumer.ids)))
-        out += [id.to_bytes(_ID_BYTES) for id in consumer.ids]
+        out += (packing.text(consumer.name), _TIME(consumer.seen))
+        if kind >= opcodes.STREAM_3:
+            out.append(_TIME(-1 if consumer.active is None else consumer.active))
+        out += (length_bytes(len(consumer.ids)), *[id.to_bytes(_ID_BYTES) for id in consumer.ids])
+    if kind >= opcodes.STREAM_5:
+        out += (length_bytes(len(group.released)), *[id.to_bytes(_ID_BYTES) for id in group.released])
+
+
+def _encode_producers(producers: Producers, out: list[bytes], packing: Packing) -> None:
+    out += map(length_bytes, (producers.duration, producers.maxsize, len(producers.by_name)))
+    for name, ids in sorted(producers.by_name.items()):
+        out += (packing.text(name), length_bytes(len(ids)))
+        for iid, id in ids.items():
+            out += (packing.text(iid), *_id(id))
+    out += (length_bytes(producers.added & SEQ_MASK), length_bytes(producers.duplicates & SEQ_MASK))
 
 
 # ---- reading
 
 
 def decoder(version: int) -> Decode:
-    """The decoder of one of the three types that streams have had."""
+    """The decoder of one of the types that streams have had."""
 
     def decode(data: bytes, at: int, config: Config) -> tuple[Any, int]:
-        return _decode(data, at, version)
+        return _decode(data, at, version, config)
 
     return decode
 
@@ -110,12 +136,12 @@ def keeper(version: int) -> Decode:
     entry."""
 
     def decode(data: bytes, at: int, config: Config) -> tuple[Any, int]:
-        return _decode(data, at, version, keep=True)
+        return _decode(data, at, version, config, keep=True)
 
     return decode
 
 
-def _decode(data: bytes, at: int, version: int, *, keep: bool = False) -> tuple[StreamValue, int]:
+def _decode(data: bytes, at: int, version: int, config: Config, *, keep: bool = False) -> tuple[StreamValue, int]:
     value = StreamValue()
     count, at = read_length(data, at)
     last = -1
@@ -160,9 +186,32 @@ def _decode(data: bytes, at: int, version: int, *, keep: bool = False) -> tuple[
         if name in value.groups:
             raise Malformed("a group is there twice")
         value.groups[name], at = _decode_group(data, at, version, value, wrong)
+    if version >= opcodes.STREAM_4:
+        value.producers, at = _decode_producers(data, at, config)
     if wrong:
         raise Mended(value, at, "; ".join(dict.fromkeys(wrong)))
     return value, at
+
+
+def _decode_producers(data: bytes, at: int, config: Config) -> tuple[Producers | None, int]:
+    """None for a stream that never used them, so that it can be written for older servers again."""
+    duration, at = read_length(data, at)
+    maxsize, at = read_length(data, at)
+    if not (1 <= duration <= MAX_DURATION and 1 <= maxsize <= MAX_SIZE):
+        raise Malformed("a stream whose IDMP duration or size is out of range")
+    producers = Producers(duration, maxsize)
+    names, at = read_length(data, at)
+    for _ in range(names):
+        name, at = read_string(data, at)
+        count, at = read_length(data, at)
+        for _ in range(count):
+            iid, at = read_string(data, at)
+            id, at = _read_id(data, at)
+            producers.record(name, iid, id)
+    producers.added, at = read_length(data, at)
+    producers.duplicates, at = read_length(data, at)
+    configured = (duration, maxsize) != (config.stream_idmp_duration, config.stream_idmp_maxsize)
+    return producers if configured or producers.tracked or producers.added else None, at
 
 
 def _read_id(data: bytes, at: int) -> tuple[int, int]:
@@ -197,19 +246,21 @@ def _decode_group(data: bytes, at: int, version: int, value: StreamValue, wrong:
             raise Malformed("a consumer is there twice")
         consumer = group.add_consumer(name, seen)
         consumer.active = seen
-        if version == opcodes.STREAM_3:
+        if version >= opcodes.STREAM_3:
             active, at = read_time(data, at)
             consumer.active = active if active >= 0 else None
         at = _decode_pending(data, at, group, consumer, pending, wrong)
+    if version >= opcodes.STREAM_5:
+        at = _decode_pending(data, at, group, None, pending, wrong)
     if pending:
         wrong.append("an entry is pending for nobody")
     return group, at
 
 
 def _decode_pending(
-    data: bytes, at: int, group: Group, consumer: Consumer, pending: dict[int, tuple[int, int]], wrong: list[str]
+    data: bytes, at: int, group: Group, consumer: Consumer | None, pending: dict[int, tuple[int, int]], wrong: list[str]
 ) -> int:
-    """Give a consumer its pending entries; they leave ``pending``. The position behind them."""
+    """Give a consumer its pending entries, or release them; they leave ``pending``. The position behind them."""
     count, at = read_length(data, at)
     for _ in range(count):
         raw, at = read_fixed(data, at, _ID_BYTES)
@@ -217,6 +268,8 @@ def _decode_pending(
         known = pending.pop(id, None)
         if known is None:
             wrong.append("a consumer has an entry that is not pending")
+        elif consumer is None:
+            group.release(id, known[1])
         else:
             group.deliver(id, consumer, *known)
     return at

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from . import opcodes
 from .packing import Packing
 from .primitives import crc64, length_bytes, plain_string
+from .versions import version_of
 
 try:
     from .slot_writer import write_slot
@@ -83,8 +84,14 @@ def have_field_times(databases: Iterable[Database | None]) -> bool:
 
 def version_for(databases: Iterable[Database | None], *, valkey: bool = False) -> int:
     """The lowest version that holds these databases."""
-    if not have_field_times(databases):
-        return opcodes.VERSION_WRITTEN
+    opened = [database for database in databases if database is not None]
+    highest = opcodes.VERSION_WRITTEN
+    for value in (database.get(key) for database in opened for key in database.extended):
+        highest = max(highest, version_of(value))
+        if highest == opcodes.VERSION_ARRAYS:
+            break
+    if highest > opcodes.VERSION_FIELD_TIMES or not have_field_times(opened):
+        return highest
     return opcodes.VERSION_VALKEY if valkey else opcodes.VERSION_FIELD_TIMES
 
 
@@ -122,9 +129,10 @@ class Snapshot:
         valkey: bool = False,
     ) -> None:
         self._databases = [database for database in databases if database is not None]
-        self._writer = RdbWriter(config, now, 1 if stepwise else CHUNK, valkey=valkey)
+        version = version_for(databases, valkey=valkey)
+        self._writer = RdbWriter(config, now, 1 if stepwise else CHUNK, valkey=version == opcodes.VERSION_VALKEY)
         self._checked = config.rdbchecksum
-        self._head = opening(version_for(databases, valkey=valkey), remarks, libraries)
+        self._head = opening(version, remarks, libraries)
         self.keys = 0  #: written so far
         self.total = sum(database.size for database in self._databases)
 

@@ -9,7 +9,10 @@ from tests.support.wire_replies import Map
 from .cases import Case
 from .replies import near
 
-_READ: Final = (b"lag", b"entries-read")
+_NEW: Final = tuple(
+    b"idmp-duration idmp-maxsize pids-tracked iids-tracked iids-added iids-duplicates nacked-count".split()
+)
+_READ: Final = (b"lag", b"entries-read", *_NEW)
 _TIMES: Final = (b"idle", b"inactive", b"seen-time", b"active-time")
 
 
@@ -24,7 +27,12 @@ def consumers_apart(case: Case) -> bool:
 
 def lag_apart(case: Case) -> bool:
     """Nothing but the lag of groups differs, and how many entries they are said to have read."""
-    return case.name.startswith("XINFO|") and near(_without_lag(case.ours), _without_lag(case.theirs))
+    return case.name.startswith("XINFO|") and near(_without(case.ours, _READ), _without(case.theirs, _READ))
+
+
+def new_fields_apart(case: Case) -> bool:
+    """Theirs lacks the fields of Redis 8.6 and 8.8, and nothing else differs."""
+    return case.name == "XINFO|STREAM" and near(_without(case.ours, _NEW), _without(case.theirs, ()))
 
 
 def _pairs(reply: Any) -> list[tuple[bytes, Any]] | None:
@@ -41,11 +49,11 @@ def _pairs(reply: Any) -> list[tuple[bytes, Any]] | None:
     return None
 
 
-def _without_lag(reply: Any) -> Any:
+def _without(reply: Any, names: tuple[bytes, ...]) -> Any:
     pairs = _pairs(reply)
     if pairs is not None:
-        return {name: _without_lag(value) for name, value in pairs if name not in _READ}
-    return [_without_lag(item) for item in reply] if isinstance(reply, list) else reply
+        return {name: _without(value, names) for name, value in pairs if name not in names}
+    return [_without(item, names) for item in reply] if isinstance(reply, list) else reply
 
 
 def _without_consumers(reply: Any) -> Any:

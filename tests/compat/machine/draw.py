@@ -25,6 +25,8 @@ def request(rng: Random, command: Command, without: frozenset[str] = frozenset()
     words = [*_name(rng, command), *drawing.words(_shuffled_options(rng, command.grammar))]
     if rng.random() < SPOILT:
         _spoil(rng, words, len(command.name.split("|")))
+    if command.group == "array" and command.is_write:  # see INDEXES
+        words = [b"5000" if word.isdigit() and 5 < len(word) <= 20 else word for word in words]
     if command.name in GROWING:
         words = [b"100000" if word in FAR_OFF else word for word in words]
     return words
@@ -75,7 +77,7 @@ class _Drawing:
         for place, arg in enumerate(args):
             if self._banned(arg) or (arg.optional and self.rng.random() < self._reluctance(arg)):
                 continue
-            if arg.name in ("numkeys", "numfields"):
+            if arg.name in ("numkeys", "numfields", "numids"):
                 found += self._counted(arg)
                 continue
             found += self.arg(arg, self._repeats(args, place))
@@ -101,7 +103,7 @@ class _Drawing:
         if not arg.many:
             return 1
         previous = args[place - 1].name if place else ""
-        if previous in ("numkeys", "numfields") and self.count is not None:
+        if previous in ("numkeys", "numfields", "numids") and self.count is not None:
             return self.count
         if arg.name == "id" and previous == "key" and self.count is not None:
             return self.count  # XREAD: as many ids as keys

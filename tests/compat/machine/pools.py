@@ -21,6 +21,7 @@ KEYS: Final[Mapping[str, tuple[bytes, ...]]] = {
     "sorted-set": (b"z1", b"z2", b"z3", EQUAL_SCORES),
     "geo": (b"g1", b"g2"),
     "stream": (b"x1", b"x2"),
+    "array": (b"a1", b"a2"),
 }
 ALL_KEYS: Final = tuple(dict.fromkeys([key for keys in KEYS.values() for key in keys] + [b"k\x00\xff", b"none"]))
 
@@ -99,6 +100,8 @@ FIELD_TYPES: Final = (
     b"u1", b"u2", b"u4", b"u8", b"i8", b"i16", b"u16", b"u32", b"i32", b"i64", b"u63", b"i5", b"u64", b"i65",
     b"u0", b"x8", b"i",
 )  # fmt: skip
+#: Of arrays. None is huge: Redis's DEBUG DIGEST visits every index below the highest.
+INDEXES: Final = (*(b"%d" % index for index in (*range(8), *range(14), 100, 4095, 4096)), b"-", b"+", b"01")
 SECTIONS: Final = (b"BEFORE", b"AFTER")
 #: So many milliseconds are over before the next request, but not before this one has ended.
 MOMENT: Final = b"20"
@@ -118,6 +121,8 @@ def scalar(rng: Random, arg: Arg, group: str, command: str) -> bytes:
         if "lex" in command and rng.random() < 0.7:
             return EQUAL_SCORES
         return rng.choice(keys_of(group)) if rng.random() < 0.9 else rng.choice(ALL_KEYS)
+    if group == "array" and arg.name in ("index", "start", "end"):
+        return rng.choice(INDEXES)
     lot = rng.random()
     if lot < 0.04:
         return rng.choice(WILD)
@@ -157,6 +162,12 @@ _BY_KIND: Final[Mapping[Kind, tuple[bytes, ...]]] = {
 _BY_NAME: Final[Mapping[str, tuple[bytes, ...]]] = {
     "id": IDS,
     "last-id": NEW_IDS,
+    "stream-id": IDS,
+    "pid": CONSUMERS,
+    "iid": SHORT[:3],
+    "idmp-duration": (b"100", b"5000", b"0"),
+    "lowerbound": NUMBERS,
+    "upperbound": NUMBERS,
     "start": RANGE_IDS,
     "end": RANGE_IDS,
     "group": GROUPS,

@@ -12,6 +12,7 @@ from tests.compat.versions import VECTOR_SETS, changes
 from tests.support.oracle import Redis, Valkey, Version, redis_servers
 from tests.support.processes import Server
 
+from .before_8_8 import BEFORE_8_8
 from .cases import Difference
 from .differences import OURS, REDIS
 from .valkey import VALKEY
@@ -89,11 +90,17 @@ LEFT_OUT_OF_VALKEY: Final[Mapping[str, str]] = {
     "xackdel": "Redis's alone",
     "digest": "Redis's alone",
     "delex": "Redis's alone",
+    **dict.fromkeys(
+        (name for name, command in TABLE.items() if command.since.startswith(("8.6", "8.8", "8.10"))), "Redis's alone"
+    ),
 }
 
 _REFERENCES: Final = frozenset({"KEEPREF", "DELREF", "ACKED"})
 #: Options that a redis-server before this version does not know.
 LATER_OPTIONS: Final[Mapping[Version, Mapping[str, frozenset[str]]]] = {
+    (8, 10): dict.fromkeys(("xread", "xreadgroup"), frozenset({"MAXCOUNT", "MAXSIZE"})),
+    (8, 8): dict.fromkeys(("zunion", "zinter", "zunionstore", "zinterstore"), frozenset({"COUNT"})),
+    (8, 6): {"xadd": frozenset({"IDMP", "IDMPAUTO"})},
     (8, 4): {"set": frozenset({"IFEQ", "IFNE", "IFDEQ", "IFDNE"}), "xreadgroup": frozenset({"CLAIM"})},
     (8, 2): {"xadd": _REFERENCES, "xtrim": _REFERENCES},
     (7, 4): {"hscan": frozenset({"NOVALUES"})},
@@ -126,13 +133,20 @@ def _age(command: Command) -> tuple[int, ...]:
     return tuple(int(part) for part in command.since.split("."))
 
 
+def _options_after(version: Version) -> dict[str, frozenset[str]]:
+    """The options that came after a version, by command."""
+    found: dict[str, frozenset[str]] = {}
+    for since, later in LATER_OPTIONS.items():
+        if version < since:
+            found |= {name: options.union(found.get(name, ())) for name, options in later.items()}
+    return found
+
+
 def redis_profile(kind: type[Redis] = Redis) -> Profile:
     """Everything that this redis-server knows."""
     version = kind.version()
     commands = tuple(command for command in drawn() if _age(command) <= version)
-    without = {
-        name: options for since, later in LATER_OPTIONS.items() if version < since for name, options in later.items()
-    }
+    without = _options_after(version)
     followed = REDIS if version < (7, 4) else ()
     name = "redis" if kind is Redis else "redis-" + ".".join(map(str, version))
     return Profile(name, kind, commands, (*followed, *changes(version), *OURS), without)
@@ -145,13 +159,8 @@ def valkey_profile() -> Profile:
     commands = tuple(
         command for command in drawn() if command.group in groups and command.name not in LEFT_OUT_OF_VALKEY
     )
-    without = {
-        "set": frozenset({"IFNE", "IFDEQ", "IFDNE"}),
-        "xadd": _REFERENCES,
-        "xtrim": _REFERENCES,
-        "xreadgroup": frozenset({"CLAIM"}),
-    }
-    return Profile("valkey", Valkey, commands, VALKEY + OURS, without)
+    without = _options_after((8, 0)) | {"set": frozenset({"IFNE", "IFDEQ", "IFDNE"})}
+    return Profile("valkey", Valkey, commands, (*VALKEY, *BEFORE_8_8, *OURS), without)
 
 
 def redis_profiles() -> list[Profile]:

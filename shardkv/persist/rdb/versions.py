@@ -1,0 +1,23 @@
+"""The lowest RDB version that holds a value."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from ...values.arrays import ArrayValue
+from ...values.streams import StreamValue
+from . import opcodes, stream_codec
+from .hash_codec import needs_field_times
+
+_OF_STREAMS: Final = {opcodes.STREAM_4: opcodes.VERSION_PRODUCERS, opcodes.STREAM_5: opcodes.VERSION_ARRAYS}
+
+
+def version_of(value: object, *, valkey: bool = False) -> int:
+    """With ``valkey``, Valkey's own version where the two store a value differently."""
+    if type(value) is ArrayValue:
+        return opcodes.VERSION_ARRAYS
+    if type(value) is StreamValue:
+        return _OF_STREAMS.get(stream_codec.type_for(value), opcodes.VERSION_WRITTEN)
+    if needs_field_times(value):
+        return opcodes.VERSION_VALKEY if valkey else opcodes.VERSION_FIELD_TIMES
+    return opcodes.VERSION_WRITTEN
