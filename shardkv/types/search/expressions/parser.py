@@ -216,6 +216,7 @@ def _exists(argument: Evaluator) -> Evaluator:
 def _matched_terms(at: int, limit: Evaluator | None = None) -> Evaluator:
     def evaluate(row: Row) -> Value:
         most = as_number(limit(row)) if limit else None
-        return (row[at] or ())[: int(most) if most and 1 <= most < 100 else 100] or NULL
+        terms = row[at] if type(row[at]) is tuple else ()
+        return terms[: int(most) if most and 1 <= most < 100 else 100] or NULL
 
     return evaluate

@@ -1,0 +1,1 @@
+"""FT.AGGREGATE and FT.HYBRID: pipelines of stages over batches of rows, on one node or across shards."""

@@ -1,0 +1,108 @@
+"""GROUPBY."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from itertools import islice, product
+from typing import Final
+
+from ....errors import ReplyError
+from ..arguments import Steps
+from ..expressions.values import NULL, Value
+from .batches import BATCH, Batch, Name, displayed
+from .reducers import Reducer, items
+from .stages import Collector
+
+#: A row with lists belongs to a group for each combination of their elements, up to this many.
+MAX_COMBINATIONS: Final = 10_000
+
+
+def _canonical(value: Value) -> Value:
+    """Missing values group with NULL, and every NaN with the others."""
+    return NULL if value is None else value if value == value else math.nan
+
+
+class Group(Collector):
+    """Numbers the groups in order of appearance. A shard's half emits the states of the reducers, not their results."""
+
+    title = "Grouper"
+
+    def __init__(self, names: list[bytes], reducers: dict[bytes, Reducer]) -> None:
+        self.names = names
+        self.reducers = reducers
+        #: By the tuple of values, or by the value itself if there is one property.
+        self._numbers: dict[Value, int] = {}
+        self._columns: dict[Name, list[Value]] = {name: [] for name in names}
+        self._count = 0
+        self._emits_states = self._reads_states = False
+
+    @property
+    def total(self) -> int:
+        """See Stage."""
+        return self._count
+
+    def split(self, on_shard: bool) -> bool:
+        """See Stage."""
+        self._emits_states, self._reads_states = on_shard, not on_shard
+        return True
+
+    def _collect(self, batch: Batch) -> Iterator[None]:
+        known: list[Value] = list(
+            map(self._numbers.get, batch.column(self.names[0]) if len(self.names) == 1 else batch.rows(self.names))
+        )
+        if None not in known:
+            yield from self._reduce(known, batch)
+        elif self._reads_states or not any(tuple in map(type, batch.column(name)) for name in self.names):
+            for at, key in enumerate(batch.rows(self.names)):
+                if known[at] is None:
+                    known[at] = self._group_of(key, batch, at)
+            yield from self._reduce(known, batch)
+        else:
+            pairs = ((at, key) for at, row in enumerate(batch.rows(self.names)) for key in _combinations(row))
+            while some := list(islice(pairs, BATCH)):
+                groups = [self._group_of(key, batch, at) for at, key in some]
+                yield from self._reduce(groups, batch.select([at for at, _ in some]))
+
+    def _group_of(self, given: tuple[Value, ...], batch: Batch, at: int) -> int:
+        """The number of the group with these values. A new one is displayed like the row at ``at``."""
+        values = tuple(map(_canonical, given))
+        number = self._numbers.setdefault(values[0] if len(values) == 1 else values, self._count)
+        if None in given:
+            self._numbers[None if len(given) == 1 else given] = number
+        if number == self._count:
+            self._count += 1
+            for name, value in zip(self.names, values, strict=True):
+                self._columns[name].append(value)
+                if shown := batch.columns.get(displayed(name)):
+                    self._columns.setdefault(displayed(name), []).append(shown[at])
+        return number
+
+    def _reduce(self, groups: Sequence[int], batch: Batch) -> Iterator[None]:
+        yield
+        for name, reducer in self.reducers.items():
+            states = reducer.states
+            states += [reducer.initial() for _ in range(self._count - len(states))]
+            if self._reads_states:
+                for group, state in zip(groups, batch.columns[name], strict=True):
+                    states[group] = reducer.merged(states[group], state)
+            else:
+                reducer.add(groups, batch)
+            yield
+
+    def _emit(self, wanted: int) -> Steps[Batch | None]:
+        start, stop = self.produced, min(self.produced + wanted, self._count)
+        if start == stop:
+            return None
+        batch = Batch(stop - start, {name: values[start:stop] for name, values in self._columns.items()})
+        for name, reducer in self.reducers.items():
+            states = reducer.states[start:stop]
+            batch.columns[name] = states if self._emits_states else (yield from reducer.results(states))
+        return batch
+
+
+def _combinations(row: tuple[Value, ...]) -> Iterator[tuple[Value, ...]]:
+    choices = [items(value) or (NULL,) for value in row]
+    if len(choices) > 1 and math.prod(map(len, choices)) > MAX_COMBINATIONS:
+        raise ReplyError(f"A row belongs to more than {MAX_COMBINATIONS} groups")
+    return product(*choices)

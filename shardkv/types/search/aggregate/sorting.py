@@ -1,0 +1,110 @@
+"""SORTBY."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from heapq import merge
+from itertools import islice
+from typing import Any, Final
+
+from ..arguments import Steps
+from ..expressions.values import Value, sort_key
+from .batches import BATCH, Batch, Name
+from .stages import Collector, in_slices
+
+_INVERTED: Final = bytes(range(255, -1, -1))
+#: Rows that lack the property come last in both directions.
+_LAST: Final = (9,)
+_MERGED_PER_SLICE: Final = 128
+
+
+def _ascending(value: Value) -> tuple[Any, ...]:
+    return _LAST if value is None else sort_key(value)
+
+
+def _descending(value: Value) -> tuple[Any, ...]:
+    kind = type(value)
+    if kind is float:
+        return (-1, -value) if value == value else (-2,)
+    if kind is bytes:
+        return (-3, value.translate(_INVERTED).decode("latin-1") + "\u0100")  # a prefix follows its extensions
+    return (-4, *map(_descending, value), _LAST) if kind is tuple else _ascending(value)
+
+
+class Sort(Collector):
+    """Keeps the first ``offset + count`` rows if they are few, and else merges sorted runs.
+
+    ``keys`` are names, each with whether it ascends. Ties keep their order, reversed if the last key descends.
+    """
+
+    title = "Sorter"
+
+    def __init__(self, keys: Sequence[tuple[Name, bool]], offset: int, count: int) -> None:
+        self._keys = keys
+        self._offset, self._end = offset, offset + count
+        self._copies: dict[Name, Name] = {}
+        self._names: list[Name] = []
+        #: Entries are the sort keys, a sequence number, and the row.
+        self._runs: list[list[tuple[Any, ...]]] = [[]]
+        self._merged: Iterator[tuple[Any, ...]] | None = None
+
+    def split(self, on_shard: bool) -> bool:
+        """See Stage. Shards send copies of the sort values, because a later LOAD may replace the properties."""
+        copies = [f"sort {at}" for at in range(len(self._keys))]
+        if on_shard:
+            self._offset = 0
+            self._copies = {copy: name for copy, (name, _) in zip(copies, self._keys, strict=True)}
+        else:
+            self._keys = [(copy, ascends) for copy, (_, ascends) in zip(copies, self._keys, strict=True)]
+        return True
+
+    def _collect(self, batch: Batch) -> Iterator[None]:
+        if not self._end:
+            return
+        batch.columns |= {copy: batch.column(name) for copy, name in self._copies.items()}
+        self._names = self._names or list(batch.columns)
+        batch = self._contenders(batch)
+        keys = []
+        for name, ascends in self._keys:
+            keys.append(list(map(_ascending if ascends else _descending, batch.column(name))))
+            yield
+        step = -1 if self._keys and not self._keys[-1][1] else 1
+        sequence = range(step * (self.upstream.produced - batch.size), step * self.upstream.produced, step)
+        entries = zip(*keys, sequence, batch.rows(self._names), strict=True)
+        if self._end <= BATCH:
+            self._runs[0] = sorted((*self._runs[0], *entries))[: self._end]
+        else:
+            self._runs.append(sorted(entries))
+
+    def _contenders(self, batch: Batch) -> Batch:
+        """The batch without the rows whose first key alone puts them after all that are kept."""
+        if len(self._runs[0]) < self._end or not self._keys or self._keys[0][0] not in self._names:
+            return batch
+        name, ascends = self._keys[0]
+        bound = self._runs[0][-1][-1][self._names.index(name)]
+        kind = type(bound)
+        if kind is not float and kind is not bytes:
+            return batch
+        values = enumerate(batch.column(name))
+        if ascends:
+            return batch.select([at for at, value in values if type(value) is not kind or not value > bound])
+        return batch.select([at for at, value in values if type(value) is not kind or not value < bound])
+
+    def _emit(self, wanted: int) -> Steps[Batch | None]:
+        if self._merged is None:
+            self._merged = islice(merge(*self._runs), self._end)
+            yield from in_slices(islice(self._merged, self._offset), _MERGED_PER_SLICE)
+        entries = yield from in_slices(islice(self._merged, wanted), _MERGED_PER_SLICE)
+        return Batch.of_rows(self._names, [entry[-1] for entry in entries]) if entries else None
+
+
+class Nearest(Sort):
+    """Reduces the ``k`` nearest documents of every shard to the ``k`` nearest of all."""
+
+    def __init__(self, distance: Name, k: int) -> None:
+        super().__init__([(distance, True)], 0, k)
+
+    @property
+    def total(self) -> int:
+        """See Stage."""
+        return min(self.upstream.total, self._end)

@@ -1,0 +1,168 @@
+"""What a stage of a pipeline is, and the stages that treat each row by itself: APPLY, FILTER and LIMIT."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator, Sequence
+from itertools import compress, islice
+from typing import ClassVar, Final
+
+from ..arguments import Steps
+from ..expressions.parser import Expression
+from ..expressions.values import Value
+from .batches import BATCH, Batch, displayed
+
+_TOKENS_PER_SLICE: Final = 2000
+
+
+class Stage(ABC):
+    """Produces rows on demand, usually from those of the stage before it."""
+
+    #: The name in FT.PROFILE.
+    title: ClassVar[str]
+    upstream: Stage
+    timed_out: Callable[[], bool]
+    produced = 0
+
+    def pull(self, wanted: int) -> Steps[Batch | None]:
+        """At most ``wanted`` more rows, possibly none; None at the end."""
+        batch = yield from self._next(wanted)
+        if batch is not None:
+            self.produced += batch.size
+        return batch
+
+    @abstractmethod
+    def _next(self, wanted: int) -> Steps[Batch | None]: ...
+
+    @property
+    def streams(self) -> bool:
+        """Whether documents are still being read while rows come out. Only then can a timeout cut the rows short."""
+        return self.upstream.streams
+
+    @property
+    def total(self) -> int:
+        """The number of matching documents, or of groups."""
+        return self.upstream.total
+
+    def split(self, on_shard: bool) -> bool:
+        """If the stage needs the rows of all shards, make it a shard's half or the merging half, and return True."""
+        return False
+
+
+class Collector(Stage):
+    """A stage that reads all its input before it produces anything."""
+
+    _collected = False
+
+    @property
+    def streams(self) -> bool:
+        """See Stage."""
+        return False
+
+    def _next(self, wanted: int) -> Steps[Batch | None]:
+        while not self._collected:
+            batch = yield from self.upstream.pull(BATCH)
+            if batch is not None and batch.size:
+                yield from self._collect(batch)
+            self._collected = batch is None or (self.upstream.streams and self.timed_out())
+            yield
+        return (yield from self._emit(wanted))
+
+    @abstractmethod
+    def _collect(self, batch: Batch) -> Iterator[None]: ...
+
+    @abstractmethod
+    def _emit(self, wanted: int) -> Steps[Batch | None]: ...
+
+
+class Transform(Stage):
+    """A stage that turns each batch into another."""
+
+    def _next(self, wanted: int) -> Steps[Batch | None]:
+        batch = yield from self.upstream.pull(wanted)
+        if batch is None or not batch.size:
+            return batch
+        return (yield from self._transform(batch))
+
+    @abstractmethod
+    def _transform(self, batch: Batch) -> Steps[Batch]: ...
+
+
+def in_slices(values: Iterator[Value], count: int) -> Steps[list[Value]]:
+    """All values, computed ``count`` at a time."""
+    found: list[Value] = []
+    while more := list(islice(values, max(1, count))):
+        found += more
+        yield
+    return found
+
+
+def _evaluated(expression: Expression, batch: Batch) -> Steps[list[Value]]:
+    results = map(expression.evaluate, batch.rows(expression.properties))
+    return in_slices(results, _TOKENS_PER_SLICE // expression.tokens)
+
+
+class Apply(Transform):
+    """APPLY."""
+
+    title = "Projector"
+
+    def __init__(self, expression: Expression, name: bytes) -> None:
+        self.expression = expression
+        self.name = name
+
+    def _transform(self, batch: Batch) -> Steps[Batch]:
+        batch.columns[self.name] = yield from _evaluated(self.expression, batch)
+        batch.columns.pop(displayed(self.name), None)
+        return batch
+
+
+class Filter(Transform):
+    """FILTER. As in Redis, rejected rows still count in the total unless it is to be ``exact`` (WITHCOUNT)."""
+
+    title = "Filter"
+
+    def __init__(self, expression: Expression) -> None:
+        self.expression = expression
+        self.exact = False
+
+    @property
+    def total(self) -> int:
+        """See Stage."""
+        return self.produced if self.exact else self.upstream.total
+
+    def _transform(self, batch: Batch) -> Steps[Batch]:
+        verdicts = yield from _evaluated(self.expression, batch)
+        return batch.select(list(compress(range(batch.size), verdicts)))
+
+
+class Limit(Stage):
+    """LIMIT without SORTBY."""
+
+    title = "Pager/Limiter"
+
+    def __init__(self, offset: int, count: int) -> None:
+        self.offset = offset
+        self._end = offset + count
+
+    def split(self, on_shard: bool) -> bool:
+        """See Stage."""
+        if on_shard:
+            self.offset = 0
+        return True
+
+    def _next(self, wanted: int) -> Steps[Batch | None]:
+        seen = self.upstream.produced
+        if seen >= self._end:
+            return None
+        skipped = max(0, self.offset - seen)
+        batch = yield from self.upstream.pull(min(skipped + wanted, self._end - seen, BATCH))
+        return batch and batch.cut(skipped, batch.size)
+
+
+def connect(stages: Sequence[Stage], timed_out: Callable[[], bool]) -> None:
+    """Make each stage read from the one before it."""
+    for at, stage in enumerate(stages):
+        stage.timed_out = timed_out
+        if at:
+            stage.upstream = stages[at - 1]
