@@ -5,10 +5,9 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.float cimport PyFloat_FromDouble
 from cpython.list cimport PyList_Insert
 from cpython.object cimport PyObject
-from libc.math cimport INFINITY, fabs, floor, nextafter, signbit
+from libc.math cimport INFINITY, nextafter
 from libc.string cimport memcmp
 
-from ...resp.numbers import format_double
 from ...values.geohash import LATITUDES, LONGITUDES
 from ...values.geohash import score_of as hash_of
 from ...values.order cimport Order
@@ -20,6 +19,7 @@ from .borrowed cimport (
 )
 from .buckets cimport bucket_of, put_element
 from .core cimport Lane
+from .doubles cimport parse_short_double, say_double
 from .keyspace cimport miss, used
 from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil, say_number
 from .packing cimport AT_ONCE, bear, distinct, pack_scores
@@ -51,55 +51,6 @@ cdef inline bint wake(PyObject *held) except -1:
     if slot_get(held, PACKED) != Py_None:
         (<object>held)._wake()
     return PyList_CheckExact(slot_get(held, ORDERED)) or type_of(slot_get(held, ORDERED)) == ORDER
-
-
-cdef bint parse_score(Word *text, double *score) noexcept:
-    """Reads a number whose digits a double holds exactly: an integer, or one with few decimal places."""
-    cdef const char *at = text.text
-    cdef Py_ssize_t size = text.size, i, places = 0
-    cdef long long number = 0
-    cdef bint minus = size > 0 and at[0] == c"-", point = False
-    cdef double scale = 1.0
-    if minus:
-        at += 1
-        size -= 1
-    if size < 1 or size > 15:
-        return False
-    for i in range(size):
-        if at[i] == c"." and not point and 0 < i < size - 1:
-            point = True
-            continue
-        if at[i] < c"0" or at[i] > c"9":
-            return False
-        number = number * 10 + at[i] - c"0"
-        if point:
-            scale *= 10.0
-    score[0] = number / scale  # both are exact, so this is the nearest double
-    if minus:
-        score[0] = -score[0]
-    return True
-
-
-cdef int say_score(Lane lane, double score) except -1:
-    cdef char[32] text
-    cdef char *end = text
-    if fabs(score) < 1e15 and floor(score) == score and not (score == 0 and signbit(score)):
-        if score < 0:
-            end[0] = c"-"
-            end += 1
-        end = digits(end, <unsigned long long>fabs(score))
-    else:
-        written = format_double(score)
-        if lane.resp3:
-            say(lane, b",", 1)
-            say(lane, PyBytes_AS_STRING(<PyObject *>written), PyBytes_GET_SIZE(<PyObject *>written))
-            return say(lane, b"\r\n", 2)
-        return say_bulk(lane, PyBytes_AS_STRING(<PyObject *>written), PyBytes_GET_SIZE(<PyObject *>written))
-    if lane.resp3:
-        say(lane, b",", 1)
-        say(lane, text, end - text)
-        return say(lane, b"\r\n", 2)
-    return say_bulk(lane, text, end - text)
 
 
 cdef PyObject *score_of(PyObject *held, PyObject *member) except? NULL:
@@ -187,7 +138,7 @@ cdef int say_entries(Lane lane, PyObject *order, Py_ssize_t start, Py_ssize_t en
             say_number(lane, c"*", 2)
         say_bulk(lane, PyBytes_AS_STRING(member), PyBytes_GET_SIZE(member))
         if scored:
-            say_score(lane, score)
+            say_double(lane, score)
     return DONE
 
 
@@ -225,7 +176,7 @@ cdef int zscore(Lane lane, Request *request) except -1:
     score = score_of(request.value, <PyObject *>member)
     lane.hits += 1
     used(lane, request)
-    return say_nil(lane) if score == NULL else say_score(lane, PyFloat_AS_DOUBLE(score))
+    return say_nil(lane) if score == NULL else say_double(lane, PyFloat_AS_DOUBLE(score))
 
 
 cdef int zmscore(Lane lane, Request *request) except -1:
@@ -242,7 +193,7 @@ cdef int zmscore(Lane lane, Request *request) except -1:
         if score == NULL:
             say_nil(lane)
         else:
-            say_score(lane, PyFloat_AS_DOUBLE(score))
+            say_double(lane, PyFloat_AS_DOUBLE(score))
     return DONE
 
 
@@ -294,7 +245,7 @@ cdef bint bound(Word *text, double *score, bint low) noexcept:
     ):
         score[0] = -INFINITY
         return not without and low
-    if not parse_score(&number, score):
+    if not parse_short_double(&number, score):
         return False
     if without == low:
         score[0] = nextafter(score[0], INFINITY)
@@ -487,7 +438,7 @@ cdef int zadd_many(Lane lane, Request *request) except -1:
         return LEFT
     for i in range(count):
         member = request.word[2 * i + 3]
-        if not parse_score(&request.word[2 * i + 2], &score) or member.size > min(lane.zset_longest, SHORT):
+        if not parse_short_double(&request.word[2 * i + 2], &score) or member.size > min(lane.zset_longest, SHORT):
             return LEFT
         score += 0.0  # no -0
         at = i
@@ -517,7 +468,7 @@ cdef int zadd(Lane lane, Request *request) except -1:
     cdef double score
     if request.count != 4:
         return zadd_many(lane, request)
-    if not parse_score(&request.word[2], &score) or not lane.zset_most:
+    if not parse_short_double(&request.word[2], &score) or not lane.zset_most:
         return LEFT
     held = at_hand(lane, request)
     if held == NULL:
@@ -539,7 +490,7 @@ cdef int geoadd(Lane lane, Request *request) except -1:
     cdef double longitude, latitude, score
     if request.count != 5 or not lane.zset_most:
         return LEFT
-    if not parse_score(&request.word[2], &longitude) or not parse_score(&request.word[3], &latitude):
+    if not parse_short_double(&request.word[2], &longitude) or not parse_short_double(&request.word[3], &latitude):
         return LEFT
     if not (WEST <= longitude <= EAST and SOUTH <= latitude <= NORTH):
         return LEFT
@@ -564,7 +515,7 @@ cdef int zincrby(Lane lane, Request *request) except -1:
     cdef PyObject *held
     cdef PyObject *old
     cdef double score
-    if not parse_score(&request.word[2], &score):
+    if not parse_short_double(&request.word[2], &score):
         return LEFT
     held = at_hand(lane, request)
     if held == NULL:
@@ -577,7 +528,7 @@ cdef int zincrby(Lane lane, Request *request) except -1:
             return LEFT
     put(lane, held, <PyObject *>member, old, score)
     lane.changed(request, 1)
-    return say_score(lane, score)
+    return say_double(lane, score)
 
 
 cdef int zrem(Lane lane, Request *request) except -1:
@@ -619,7 +570,7 @@ cdef int zpopmin(Lane lane, Request *request) except -1:
     say_number(lane, c"*", 2)
     score, member = (<object>request.value).cut(0, 1)[0]
     say_bulk(lane, PyBytes_AS_STRING(<PyObject *>member), PyBytes_GET_SIZE(<PyObject *>member))
-    say_score(lane, score)
+    say_double(lane, score)
     lane.changed(request, 1)
     if not size_of(order):
         (<object>lane.db).remove(<object>request.key)
