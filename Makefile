@@ -30,7 +30,7 @@ setup: $(STAMP) ## make .venv and install shardkv and what its tests need
 	@:
 
 # What is compiled when the checkout is installed.
-COMPILED := $(shell find shardkv nodes -name '*.pyx' -o -name '*.pxd' -o -name '*.h')
+COMPILED := $(shell find shardkv nodes -name '*.pyx' -o -name '*.pxd' -o -name '*.pxi' -o -name '*.h')
 
 $(STAMP): pyproject.toml hatch_build.py $(COMPILED)
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
