@@ -1,0 +1,69 @@
+"""Runs the test suites of public projects on redis-server, on a node and in process, and compares the outcomes."""
+
+from __future__ import annotations
+
+import argparse
+import shutil
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+from tests.support.oracle import redis_servers
+
+from .running import ISOLATE, REFERENCE, TARGETS, run
+from .suites import SUITES, Suite
+from .workspace import Workspace
+
+
+def compare(workspace: Workspace, suite: Suite) -> bool:
+    """Print the outcomes of a suite; True if shardkv passes every test that redis-server passes."""
+    for log in workspace.folder_of(suite).glob("*.log"):
+        log.unlink()
+    expected: list[str] = []
+    agrees = True
+    for target in TARGETS:
+        outcomes = run(workspace, suite, target)
+        counts = ", ".join(f"{count} {outcome}" for outcome, count in Counter(outcomes.values()).most_common())
+        print(f"{suite.requirement:24} {target:13} {counts or 'no test ran'}", flush=True)
+        if target == REFERENCE:
+            expected = [test for test, outcome in outcomes.items() if outcome == "passed"]
+        for test in expected:
+            if outcomes.get(test) != "passed":
+                agrees = False
+                print(f"    {outcomes.get(test, 'not run')}: {test}", flush=True)
+    return agrees and bool(expected)
+
+
+def _can_isolate() -> bool:
+    return bool(shutil.which(ISOLATE[0])) and not subprocess.call([*ISOLATE, "ip", "link", "set", "lo", "up"])
+
+
+def main() -> int:
+    """Returns 1 if any suite differs."""
+    known = {suite.name: suite for suite in SUITES}
+    parser = argparse.ArgumentParser(prog="python -m tests.projects", description=__doc__)
+    parser.add_argument("names", nargs="*", metavar="NAME", help=f"only these, of {', '.join(known)}")
+    parser.add_argument(
+        "--folder", type=Path, default=Path.home() / ".cache" / "shardkv-projects", help="for downloads and logs"
+    )
+    chosen = parser.parse_args()
+    if unknown := sorted(set(chosen.names) - set(known)):
+        parser.error(f"no such project: {', '.join(unknown)}")
+    if not redis_servers():
+        parser.error("there is no redis-server to compare with: run make tools")
+    if not _can_isolate():
+        parser.error("the suites flush port 6379, so they need a network namespace: Linux, unshare and iproute2")
+    suites, workspace = [known[name] for name in chosen.names or known], Workspace(chosen.folder)
+    try:
+        workspace.prepare(suites)
+    except subprocess.CalledProcessError:
+        parser.error("pip could not fetch the projects")
+    print(f"redis-server {list(redis_servers())[-1]}; logs are in {workspace.folder}", flush=True)
+    differing = [suite.name for suite in suites if not compare(workspace, suite)]
+    print(f"differences in: {', '.join(differing)}" if differing else "shardkv passes every test that Redis passes")
+    return int(bool(differing))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

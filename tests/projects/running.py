@@ -1,0 +1,74 @@
+"""Runs one suite against one kind of server.
+
+The suites connect to port 6379 and flush what they find there. Each run therefore gets a network namespace of its own,
+in which nothing listens but the server that is started here.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import socket
+import subprocess
+import sys
+import tempfile
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Final
+from xml.etree import ElementTree
+
+from tests.support.oracle import redis_servers
+from tests.support.processes import Node
+
+from .suites import Suite
+from .workspace import Workspace
+
+PORT: Final = 6379
+REFERENCE: Final = "redis-server"
+TARGETS: Final = (REFERENCE, "node", "in-process")
+ISOLATE: Final = ("unshare", "--map-root-user", "--net")
+_PYTEST: Final = "-m pytest -q -p no:cacheprovider -p timeout --timeout=120 --continue-on-collection-errors"
+_IN_PROCESS: Final = f"-p shardkv --shardkv-redirect='localhost:{PORT} 127.0.0.1:{PORT}' --shardkv-listen={PORT}"
+
+
+def run(workspace: Workspace, suite: Suite, target: str) -> dict[str, str]:
+    """The outcome of each test. pytest's output is added to a log in the suite's folder."""
+    outcomes: dict[str, str] = {}
+    with tempfile.TemporaryDirectory() as scratch, (workspace.folder_of(suite) / f"{target}.log").open("a") as log:
+        source = workspace.unpack(suite, Path(scratch))
+        shutil.copy(Path(__file__).with_name("pottery_fixtures.py"), source)
+        for number, arguments in enumerate(suite.runs):
+            report = Path(scratch) / f"{number}.xml"
+            words = shlex.split(f"{_PYTEST} {arguments} {_IN_PROCESS if target == 'in-process' else ''}")
+            command = [target, str(source), str(workspace.python), *words, f"--junitxml={report}"]
+            subprocess.run([*ISOLATE, sys.executable, "-m", __name__, *command], stdout=log, stderr=log, check=False)
+            if report.exists():
+                outcomes |= _outcomes(report)
+    return outcomes
+
+
+def _outcomes(report: Path) -> dict[str, str]:
+    outcomes = {}
+    for case in ElementTree.parse(report).iter("testcase"):
+        tags = {child.tag for child in case}
+        outcome = "failed" if tags & {"failure", "error"} else "skipped" if "skipped" in tags else "passed"
+        outcomes[f"{case.get('classname')}.{case.get('name')}"] = outcome
+    return outcomes
+
+
+def _run_isolated(target: str, source: str, python: str, *words: str) -> int:
+    """Inside the namespace: start the server, then pytest."""
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    socket.create_server(("127.0.0.1", PORT)).close()  # raises if the port is another server's
+    # Nothing is inherited: variables such as REDIS_URL would point a suite elsewhere.
+    environment = {"PATH": f"{Path(python).parent}:{os.defpath}", "HOME": source, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    with ExitStack() as running:
+        if target != "in-process":
+            kind = Node if target == "node" else list(redis_servers().values())[-1]
+            running.enter_context(kind(port=PORT, save=""))
+        return subprocess.run([python, *words], cwd=source, env=environment, check=False).returncode
+
+
+if __name__ == "__main__":
+    sys.exit(_run_isolated(*sys.argv[1:]))
