@@ -110,6 +110,10 @@ faults: setup tools ## nodes that crash at every step of their work on files, an
 bench: setup tools ## side by side with redis-server: throughput and CPU, held to the budget
 	$(BIN)/python -m tests.bench $(ARGS)
 
+.PHONY: projects
+projects: setup tools ## the test suites of eight public projects on redis-server, a node and in process (downloads; minutes)
+	$(BIN)/python -m tests.projects $(ARGS)
+
 .PHONY: shape
 shape: setup ## the longest modules and functions: a mirror, not a gate
 	@$(BIN)/python -m tests.house.shape $(ARGS)

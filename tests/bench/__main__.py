@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from . import (
+    beside_fakeredis,
     bulk,
     clustered,
     conditions,
@@ -147,7 +148,9 @@ def _modules(chosen: argparse.Namespace) -> list[str]:
 def _fixtures(chosen: argparse.Namespace) -> list[str]:
     waits = fixtures.measure(_tell)
     print(f"\n{fixtures.as_table(waits)}")
-    return fixtures.missed(waits)
+    rows = beside_fakeredis.measure(chosen.rounds or (1 if chosen.quick else 3), _tell)
+    print(f"\n{beside_fakeredis.as_table(rows)}")
+    return fixtures.missed(waits) + beside_fakeredis.missed(rows)
 
 
 def _watching(chosen: argparse.Namespace) -> list[str]:
@@ -172,7 +175,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "stalls": ("how long others wait while very much is deleted or expires", _stalls),
     "vectors": ("vector sets: CPU time of VADD and VSIM, and how many of the nearest are found", _vectors),
     "modules": ("the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory", _modules),
-    "fixtures": ("how long tests wait for a client, a node and a cluster", _fixtures),
+    "fixtures": ("how long tests wait for a client, a node and a cluster; CPU beside fakeredis", _fixtures),
     "watching": ("what the dashboard and a scrape of the metrics cost a node", _watching),
     "cluster": ("two nodes beside one redis-server, and how fast slots move", _clustered),
 }
