@@ -7,6 +7,7 @@ Where there is no C compiler (or no header of Python's) the wheel is pure: every
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,20 @@ SOURCES = {"shardkv": "shardkv", "nodes/shardkv_node": "shardkv_node"}
 #: Folders of headers in C.
 HEADERS = ["shardkv/engine/lane", "shardkv/keyspace"]
 #: Products and sums are rounded one by one, as Python does it: results are the same to the last bit.
-FLAGS = ["-O2", "-ffp-contract=off"]
+#: Debug information would only make the build slower and the modules larger.
+FLAGS = ["-O2", "-g0", "-ffp-contract=off"]
+#: Processes that compile side by side.
+JOBS = min(8, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1)
+
+
+def show_to_user(text: str) -> None:
+    """Write to the installer's standard error, or else the terminal: pip hides the output of a build that succeeds."""
+    for place in (Path(f"/proc/{os.getppid()}/fd/2"), Path("/dev/tty")):
+        with suppress(OSError):
+            if place.is_fifo() or place.is_char_device():  # in a file, the installer would write over it
+                with open(os.open(place, os.O_WRONLY | os.O_NONBLOCK | os.O_NOCTTY), "w") as stream:
+                    stream.write(f"\nWARNING: {text}\n")
+                return
 
 
 class CompiledDataPlane(BuildHookInterface[Any]):
@@ -34,10 +48,12 @@ class CompiledDataPlane(BuildHookInterface[Any]):
             self._forget()
             if os.environ.get("SHARDKV_COMPILED"):
                 raise
-            self.app.display_warning(
+            warning = (
                 f"shardkv is installed without its compiled data plane, and slower for it: {error} "
                 "(a C compiler and Python's headers are needed; Debian packages: gcc python3-dev)"
             )
+            self.app.display_warning(warning)
+            show_to_user(warning)
             return
         build_data["pure_python"] = False
         build_data["infer_tag"] = True
@@ -72,6 +88,7 @@ class CompiledDataPlane(BuildHookInterface[Any]):
             build_dir="build/c",
             include_path=["."],
             quiet=True,
+            nthreads=JOBS if JOBS > 1 else 0,
         )
         packages = {package: folder for folder, package in SOURCES.items()}
         distribution = Distribution(
@@ -79,7 +96,7 @@ class CompiledDataPlane(BuildHookInterface[Any]):
         )
         command: Any = distribution.get_command_obj("build_ext")
         command.inplace = True
-        command.parallel = os.cpu_count()
+        command.parallel = JOBS
         command.build_temp = "build"
         command.ensure_finalized()
         command.run()

@@ -1,7 +1,7 @@
 # shardkv in a container, used as the official image of Redis is: see docs/containers.md.
 #
-#   docker build -f examples/containers/Dockerfile -t shardkv .                    the node and its tools
-#   docker build -f examples/containers/Dockerfile --target full -t shardkv:full . redis-cli and redis-benchmark as well
+#   docker build -f examples/containers/Dockerfile -t shardkv .                    the node, its tools and redis-cli
+#   docker build -f examples/containers/Dockerfile --target slim -t shardkv:slim . without redis-cli and redis-benchmark
 #
 # BASE: any image of Debian with Python 3.11 or later.
 ARG BASE=python:3.13-slim
@@ -25,6 +25,7 @@ RUN groupadd -r -g 999 shardkv && useradd -r -u 999 -g shardkv -d /data -s /usr/
     mkdir /data && chown shardkv:shardkv /data
 COPY --from=build /opt/shardkv /opt/shardkv
 COPY --chmod=755 examples/containers/entrypoint.sh examples/containers/shardkv-health /usr/local/bin/
+RUN ln -s entrypoint.sh /usr/local/bin/redis-server
 ENV PATH=/opt/shardkv/bin:$PATH PYTHONDONTWRITEBYTECODE=1
 VOLUME /data
 WORKDIR /data
@@ -34,10 +35,8 @@ HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["shardkv-health"
 ENTRYPOINT ["entrypoint.sh"]
 CMD ["shardkv-node"]
 
+# What a build without --target makes.
 FROM slim AS full
 USER root
 RUN apt-get update && apt-get install -y --no-install-recommends redis-tools && rm -rf /var/lib/apt/lists/*
 USER 999:999
-
-# What a build without --target makes.
-FROM slim

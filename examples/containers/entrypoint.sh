@@ -2,6 +2,9 @@
 # Takes what the official image of Redis takes: nothing, options, a configuration file, redis-server, or any command.
 set -e
 
+# The image's redis-server is a link to this script, for commands such as: sh -c "redis-server --requirepass $PASSWORD"
+[ "${0##*/}" != redis-server ] || exec "${0%/*}/entrypoint.sh" shardkv-node "$@"
+
 case "${1-}" in
 redis-server) shift && set -- shardkv-node "$@" ;;
 -* | *.conf) set -- shardkv-node "$@" ;;

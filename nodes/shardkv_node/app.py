@@ -35,6 +35,7 @@ from .process import clock, process
 from .process.crashes import Crashes
 from .process.kernel_settings import KernelSettings
 from .process.logs import Log
+from .process.pinned_files import pin_installation
 from .process.process_title import ProcessTitle
 from .process.supervision import Supervisor
 from .process.timers import expire_keys, free_values, rest_values, sample, sweep_clients, watch_memory
@@ -56,6 +57,7 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
     """Run a node by its command line until it is told to stop; the exit code. Raises ConfigFault and StartFault."""
     config, config_file, lines = configure(line, read_file=read_file, read_stdin=read_stdin)
     log = prepare(config, lines)
+    pin_installation()
     supervisor = Supervisor(config.supervised, os.environ, log)
     if config.daemonize and not supervisor:
         process.go_to_background()
@@ -284,6 +286,12 @@ class Node:
         """The banner; a log file has one line instead, unless ``always-show-logo`` asks for it."""
         config = self.config
         self.log("notice", f"Data plane: {'pure Python' if self.engine.lane is None else 'compiled'}")
+        if self.engine.lane is None and not os.environ.get("SHARDKV_PURE"):
+            self.log(
+                "warning",
+                "WARNING The data plane is not compiled, so this node is several times slower. Install a C compiler "
+                "and Python's headers, then install shardkv again; with SHARDKV_COMPILED=1 pip reports what fails.",
+            )
         mode = "cluster" if config.cluster_enabled else "standalone"
         in_short = f"Running mode={mode}, port={config.port}."
         if self.log.path and not config.always_show_logo:

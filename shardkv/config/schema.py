@@ -11,7 +11,7 @@ from ..errors import ReplyError
 from .globs import is_pattern, matcher
 from .hints import hint
 from .kinds import BadValue, Kind
-from .quoting import to_text
+from .quoting import split_words, to_text
 
 T = TypeVar("T")
 
@@ -280,7 +280,10 @@ class Table:
         if not option.kind.many and len(words) != 1:
             raise BadValue("wrong number of arguments")
         if option.kind.many and len(words) == 1 and not option.file_only:
-            words = words[0].split(" ")
+            inner = split_words(words[0])  # quotes that arrive as text, as in a Compose file: --save '""'
+            if inner is None:
+                raise BadValue("Unbalanced quotes in configuration line")
+            words = inner or [""]
         self._give(option, words, again=option.name in self._given)
         self._given.add(option.name)
 

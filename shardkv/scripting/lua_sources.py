@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from functools import cache
 from importlib.resources import files
-from typing import Any
+from typing import Any, Final
+
+#: Read at the start, since the installation may be replaced before the first script runs.
+_SOURCES: Final = {file.name: file.read_bytes() for file in files(__package__).iterdir() if file.name.endswith(".lua")}
 
 
-@cache
 def source(name: str) -> bytes:
     """The text of a Lua file of this package."""
-    return files(__package__).joinpath(name).read_bytes()
+    return _SOURCES[name]
 
 
 def compiled(runtime: Any, name: str) -> Any:

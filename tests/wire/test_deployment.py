@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from shardkv.config import Config
+from shardkv.config import Config, cmdline
 from shardkv.config.conffile import read
 from tests.support.containers import Engine, engine
 from tests.support.ports import free_port
@@ -75,7 +75,7 @@ def test_the_image_takes_what_that_of_redis_takes(words: str, runs: str, tmp_pat
     assert started(tmp_path, *words.split()) == runs.split()
 
 
-def test_any_answer_is_a_sign_of_health() -> None:
+def test_any_answer_is_a_sign_of_health(tmp_path: Path) -> None:
     def health(port: int) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
             [sys.executable, str(CONTAINERS / "shardkv-health")],
@@ -83,6 +83,11 @@ def test_any_answer_is_a_sign_of_health() -> None:
         )  # fmt: skip
 
     with Node(save="", requirepass="secret") as node:
+        assert health(node.port).returncode == 0
+    with Node(save="3600 1", dir=str(tmp_path), shutdown_on_sigterm="nosave") as node, node.client() as client:
+        (tmp_path / "dump.rdb").mkdir()  # the snapshot fails, as on a full disk
+        client.must("BGSAVE")
+        wait_for(lambda: client.raw("PING").startswith(b"-MISCONF"))
         assert health(node.port).returncode == 0
     dead = health(free_port())
     assert dead.returncode == 1
@@ -130,6 +135,8 @@ def test_the_image_is_built_and_runs(tmp_path: Path) -> None:
                 assert b"shardkv_data_plane:compiled" in client.raw("INFO", "server")
             assert found("exec", name, "id", "-u").strip() == "999"
             found("exec", "--env", f"SHARDKV_PORT={port}", name, "shardkv-health")
+            assert found("exec", name, "redis-cli", "-p", str(port), "ping").strip() == "PONG"
+            assert "shardkv" in found("exec", name, "sh", "-c", "redis-server --version")
             found("stop", "--time", "60", name)
             found("rm", name)
 
@@ -149,3 +156,24 @@ def run_node(found: Engine, port: int, data: Path) -> str:
 
     wait_for(answers, 60, "an answer of the container")
     return name
+
+
+@pytest.mark.parametrize(
+    ("option", "quoted", "plain"),
+    [("save", '""', ""), ("save", "''", ""), ("save", '"60"  1', "60 1"), ("bind", '"127.0.0.1"', "127.0.0.1")],
+)
+def test_quotes_that_a_compose_file_passes_as_text_are_removed(option: str, quoted: str, plain: str) -> None:
+    values = []
+    for word in (quoted, plain):
+        config = Config()
+        config.load(cmdline.parse([f"--{option}", word]).lines)
+        values.append(getattr(config, option))
+    assert values[0] == values[1] != getattr(Config(), option)
+
+
+def test_redis_server_in_a_shell_command_starts_a_node(tmp_path: Path) -> None:
+    shutil.copy(CONTAINERS / "entrypoint.sh", tmp_path / "entrypoint.sh")
+    (tmp_path / "entrypoint.sh").chmod(0o755)
+    (tmp_path / "redis-server").symlink_to("entrypoint.sh")
+    runs = started(tmp_path, "sh", "-c", "redis-server --requirepass secret")
+    assert runs == ["shardkv-node", "--requirepass", "secret", "--protected-mode", "no"]

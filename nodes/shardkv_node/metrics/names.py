@@ -140,6 +140,7 @@ COUNTERS: Final = {
     "total_net_output_bytes": "net_output_bytes_total",
     "total_net_repl_input_bytes": "net_repl_input_bytes_total",
     "total_net_repl_output_bytes": "net_repl_output_bytes_total",
+    "rdb_saves": "rdb_saves_total",
     "expired_keys": "expired_keys_total",
     "expired_subkeys": "expired_subkeys_total",
     "expired_time_cap_reached_count": "expired_time_cap_reached_total",

@@ -14,6 +14,8 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
+from ..process.pinned_files import read_pinned
+
 FOLDER: Final = Path(__file__).with_name("page")
 
 _STYLES: Final = re.compile(r'<link rel="stylesheet" href="(.+?)">')
@@ -34,11 +36,11 @@ def page() -> Page:
     digests: dict[str, list[str]] = {"style": [], "script": []}
 
     def inside(kind: str, found: re.Match[str]) -> str:
-        text = (FOLDER / found[1]).read_text("utf-8")
+        text = read_pinned(FOLDER / found[1]).decode()
         digests[kind].append(f"'sha256-{b64encode(hashlib.sha256(text.encode()).digest()).decode()}'")
         return f"<{kind}>{text}</{kind}>"
 
-    text = (FOLDER / "index.html").read_text("utf-8")
+    text = read_pinned(FOLDER / "index.html").decode()
     text = _STYLES.sub(lambda found: inside("style", found), text)
     text = _SCRIPT.sub(lambda found: inside("script", found), text)
     policy = (

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from ...resp.replies import Simple
 from .flags import Flags
+from .help_syntax import subcommand_lines
 from .spec import TABLE, Command, register
 
 #: When Redis gave each container its HELP; for those of our own, or later ones, the container's own date counts.
@@ -40,7 +41,7 @@ def help_lines(container: Command) -> list[str]:
         lines += ["(no subcommand)", f"    {container.doc}"]
     for word, command in sorted(container.subcommands.items()):
         if word != b"help":
-            lines += [f"{word.decode().upper()} {command.syntax}".rstrip(), f"    {command.doc}"]
+            lines += subcommand_lines(word.decode().upper(), command)
     return [*lines, "HELP", "    Print this help."]
 
 

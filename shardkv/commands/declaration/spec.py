@@ -12,6 +12,7 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 from ...errors import ReplyError
 from ...observation.durations import Durations
+from .docstrings import docstring_of
 from .flags import SHOWN_FLAGS, AtIndex, Doc, Flags, KeyNum, KeySpec, KeyUse, Range
 from .grammar import Arg, arity_of, key_specs_of, syntax_of
 from .parsing import Parser, compile_parser
@@ -295,7 +296,7 @@ def register(
         flags=flags,
         group=group,
         since=since,
-        doc=" ".join((body.__doc__ or "").strip().split("\n\n")[0].split()),
+        doc=" ".join(docstring_of(body).strip().split("\n\n")[0].split()),
         complexity=complexity,
         arity=arity_of(grammar, len(words)) if arity is None else arity,
         keys=specs,

@@ -20,6 +20,7 @@ from ...resp.replies import OK, BigNumber, Encoded, Push, Reply, SetReply, Simpl
 from ...values.stored import encoding
 from ...values.strings import string_bytes
 from ..context.context import Context
+from ..declaration.docstrings import docstring_of
 from ..declaration.flags import Doc, Flags
 from ..declaration.spec import command
 from .digest import ZERO, digest_all, digest_value
@@ -49,7 +50,7 @@ def debug(name: str, syntax: str, least: int, most: int | None) -> Callable[[Ver
     """Declare a subcommand of DEBUG. The body takes ``(ctx, *words)``; its docstring is the help text."""
 
     def declare(body: Verb) -> Verb:
-        doc = " ".join((body.__doc__ or "").split())
+        doc = " ".join(docstring_of(body).split())
         _SUBCOMMANDS[name.encode()] = Subcommand(syntax, doc, least, most, body)
         return body
 

@@ -1,0 +1,90 @@
+"""A node and its installation: replaced while it runs, without docstrings, without the compiled data plane."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable
+from importlib.util import find_spec
+from pathlib import Path
+from urllib.request import ProxyHandler, build_opener
+
+import pytest
+from shardkv_node.process.pinned_files import PINNED
+
+from tests.support.ports import free_port
+from tests.support.processes import Node
+
+pytestmark = pytest.mark.wire
+
+IMPORT_ALL = """
+import importlib, pathlib, shutil, sys
+import shardkv_cli.node
+from shardkv_node.process.pinned_files import PINNED, pin_installation
+pin_installation()
+site = pathlib.Path(sys.argv[1])
+files = [path.relative_to(site) for path in site.glob("shardkv*/**/*") if path.suffix in (".py", ".so")]
+shutil.rmtree(site)
+for file in files:
+    importlib.import_module(".".join([*file.parts[:-1], file.name.split(".")[0]]).removesuffix(".__init__"))
+for name in PINNED:
+    if importlib.util.find_spec(name):
+        assert "site-packages" not in importlib.import_module(name).__file__, name
+print(len(files))
+"""
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A copy of the installation, which new processes use."""
+    site = tmp_path / "site"
+    for spec in filter(None, map(find_spec, PINNED)):
+        assert spec.origin is not None
+        if spec.submodule_search_locations:
+            shutil.copytree(Path(spec.origin).parent, site / spec.name)
+        else:
+            shutil.copy(spec.origin, site)
+    monkeypatch.setenv("PYTHONPATH", str(site))
+    return site
+
+
+def test_a_node_goes_on_as_it_was_when_its_files_are_replaced(site: Path, start_node: Callable[..., Node]) -> None:
+    node, port = start_node(), free_port()
+    for path in [path for path in site.rglob("*") if path.is_file()]:
+        path.unlink()
+        path.write_text("another version")
+    with node.client() as client:
+        client.must("SET", "k", "v")
+        assert client("EVAL", "return cjson.encode({redis.call('get', 'k')})", 0) == b'["v"]'
+        client.must("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
+        client.must("CONFIG", "SET", "metrics-port", port)
+        client.must("SAVE")
+    for target, expected in (("metrics", b"\nredis_rdb_saves_total "), ("", b"<script>")):
+        with build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{port}/{target}") as answer:
+            body = answer.read()
+        assert expected in body
+        assert b"another version" not in body
+
+
+def test_every_module_can_be_imported_after_the_installation_is_gone(site: Path) -> None:
+    words = [sys.executable, "-c", IMPORT_ALL, str(site)]
+    done = subprocess.run(words, cwd=site.parent, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    assert int(done.stdout) > 300
+
+
+def test_the_log_warns_of_a_data_plane_that_is_not_compiled(site: Path, start_node: Callable[..., Node]) -> None:
+    for path in site.glob("shardkv*/**/*.so"):
+        path.unlink()
+    assert "WARNING The data plane is not compiled" in start_node(loglevel="warning").log()
+
+
+def test_commands_are_described_where_python_drops_docstrings(
+    start_node: Callable[..., Node], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    usual = start_node(enable_debug_command="yes")
+    monkeypatch.setenv("PYTHONOPTIMIZE", "2")
+    with usual.client() as one, start_node(enable_debug_command="yes").client() as other:
+        for words in (("COMMAND", "DOCS"), ("DEBUG", "HELP")):
+            assert other.must(*words) == one.must(*words)
