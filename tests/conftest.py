@@ -21,8 +21,9 @@ settings.register_profile("ci", _common, max_examples=30, derandomize=True)
 settings.register_profile("laws", _common, max_examples=1000)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "dev"))
 
-SEED = int(os.environ.get("SHARDKV_SEED") or random.SystemRandom().randrange(1 << 32))
-os.environ["SHARDKV_SEED"] = str(SEED)  # the same for all workers, and for a second try
+# Workers and a second try inherit the seed. Not as SHARDKV_SEED, which also overrides the fixed seeds of some tests.
+_drawn = os.environ.setdefault("SHARDKV_DRAWN_SEED", str(random.SystemRandom().randrange(1 << 32)))
+SEED = int(os.environ.get("SHARDKV_SEED") or _drawn)
 
 pytest_plugins = ["tests.support.failures"]
 

@@ -264,7 +264,11 @@ def test_a_limited_client_meets_what_it_meets_at_valkey(valkey: Valkey) -> None:
     client = owner.other()
     client("AUTH", "u", "any")
     ours = [decode(client.raw(*request.split())) for request in MET]
-    assert dict(zip(MET, ours, strict=True)) == dict(zip(MET, _met(valkey, MET), strict=True))
+    expected = dict(zip(MET, _met(valkey, MET), strict=True))
+    # Valkey 9.1.0 checks the first STORE but writes to the last. These are the replies of 9.1.2, which fixed that.
+    expected["GEORADIUS ag 0 0 1 m STORE b STORE ax"] = 0
+    expected["GEORADIUS ag 0 0 1 m STORE ax STORE b"] = expected["EXISTS b"]
+    assert dict(zip(MET, ours, strict=True)) == expected
 
 
 def test_the_words_of_acl_are_those_of_redis(oracle: Redis) -> None:

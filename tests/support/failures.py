@@ -8,7 +8,6 @@ a node crashed get no second try.
 from __future__ import annotations
 
 import gc
-import os
 import subprocess
 import sys
 import warnings
@@ -114,7 +113,8 @@ class SecondTry:
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.failed:
-            self._failures.setdefault(report.nodeid, report.longreprtext)
+            seeds = [text for title, text in report.sections if title == "random"]
+            self._failures.setdefault(report.nodeid, "\n".join([report.longreprtext, *seeds]))
         worker_died = report.when not in ("setup", "call", "teardown")
         if worker_died or any(title == _CRASH for title, _ in report.sections):
             self._crashed.add(report.nodeid)
@@ -131,7 +131,7 @@ class SecondTry:
     def pytest_unconfigure(self) -> None:
         """Print the list last of all."""
         for test in self._flaky:
-            print(f"FLAKY {test} passed on its second try (SHARDKV_SEED={os.environ.get('SHARDKV_SEED')}). At first:")
+            print(f"FLAKY {test} passed on its second try. Its first failure:")
             print("\n".join(f"    {line}" for line in self._failures[test].splitlines()[-20:]))
 
 
