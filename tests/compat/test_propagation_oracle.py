@@ -123,6 +123,8 @@ def _plain(stream: Sequence[Words]) -> list[Words]:
             continue  # the position that 7.2 sends behind claims
         if name == b"HSETEX" and words[2:5] == [b"KEEPTTL", b"FIELDS", b"1"]:
             words = [b"HSET", words[1], *words[5:]]
+        if name == b"MSETEX" and len(words) == 2 + 2 * int(words[1]):
+            words = [b"MSET", *words[2:]]  # the same without options, and every replica knows it
         if name == b"HPEXPIREAT" and found and found[-1] == [b"HSET", words[1], words[-1], found[-1][-1]]:
             continue
         if name == b"SREM" and found and found[-1][:2] == words[:2]:
