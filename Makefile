@@ -11,7 +11,7 @@ PYTEST := $(BIN)/python -m pytest -q
 # Most wire tests wait; a module stays with one worker, for its servers start once.
 WORKERS := -n 3 --dist loadfile
 # House tests are part of check.
-TESTS := tests/spec tests/unit tests/sim tests/laws tests/compat tests/support tests/bench tests/wire tests/faults tests/released
+TESTS := tests/spec tests/types tests/unit tests/sim tests/laws tests/compat tests/support tests/bench tests/wire tests/faults tests/released
 # Nodes without the compiled data plane are played through these; the tests in process never use it but where they say so.
 PURE_TESTS := tests/wire/test_node_sockets.py tests/wire/test_node_clients.py
 # A node that compiles its three hundred modules at every start takes twice the time: where this is set, it is not.

@@ -42,6 +42,13 @@ class Loading(ReplyError):
         super().__init__("LOADING Redis is loading the dataset in memory")
 
 
+class OutOfMemory(ReplyError):
+    """The request needs memory beyond ``maxmemory``."""
+
+    def __init__(self) -> None:
+        super().__init__("OOM command not allowed when used memory > 'maxmemory'.")
+
+
 class SyntaxFault(ReplyError):
     """The options of a command do not fit its grammar."""
 

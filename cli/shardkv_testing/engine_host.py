@@ -14,9 +14,10 @@ from typing import TYPE_CHECKING, Final
 
 from shardkv.commands.context.world import Facts
 from shardkv.commands.declaration.spec import TABLE
-from shardkv.config import Config, cmdline
+from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
 from shardkv.engine.engine import Engine
+from shardkv.engine.modules.tables import load_config
 from shardkv.errors import ReplyError
 from shardkv.resp.encoder import encode
 from shardkv.resp.parser import RequestParser
@@ -85,15 +86,13 @@ class EngineHost:
         clock.changed = self.moved
 
     def _begin(self) -> None:
-        config = Config()
-        config.load(self._lines)
+        config = load_config(self._lines)
         self._world = _World(self)
         self.engine = self._world.engine = Engine(config, self._world, Random(self._seed), monotonic)
         self._timeouts = RealTimeouts(self.engine)
         self.engine.begin(self.clock.milliseconds)
         if config.cluster_enabled:
             LoneCluster(self.engine, self.clock, self._seed)
-        self._settings = settings_made()
 
     def reset(self) -> None:
         """As if it were new: no clients, no keys, no scripts, the options of the start. What has been done to more than
@@ -103,7 +102,7 @@ class EngineHost:
             self.reachable = True
             self._expired_at = 0
             self.log.clear()
-            if settings_made() != self._settings:
+            if _changed_beyond_keys(self.engine):
                 self._begin()
                 return
             engine = self.engine
@@ -112,7 +111,6 @@ class EngineHost:
             engine.scripts.flush_scripts()
             engine.reset_stats()
             engine.rng.seed(self._seed)
-            self._settings = settings_made()
 
     # ---- clients
 
@@ -295,17 +293,18 @@ _HARMLESS: Final = frozenset({
     "command", "config|get", "dbsize", "eval", "eval_ro", "evalsha", "evalsha_ro", "flushall", "flushdb", "info",
     "lastsave", "script|exists", "script|flush", "script|load", "swapdb", "time",
 })  # fmt: skip
-_SETTINGS: Final = tuple(
-    command
+_SETTINGS: Final = frozenset(
+    command.name
     for command in TABLE.values()
     if (command.group not in _GROUPS_OF_KEYS and command.name not in _HARMLESS and command.parent != "command")
     or command.name == "client|pause"
 )
 
 
-def settings_made() -> int:
-    """How often any engine of this process was asked for what may have changed more than keys."""
-    return sum(command.stats.calls for command in _SETTINGS)
+def _changed_beyond_keys(engine: Engine) -> bool:
+    """Whether an engine may hold state that flushing its keys does not remove."""
+    counted = engine.stats.by_command
+    return bool(engine.services) or any(stats.calls and name in _SETTINGS for name, stats in counted.items())
 
 
 class _World(NoWorld):

@@ -294,7 +294,8 @@ _MEMORY: Final = {"maxmemory": "0", "maxmemory-policy": "noeviction"}
 _CHANGES: Final = (
     "acl|deluser", "acl|load", "acl|setuser", "client|pause", "config|set", "debug", "replicaof", "shutdown", "slaveof",
     "cluster|addslots", "cluster|delslots", "cluster|failover", "cluster|forget", "cluster|meet",
-    "cluster|migrateslots", "cluster|replicate", "cluster|reset", "cluster|setslot",
+    "cluster|migrateslots", "cluster|replicate", "cluster|reset", "cluster|setslot", "module|load", "module|unload",
+    "ft.config",
 )  # fmt: skip
 
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 import os
 import secrets
 import signal
+import sys
 from collections.abc import AsyncIterator, Callable, Sequence
 from functools import partial
 from pathlib import Path
@@ -16,10 +17,10 @@ from typing import Final
 import trio
 
 from shardkv.commands.context.versions import REDIS_VERSION, SHARDKV_VERSION
-from shardkv.commands.declaration.spec import TABLE
 from shardkv.config import Config, ConfigFault, Line, cmdline, conffile
 from shardkv.config.texts import doubt
 from shardkv.engine.engine import Engine
+from shardkv.engine.modules.tables import load_config, tables_of
 
 from .clients.listeners import Listeners, ListenFault, listen_unix
 from .clients.reactor import Reactor
@@ -37,6 +38,7 @@ from .process.kernel_settings import KernelSettings
 from .process.logs import Log
 from .process.pinned_files import pin_installation
 from .process.process_title import ProcessTitle
+from .process.service_jobs import ServiceJobs
 from .process.supervision import Supervisor
 from .process.timers import expire_keys, free_values, rest_values, sample, sweep_clients, watch_memory
 from .process.watchdog import Watchdog
@@ -91,7 +93,7 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
 def prepare(config: Config, lines: Sequence[Line]) -> Log:
     """Enter the folder of ``dir`` and open the log: what options ask of the file system. Raises ConfigFault with the
     line that asks for what cannot be had."""
-    refuse_renames(lines)
+    refuse_renames(config, lines)
     refuse_bad_users(config, lines)
     try:
         os.chdir(config.dir or ".")
@@ -125,9 +127,9 @@ def fault_of(option: str, lines: Sequence[Line], error: OSError) -> ConfigFault 
     return StartFault(f"{option}: {reason}")
 
 
-def refuse_renames(lines: Sequence[Line]) -> None:
+def refuse_renames(config: Config, lines: Sequence[Line]) -> None:
     """Raise ConfigFault for a ``rename-command`` of what is no command, or to a name that is taken."""
-    names = {name for name, command in TABLE.items() if command.parent is None}
+    names = {name for name, command in tables_of(config).commands.items() if command.parent is None}
     for line in lines:
         if line.words[0].lower() != "rename-command":
             continue
@@ -157,9 +159,9 @@ def configure(
     if line.from_stdin:
         lines += conffile.read(read_stdin(), "standard input", read_file)
     lines += line.lines
-    config = Config()
-    config.load(lines)
-    return config, config_file, lines
+    if any(line.words[0].lower() in ("loadmodule", "enable-module-command") for line in lines):
+        sys.path.append(str(Path.cwd()))  # last, so that it cannot shadow an installed package
+    return load_config(lines), config_file, lines
 
 
 class Node:
@@ -179,6 +181,7 @@ class Node:
         self._title = ProcessTitle(config, config_file)
         self._kernel_settings = KernelSettings(config, self._is_replica, log)
         self.world.children.born += [self._title.show_child, self._kernel_settings.born]
+        self._service_jobs = ServiceJobs(self.engine)
         self.watchdog = Watchdog(config, log)
         self._crashes = Crashes(config, log)
         self.cluster: ClusterNode | None = None
@@ -347,6 +350,7 @@ class Node:
         nursery.start_soon(expire_keys, self.engine, self.reactor)
         nursery.start_soon(free_values, self.engine)
         nursery.start_soon(rest_values, self.engine)
+        nursery.start_soon(self._service_jobs.run, self.reactor)
         nursery.start_soon(self.snapshots.run)
         nursery.start_soon(self.append_only.run)
         if self.listeners:

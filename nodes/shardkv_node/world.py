@@ -18,6 +18,7 @@ from shardkv.commands.context.session import Session
 from shardkv.commands.context.world import Facts
 from shardkv.commands.keys.migrate import Outcome, Shipment
 from shardkv.config import Config, rewrite
+from shardkv.config.quoting import quote
 from shardkv.config.texts import read_text
 from shardkv.errors import ReplyError
 from shardkv.scripting.debugger import Conversation
@@ -107,7 +108,8 @@ class NodeWorld:
                 old = read_text(self.config_file.read_bytes())
             except FileNotFoundError:
                 old = ""
-            text = rewrite.rewrite(old, self.config, extra={"user": self.user_lines()})
+            modules = [f"loadmodule {quote(name)}" for name, *_ in self.config.loadmodule]
+            text = rewrite.rewrite(old, self.config, extra={"loadmodule": modules, "user": self.user_lines()})
             write_atomically(self.config_file, text.encode("utf-8", "surrogateescape"))
         except OSError as error:
             self._log("warning", f"CONFIG REWRITE failed: {error.strerror}")

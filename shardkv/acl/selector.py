@@ -163,10 +163,16 @@ class Selector:
             return "&*"
         return " ".join(f"&{to_text(pattern)}" for pattern in self.channels)
 
+    def command_rules(self) -> list[str]:
+        """The rules for commands, in their order."""
+        return [
+            "+@all" if self.base else "-@all",
+            *(("+" if allow else "-") + rule for rule, allow in self.rules.items()),
+        ]
+
     def shown_commands(self) -> str:
         """Commands, as rule words."""
-        start = "+@all" if self.base else "-@all"
-        return " ".join((start, *(("+" if allow else "-") + rule for rule, allow in self.rules.items())))
+        return " ".join(self.command_rules())
 
     def shown(self) -> str:
         """The rule words that make this selector."""

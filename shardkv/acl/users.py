@@ -9,6 +9,7 @@ from ..config.hints import NO_BREAK
 from ..config.quoting import to_bytes, to_text
 from .catalog import Catalog
 from .rules import UNKNOWN, RuleFault, Unmatched, apply, is_name, joined
+from .selector import Selector
 from .user import User, nobody
 
 DEFAULT: Final = b"default"
@@ -81,6 +82,21 @@ class Users:
         if user is not planned:
             user.become(planned)
         return user
+
+    def use_catalog(self, catalog: Catalog) -> None:
+        """Apply the command rules of all users to another set of commands. Raises RuleFault if a rule names a command
+        or category that is not in it, and then nothing is changed."""
+        allowed: dict[Selector, frozenset[str]] = {}
+        for selector in (selector for user in self for selector in user.selectors):
+            trial = User(b"")
+            for rule in selector.command_rules():
+                apply(trial, to_bytes(rule), catalog, open_channels=False)
+            allowed[selector] = trial.root.allowed
+        self.catalog = catalog
+        for user in self:
+            for selector in user.selectors:
+                selector.allowed = allowed[selector]
+            user.refresh(catalog.names)
 
     def set_default_password(self, password: bytes) -> None:
         """``requirepass``: the one password of the default user; empty: it needs none."""

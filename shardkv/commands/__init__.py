@@ -31,9 +31,6 @@ from .sets import algebra as set_algebra
 from .sets import sets
 from .streams import claims, deleting, groups, idempotence, info, pending, reading, releasing, streams
 from .strings import bitfields, bitmaps, bounded_counters, conditional, counters, hyperloglog, lcs, strings
-from .vectors import changing as vector_changes
-from .vectors import reading as vector_facts
-from .vectors import similarity
 from .zsets import algebra as zset_algebra
 from .zsets import blocking as zset_blocking
 from .zsets import geo, pops, ranges, zsets

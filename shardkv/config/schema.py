@@ -206,6 +206,14 @@ class Table:
         """Set an option from within the program (REPLICAOF, the folder the node runs in); nothing is checked."""
         self.__dict__[option.attribute] = value
 
+    def become(self, table: type[Table]) -> None:
+        """Switch to a table with more or fewer options. Those that both have keep their values."""
+        for name in self.options.keys() - table.options.keys():
+            del self.__dict__[self.options[name].attribute]
+        for name in table.options.keys() - self.options.keys():
+            self.assign(table.options[name], table.options[name].default)
+        self.__class__ = table
+
     def snapshot(self) -> dict[str, Any]:
         """All values, for ``restore``, with which a change that turns out impossible (a port in use) is taken back."""
         return {option.attribute: self.__dict__[option.attribute] for option in self.options.values()}

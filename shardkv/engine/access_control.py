@@ -10,14 +10,18 @@ from typing import TYPE_CHECKING, Final
 
 from ..acl.catalog import Catalog
 from ..acl.log import RefusalLog
+from ..acl.rules import RuleFault
 from ..acl.selector import Reason
 from ..acl.user import User
 from ..acl.users import Users
 from ..commands.clients.listing import client_line
 from ..commands.declaration.flags import Flags
 from ..commands.declaration.rights import channels_of, keys_of, refusal_text
-from ..commands.declaration.spec import CATEGORIES, TABLE, Command
+from ..commands.declaration.spec import TABLE, Command
+from ..config.quoting import to_text
 from ..errors import ReplyError
+from .modules.resolver import ModuleError
+from .modules.tables import tables_of
 
 if TYPE_CHECKING:
     from ..commands.context.session import Session
@@ -29,7 +33,6 @@ _NO_LONGER: Final = (
     "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. "
     "This command is no longer allowed for the following reason: "
 )
-_CATALOG: Final = Catalog(TABLE.values(), CATEGORIES)
 _WHY: Final = {
     Reason.COMMAND: "no permission to execute the command or subcommand",
     Reason.KEY: "no permission to touch the specified keys",
@@ -39,7 +42,7 @@ _WHY: Final = {
 
 def users_of(config: Config) -> Users:
     """The users before any line that declares some: the default one, with ``requirepass`` as its password."""
-    users = Users(_CATALOG, lambda: config.acl_pubsub_default == "allchannels")
+    users = Users(tables_of(config).commands.catalog, lambda: config.acl_pubsub_default == "allchannels")
     users.set_default_password(config.requirepass)
     return users
 
@@ -187,6 +190,14 @@ class Access:
             else:
                 session.user = user
                 self._end_subscribers([session], user)
+        self._refresh()
+
+    def use_catalog(self, catalog: Catalog) -> None:
+        """Modules were loaded or unloaded. Raises ModuleError, and then nothing is changed."""
+        try:
+            self.users.use_catalog(catalog)
+        except RuleFault as fault:
+            raise ModuleError(f"a user has the ACL rule '{to_text(fault.word)}', which needs the module") from None
         self._refresh()
 
     def set_default_password(self, password: bytes) -> None:

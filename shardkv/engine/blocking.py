@@ -105,7 +105,7 @@ class Waiting:
         self.remove(session)
         if blocked is not None:
             if isinstance(reply, ReplyError):
-                blocked.command.stats.failed += 1
+                engine.stats.by_command[blocked.command.name].failed += 1
                 engine.stats.error(reply.code)
             engine.observer.waited(session, blocked)
         if reply is not NO_REPLY and not session.reply_off:
@@ -197,9 +197,14 @@ class Waiting:
             if blocked.again is None or (blocked.deadline is not None and blocked.deadline <= now):
                 self.end(session, blocked.on_timeout)
                 continue
-            self._try(session, blocked)
-            if session.blocked is blocked:
-                self._plan(session, blocked)
+            self.retry(session, blocked)
+
+    def retry(self, session: Session, blocked: Blocked) -> None:
+        """Try a blocked client although none of its keys was touched."""
+        self._try(session, blocked)
+        if session.blocked is blocked:
+            self._plan(session, blocked)
+        self.serve()
 
     def refuse(self, why: Callable[[Session, Blocked], ReplyError | None]) -> None:
         """End the waits for keys for which there is a reason to."""

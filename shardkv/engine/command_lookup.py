@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from ..commands.declaration.spec import TABLE, Command
+from ..commands.declaration.spec import Command
+from ..commands.declaration.table import CommandTable
 from ..errors import ReplyError
 
 #: Spellings beyond the usual two that are remembered.
@@ -21,20 +22,27 @@ TOLD_MAX: Final = 128
 class Names:
     """All names under which this node's commands go, ``rename-command`` included."""
 
-    __slots__ = ("_learned", "_told", "commands")
+    __slots__ = ("_learned", "_renames", "_told", "commands")
 
     def __init__(self, renames: Iterable[tuple[str, str]], told: Callable[[bytes, Command], None]) -> None:
         """``renames``: pairs of old and new name, an empty one takes the command away. ``told`` hears of every
-        spelling."""
+        unusual spelling."""
         self.commands: dict[bytes, Command] = {}
         self._told = told
         self._learned = 0
-        renamed = {old.lower(): new.lower() for old, new in renames}
-        for name, command in TABLE.items():
-            word = renamed.get(name, name) if command.parent is None else ""
-            if word:
-                self._learn(word.encode(), command)
-                self._learn(word.upper().encode(), command)
+        self._renames = {old.lower().encode(): new.lower().encode() for old, new in renames}
+
+    def use(self, table: CommandTable) -> None:
+        """Serve the commands of this table. ``commands`` stays the same dict."""
+        commands = self.commands
+        commands.clear()
+        commands.update(table.spellings)
+        renames = {old: new for old, new in self._renames.items() if old in commands}
+        for old in renames:
+            del commands[old], commands[old.upper()]
+        for old, new in renames.items():
+            if new:
+                commands[new] = commands[new.upper()] = table.spellings[old]
 
     def _learn(self, spelling: bytes, command: Command) -> None:
         self.commands[spelling] = command

@@ -34,6 +34,7 @@ class Databases(list[Database | None]):
         if database is None:
             database = self[index] = Database(index, engine.served, engine.hidden)
             database.attended = self.attended
+            database.feed = engine.services.feed
             self.opened.append(database)
             engine.memory.adopt(database)
             engine.expiring.opened(database)
@@ -59,6 +60,7 @@ class Databases(list[Database | None]):
         one.index, two.index = second, first
         self[first], self[second] = two, one
         engine.expiring.swapped(first, second)
+        engine.services.swapped(first, second)
         for session in engine.sessions.values():
             if session.db is one:
                 session.db = two
@@ -73,6 +75,7 @@ class Databases(list[Database | None]):
         for held in self.opened if database is None else [database]:
             self._engine.watches.flushed(held)
             self._engine.waiting.flushed(held)
+            self._engine.services.emptied(held.index)
 
     def empty(self) -> None:
         """Forget all keys of all databases, and tell nobody but the clients of this node."""

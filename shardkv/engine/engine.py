@@ -19,10 +19,12 @@ from ..commands.context.context import Context
 from ..commands.context.ports import ClusterPort
 from ..commands.context.session import Session
 from ..commands.context.world import World
-from ..commands.declaration.spec import TABLE, Command
+from ..commands.declaration.spec import Command
+from ..commands.declaration.table import CommandTable
 from ..errors import ReplyError
 from ..keyspace.database import Database
 from ..keyspace.slots import SLOT_COUNT, key_slot
+from ..module import Steps
 from ..persist.aof.state import AofState
 from ..persist.loading import LoadProgress
 from ..persist.snapshots import SnapshotState
@@ -40,7 +42,7 @@ from .command_lookup import Names
 from .databases import Databases
 from .fast_path.fast_path import ShortWay
 from .fast_path.replica_reads import ReplicaReads
-from .gates import GATES_OF
+from .gates import gates_of
 from .http_guard import HttpGuard
 from .info import info, memory
 from .info.stats import Stats
@@ -48,6 +50,9 @@ from .instrumentation import EXACT_SECONDS, Observer
 from .memory.client_limits import ClientLimits
 from .memory.expiration import Expiring
 from .memory.maxmemory import MemoryLimit
+from .modules.registry import Modules
+from .modules.services import Services
+from .modules.steps import SteppedCommand, is_sharded
 from .observed_slots import ObservedSlots
 from .push_messages import Messages
 from .replication.propagation import Propagation, Sink
@@ -75,6 +80,8 @@ class Engine:
         self.world = world
         self.rng = rng
         self.stopwatch = stopwatch
+        self.modules = Modules(config, self._use_table)
+        self.table = self.modules.tables.commands
         self.cluster: ClusterPort | None = None
         self.proxy: Proxying | None = None  #: what gets for clients that which is not here
         self.served = bytearray(b"\x01" * SLOT_COUNT)
@@ -119,6 +126,7 @@ class Engine:
         self.sinks: list[Sink] = []  #: who gets what is propagated
         self.propagation = Propagation(self.databases, self.sinks)
         self.in_script = False
+        self.replies_at_once = False  #: the caller needs the reply now: a long command is not run in slices
         self._behind = False  #: a command has taken so long that it is later than ``now``
         self.observer = Observer(self)
         self.slow_log = self.observer.slow_log
@@ -135,14 +143,35 @@ class Engine:
         self._names = Names(config.rename_command, self.short_way.learn)
         self.commands = self._names.commands
         self.look_up = self._names.look_up
-        self._gates = GATES_OF
+        self._names.use(self.table)
+        self.short_way.learn_all(self.commands)
         self.replication = Replication(self)
         self.memory = MemoryLimit(self)
         self.stopping = Stopping(self)
+        self.services: Services = Services(self)
         self.context: Context = Context(self, Session(id=0, db=self.databases.open(0), created=0))
-        self.context.command, self.context.words = TABLE["ping"], []  # until the first request
+        self.context.command, self.context.words = self.table["ping"], []  # until the first request
         self.scripts = Scripts(self)
         self.refresh_calm()
+
+    # ---- modules
+
+    def _use_table(self, table: CommandTable) -> None:
+        """A module is loaded or unloaded. Raises ModuleError, and then nothing is changed."""
+        self.access.use_catalog(table.catalog)
+        self.table = table
+        self._names.use(table)
+        if self.lane is not None:
+            self.lane.learn_commands()
+
+    @property
+    def sharded(self) -> bool:
+        """Whether other shards hold keys, and can be asked."""
+        return is_sharded(self)
+
+    def run_steps(self, steps: Steps) -> Any:
+        """Run a generator as the rest of the current command. Returns its reply, or NO_REPLY if that comes later."""
+        return SteppedCommand(self, steps).advance(self.context)
 
     # ---- sessions and databases
 
@@ -324,7 +353,7 @@ class Engine:
                 if answer is not None:
                     return self._reject(session, command, answer) if isinstance(answer, ReplyError) else answer
         else:
-            for gate in self._gates[command.name]:
+            for gate in gates_of(command):
                 answer = gate(self, session, command, words)
                 if answer is not None:
                     if isinstance(answer, ReplyError):
@@ -377,7 +406,7 @@ class Engine:
         ctx.words = words
         session = ctx.session
         session.commands += 1
-        stats = command.stats
+        stats = self.stats.by_command[command.name]
         observer = self.observer
         scripted = command.runs_script
         if scripted:
@@ -453,7 +482,7 @@ class Engine:
     def _reject(self, session: Session, command: Command | None, error: ReplyError) -> ReplyError:
         """Answer a request that does not run. A transaction that is being queued is spoilt."""
         if command is not None:
-            command.stats.rejected += 1
+            self.stats.by_command[command.name].rejected += 1
         if session.asking and session.queue is None:
             session.asking = False  # it covered this request, for all the good that did
             session.refresh()
@@ -476,7 +505,7 @@ class Engine:
         session = Session(id=0, db=database, created=self.now)
         kept = (ctx.session, ctx.db, ctx.dirty, ctx.effects, ctx.inside, ctx.command, ctx.words)
         ctx.session, ctx.db, ctx.dirty, ctx.effects, ctx.inside = session, database, 0, None, 1
-        ctx.command, ctx.words = TABLE[words[0].decode().lower()], words
+        ctx.command, ctx.words = self.table[words[0].decode().lower()], words
         result: Any
         try:
             result = body(ctx)
@@ -514,22 +543,25 @@ class Engine:
         self.replica_reads.open = quiet and self.following and shows and not self.replica_reads.late
         self.messages.configure(self.config.notify_keyspace_events)
         self.any_key_observed = bool(self.messages.tracking) or self.messages.wanted is not None
-        attended = self.any_key_observed or bool(self.watches or self.waiting.keys)
+        attended = self.any_key_observed or bool(self.watches or self.waiting.keys or self.services.feed.prefixes)
         self.attentive = attended or self.memory.accounting is not None
         self.databases.attend(attended)
         if self.lane is not None:
             self.lane.configure()
 
-    def attend(self, database: Database, key: bytes, event: str, *, wakes: bool = True) -> None:
+    def attend(self, database: Database, key: bytes, event: str | None, *, wakes: bool = True) -> None:
         """Tell everybody who cares that a key was changed; who waits for it only if it ``wakes``."""
         if database.accounting is not None:
             database.accounting.changed(database, key_slot(key), key, sum(map(len, self.context.words)))
+        if database.feed.prefixes:
+            database.feed.changed(database.index, key)
         self.watches.touched(database, key)
         if self.waiting and wakes:
             self.waiting.touched(database, key)
         if self.messages.tracking:
             self.messages.changed(key)
-        self.notice(database, key, event)
+        if event is not None:
+            self.notice(database, key, event)
 
     def notice(self, database: Database, key: bytes, event: str) -> None:
         """Tell subscribers of keyspace events."""
@@ -621,6 +653,7 @@ class Engine:
             self._go_on(self.pausing.time_out(now))
         self.waiting.time_out(now)
         self.memory.tick()
+        self.services.tick()
 
     # ---- loading
 
@@ -628,6 +661,7 @@ class Engine:
         """From now on most commands are answered LOADING."""
         self.loading = True
         self.progress = progress
+        self.services.configure_feed()
         self.refresh_calm()
 
     def end_loading(self) -> None:
@@ -635,6 +669,7 @@ class Engine:
         self.loading = False
         self.progress = None
         self.refresh_calm()
+        self.services.loaded()
 
     # ---- info
 
@@ -659,10 +694,6 @@ class Engine:
         if self.slot_counts is not None:
             self.slot_counts.stats.reset()
         self.memory.reset_stats()
-        for command in TABLE.values():
-            command.stats.calls = command.stats.rejected = command.stats.failed = 0
-            command.stats.microseconds = 0.0
-            command.stats.durations.reset()
         for database in self.databases.opened:
             database.misses = 0
             database.freeing.freed = 0

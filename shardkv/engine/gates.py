@@ -9,14 +9,15 @@ a command's own tuple when they can never apply to it (``gates_of``).
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ..cluster.proxy.plans import OF_ALL_SHARDS
 from ..commands.context.session import Session
 from ..commands.declaration.flags import Flags
-from ..commands.declaration.spec import TABLE, Command
+from ..commands.declaration.spec import NOT_QUEUED, Command
 from ..commands.server.protection import refusal_of
-from ..errors import Loading, ReplyError
+from ..errors import Loading, OutOfMemory, ReplyError
 from ..resp.replies import QUEUED
 from .client_pause import POSTPONED
 from .replication.redirection import belongs_to_primary, redirection
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 
 Gate: TypeAlias = Callable[["Engine", Session, Command, list[bytes]], Any]
 
-OUT_OF_MEMORY: Final = ReplyError("OOM command not allowed when used memory > 'maxmemory'.")
+OUT_OF_MEMORY: Final = OutOfMemory()
 
 
 def protected(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
@@ -218,14 +219,6 @@ def queued(engine: Engine, session: Session, command: Command, words: list[bytes
     return QUEUED
 
 
-NOT_QUEUED: Final = frozenset({"exec", "discard", "multi", "watch", "quit", "reset"})
-#: Gates have something to say about these, whoever asks.
-_ASKED_FIRST: Final = Flags.NO_MULTI | Flags.PROTECTED
-#: What a client that is plain but for its queue may queue on a calm node, if its keys are there.
-QUEUEABLE: Final = frozenset(
-    name for name, command in TABLE.items() if name not in NOT_QUEUED and not command.flags & _ASKED_FIRST
-)
-
 GATES: Final[tuple[Gate, ...]] = (
     protected,  # before authentication, as Redis has it
     authenticated,
@@ -252,6 +245,7 @@ GATES: Final[tuple[Gate, ...]] = (
 IN_SCRIPTS: Final[tuple[Gate, ...]] = (writable_here, durable, enough_replicas)
 
 
+@cache
 def gates_of(command: Command) -> tuple[Gate, ...]:
     """The gates that can ever apply to a command, in their order."""
     without: set[Gate] = set()
@@ -275,7 +269,3 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
     if command.flags & Flags.STALE and command.name != "exec":
         without.add(fresh_enough)
     return tuple(gate for gate in GATES if gate not in without)
-
-
-#: The gates of each command, by its name.
-GATES_OF: Final = {name: gates_of(command) for name, command in TABLE.items()}

@@ -107,7 +107,7 @@ class Observer:
 
     def waited(self, session: Session, blocked: Blocked) -> None:
         """A wait is over, be it in vain: only now its command counts."""
-        stats = blocked.command.stats
+        stats = self._engine.stats.by_command[blocked.command.name]
         stats.calls += 1
         self._engine.stats.commands += 1
         microseconds = blocked.spent * 1e6

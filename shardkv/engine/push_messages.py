@@ -105,7 +105,7 @@ class Messages:
     def notice(self, database: int, key: bytes, event: str) -> None:
         """Publish a keyspace event, if its class is asked for."""
         asked = self.wanted
-        if asked is None or event not in asked.events or not self.channels:
+        if asked is None or not self.channels or not asked.includes(event):
             return
         if asked.by_key:
             self.publish(key_channel(database, key), event.encode())

@@ -9,7 +9,6 @@ from ..cluster.proxy.plans import OF_ALL_SHARDS
 from ..errors import ReplyError
 from ..resp.encoder import QUEUED_BYTES, encode
 from ..resp.replies import Encoded, NullArray
-from .gates import QUEUEABLE
 from .lane import make_inside
 from .watch import has_expired
 
@@ -60,7 +59,7 @@ class Transactions:
         start, size = at, 0
         for words in islice(requests, at, None):
             command = look_up(words)
-            if command is None or command.name not in QUEUEABLE or not command.fewest <= len(words) <= command.most:
+            if command is None or not command.queueable or not command.fewest <= len(words) <= command.most:
                 break
             if (
                 routes is not None

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from ..values.buckets import Buckets
 from ..values.deadlines import Deadlines
 from .extended_values import is_extended
+from .feed import ChangeFeed
 from .key_usage import LFU_START, Frequency, Recency, Usage
 from .lazy_free import LONG, Freeing
 from .slots import SLOT_COUNT, SLOT_MASK, key_slot
@@ -57,6 +58,7 @@ class Database:
         "expires",
         "expiring",
         "extended",
+        "feed",
         "filled",
         "freeing",
         "hash_times",
@@ -102,6 +104,7 @@ class Database:
         self.newborn: deque[bytes] = deque(maxlen=NEWBORN_MAX)
         self.accounting: MemoryAccounting | None = None  #: kept while somebody needs to know what all keys weigh
         self.usage: Usage | None = None  #: kept while keys are given up by their use; else a slot has one time of use
+        self.feed = ChangeFeed()  #: an engine replaces it with the one that all its databases share
         self.attended = False  #: somebody watches, waits for, caches or listens to keys
 
     # ---- single keys
@@ -174,6 +177,8 @@ class Database:
         if value is None:
             return None
         self.size -= 1
+        if self.feed.prefixes:
+            self.feed.changed(self.index, key)
         if not held:
             self.emptied((slot,))
         times = self.expires[slot]
@@ -362,7 +367,9 @@ class Database:
         for held in self.values:
             yield from held.items()
 
-    def scan(self, cursor: int, count: int, end: int = SLOT_COUNT) -> tuple[int, list[bytes]]:
+    def scan(
+        self, cursor: int, count: int, end: int = SLOT_COUNT, *, with_hidden: bool = False
+    ) -> tuple[int, list[bytes]]:
         """Walk from ``cursor`` (0: the beginning) until ``count`` keys were met, or the slot ``end``; the next cursor
         (0: the end) and the keys.
 
@@ -379,7 +386,7 @@ class Database:
                 if slot < 0:
                     return 0, found
             held = values[slot]
-            if slot not in self.hidden:
+            if with_hidden or slot not in self.hidden:
                 if isinstance(held, Buckets):
                     inner, bucket = held.step(inner)
                     found.extend(bucket)

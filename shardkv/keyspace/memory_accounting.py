@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from math import inf
+from sys import getsizeof
 from typing import Any, Final
 
 from ..values.memory_account import Account
@@ -187,6 +188,9 @@ class MemoryAccounting:
         account: Account | None = getattr(value, "account", None)
         if account is None:
             return  # it is on its way in, and is accounted then
+        if value.weighed_each_write:
+            self.reweigh(value)
+            return
         length = len(value)
         more = length - account.length
         if more:
@@ -223,4 +227,9 @@ class MemoryAccounting:
 
 
 def _weigh(value: Any) -> int:
-    return int(value.memory(None if len(value) <= EXACT else EXACT))
+    try:
+        return int(value.memory(None if len(value) <= EXACT else EXACT))
+    except Exception:
+        if not value.weighed_each_write:
+            raise
+        return getsizeof(value)  # a module's fault must not end the background count; MEMORY USAGE reports it

@@ -31,10 +31,7 @@ _EVENTS: Final = {
 }
 
 CLASS_OF: Final[dict[str, str]] = {event: letter for letter, events in _EVENTS.items() for event in events.split()}
-"""The class letter of every event there is."""
-
-#: Changes that are told to watchers and caches only: Redis announces them in no class.
-SILENT: Final = frozenset({"pfcount", "pfdebug", "vadd", "vrem", "vsetattr"})
+"""The class letter of every core event. Other events are those of modules."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +41,10 @@ class Wanted:
     events: frozenset[str]
     by_key: bool
     by_event: bool
+    of_modules: bool
+
+    def includes(self, event: str) -> bool:
+        return event in self.events or (self.of_modules and event not in CLASS_OF)
 
 
 @lru_cache(maxsize=64)
@@ -52,9 +53,9 @@ def wanted(letters: str) -> Wanted | None:
     by_key, by_event = "K" in letters, "E" in letters
     classes = letters.replace("A", ALL)
     events = frozenset(event for event, letter in CLASS_OF.items() if letter in classes)
-    if not events or not (by_key or by_event):
+    if not (events or "d" in classes) or not (by_key or by_event):
         return None
-    return Wanted(events, by_key, by_event)
+    return Wanted(events, by_key, by_event, "d" in classes)
 
 
 def key_channel(database: int, key: bytes) -> bytes:

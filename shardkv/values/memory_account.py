@@ -3,6 +3,8 @@ itself."""
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 
 class Account:
     """One collection as it stands in the accounting. ``weight`` and ``loose`` are bytes."""
@@ -23,3 +25,5 @@ class Accounted:
     __slots__ = ("account",)
 
     account: Account
+    #: ``memory`` is cheap, and a write can change the size by more than the request's length
+    weighed_each_write: ClassVar[bool] = False

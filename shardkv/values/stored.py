@@ -9,6 +9,8 @@ from typing import Any, Protocol, Self
 
 from .strings import string_encoding
 
+#: What TYPE replies for values that belong to no module.
+CORE_TYPES = frozenset({"string", "list", "set", "zset", "hash", "stream", "array"})
 _STRINGS = (bytes, int, bytearray)
 
 
@@ -17,7 +19,7 @@ class Stored(Protocol):
 
     @property
     def type_name(self) -> str:
-        """As TYPE says: list, set, zset, hash, stream or vectorset."""
+        """As TYPE says."""
 
     @property
     def encoding(self) -> str:

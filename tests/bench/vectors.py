@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final
 
-from shardkv.values.vector_codes import singles
+from shardkv.types.vectors.codes import singles
 from tests.support.oracle import RedisOfWheel
 from tests.support.processes import Node, Server
 

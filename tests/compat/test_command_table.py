@@ -13,7 +13,8 @@ import pytest
 
 import shardkv.commands
 from shardkv.commands.declaration.flags import AtIndex, AtKeyword, Doc, KeySpec, KeyUse, Range, Unknown
-from shardkv.commands.declaration.spec import TABLE, Command
+from shardkv.commands.declaration.spec import Command
+from tests.support.command_tables import SERVER_COMMANDS
 
 FOLDER: Final = Path(__file__).parent
 
@@ -161,10 +162,10 @@ def described(command: Command) -> dict[str, str]:
     }
 
 
-@pytest.mark.parametrize("name", sorted(TABLE.keys() & ROWS.keys()))
+@pytest.mark.parametrize("name", sorted(SERVER_COMMANDS.keys() & ROWS.keys()))
 def test_a_command_is_declared_as_in_redis(name: str) -> None:
     row = ROWS[name]
-    for column, ours in described(TABLE[name]).items():
+    for column, ours in described(SERVER_COMMANDS[name]).items():
         if (name, column) in CHANGED:
             assert ours == CHANGED[(name, column)][0]
             assert ours != row[column], "no difference any more"
@@ -172,9 +173,9 @@ def test_a_command_is_declared_as_in_redis(name: str) -> None:
             assert ours == row[column], column
 
 
-@pytest.mark.parametrize("name", sorted(TABLE.keys() & LATER.keys() - ROWS.keys()))
+@pytest.mark.parametrize("name", sorted(SERVER_COMMANDS.keys() & LATER.keys() - ROWS.keys()))
 def test_a_command_that_came_later_is_declared_as_there(name: str) -> None:
-    row, ours = LATER[name], described(TABLE[name])
+    row, ours = LATER[name], described(SERVER_COMMANDS[name])
     # The rows of Valkey tell no more than the arity, if that.
     columns = (
         ("arity", "flags", "acl_categories", "group", "since", "syntax") if row["server"] == "redis" else ("arity",)
@@ -185,13 +186,13 @@ def test_a_command_that_came_later_is_declared_as_there(name: str) -> None:
 
 
 def test_commands_that_redis_7_0_has_not_came_with_a_later_version() -> None:
-    assert TABLE.keys() - ROWS.keys() - LATER.keys() == {
+    assert SERVER_COMMANDS.keys() - ROWS.keys() - LATER.keys() == {
         "commandlog",  # there are rows for its parts only
     }
 
 
 def test_no_command_is_forgotten() -> None:
-    assert ROWS.keys() <= TABLE.keys()
+    assert ROWS.keys() <= SERVER_COMMANDS.keys()
 
 
 def test_every_command_of_redis_7_4_is_there() -> None:
@@ -199,11 +200,13 @@ def test_every_command_of_redis_7_4_is_there() -> None:
         ours = row["server"] == "redis" and not row["module"] and row["since"][:1].isdigit()
         return ours and tuple(map(int, row["since"].split(".")[:2])) <= (7, 4)
 
-    assert {name for name, row in LATER.items() if of_7_4(row)} - TABLE.keys() <= {"waitaof"}  # comes with the AOF
+    assert {name for name, row in LATER.items() if of_7_4(row)} - SERVER_COMMANDS.keys() <= {
+        "waitaof"
+    }  # comes with the AOF
 
 
 def test_every_command_has_a_line_that_says_what_it_does() -> None:
-    for command in TABLE.values():
+    for command in SERVER_COMMANDS.values():
         assert command.doc[:1].isupper(), command.name
         assert command.doc.endswith("."), command.name
     assert shardkv.commands.__doc__

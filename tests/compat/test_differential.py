@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.commands.declaration.spec import TABLE
 from tests.compat.machine.cases import Case, Difference
 from tests.compat.machine.differences import OURS, REDIS
 from tests.compat.machine.play import contest, play
@@ -16,6 +15,7 @@ from tests.compat.machine.sequences import draw
 from tests.compat.machine.shrink import shrunk
 from tests.compat.machine.valkey import VALKEY
 from tests.compat.versions import changes
+from tests.support.command_tables import SERVER_COMMANDS
 
 SEED = 7
 SECONDS = 60.0  # more than the sequences need; a slow machine plays fewer
@@ -37,7 +37,7 @@ def test_random_commands_are_answered_as_by_the_oracle(profile: Profile, process
 
 
 def test_what_is_left_out_is_named_rightly() -> None:
-    assert LEFT_OUT.keys() <= TABLE.keys()
+    assert LEFT_OUT.keys() <= SERVER_COMMANDS.keys()
     assert {command.name for command in drawn()}.isdisjoint(LEFT_OUT)
 
 

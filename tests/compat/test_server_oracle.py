@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.commands.declaration.spec import TABLE
 from shardkv.config import Config
 from tests.compat.versions import described_elsewise, meant
+from tests.support.command_tables import SERVER_COMMANDS
 from tests.support.differential import Script, requests_of
 from tests.support.engine_client import EngineClient
 from tests.support.oracle import Redis, Valkey
@@ -379,7 +379,7 @@ def test_push_of_debug_protocol_comes_before_its_reply(oracle: Redis) -> None:
 @pytest.mark.parametrize("resp3", [False, True])
 def test_command_info_is_the_same_for_every_command(oracle: Redis, resp3: bool) -> None:
     other = described_elsewise(oracle)
-    names = [name for name, command in TABLE.items() if not command.subcommands and name not in other]
+    names = [name for name, command in SERVER_COMMANDS.items() if not command.subcommands and name not in other]
     ours = EngineClient(resp3=resp3)
     with oracle.client(resp3=resp3) as theirs:
         for name in names:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from shardkv.commands.context.versions import SHARDKV_VERSION
-from shardkv.commands.declaration.spec import TABLE
 from shardkv.engine.info.reference import text
+from tests.support.command_tables import ALL_COMMANDS
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -17,7 +17,7 @@ def test_the_reference_is_current() -> None:
 
 def test_the_reference_has_every_command() -> None:
     lines = text().splitlines()
-    for command in TABLE.values():
+    for command in ALL_COMMANDS.values():
         if not command.subcommands:
             assert any(line.startswith(f"`{command.word.upper()}") for line in lines), command.name
 

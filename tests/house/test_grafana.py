@@ -12,7 +12,6 @@ from shardkv_node.metrics.metrics import families
 
 from shardkv.cluster.nodes import Node
 from shardkv.cluster.view import ClusterView
-from shardkv.commands.declaration.spec import TABLE
 from tests.support.engine_client import EngineClient
 from tests.support.painted_cluster import paint
 
@@ -35,11 +34,8 @@ def metrics_of_nodes() -> set[str]:
     paint(primary.engine, ClusterView.alone(Node("a" * 40)))
     primary.engine.aof.enabled = True
     replica.engine.replication.address = ("127.0.0.1", 6379)
-    durations = TABLE["get"].stats.durations
-    durations.add(1)
-    found = {name for kv in (primary, replica) for family in families(kv.engine) for name in names(family)}
-    durations.reset()
-    return found
+    primary.engine.stats.by_command["get"].durations.add(1)
+    return {name for kv in (primary, replica) for family in families(kv.engine) for name in names(family)}
 
 
 def test_every_metric_of_the_grafana_dashboard_exists() -> None:

@@ -14,14 +14,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shardkv.commands.declaration.flags import Flags
-from shardkv.commands.declaration.spec import TABLE, Command
+from shardkv.commands.declaration.spec import Command
 from shardkv.commands.server.digest import digest_value
 from tests.compat.machine.draw import request
 from tests.compat.machine.pools import ALL_KEYS, KEYS
+from tests.support.command_tables import SERVER_COMMANDS
 from tests.support.engine_client import EngineClient
 from tests.support.telling import CALL, LIBRARIES, TELLING, payloads
 
-COMMANDS: Final = [command for command in TABLE.values() if not command.subcommands]
+COMMANDS: Final = [command for command in SERVER_COMMANDS.values() if not command.subcommands]
 #: Groups of commands that change the node or a client, if they are not refused: the next one is asked of another node.
 OF_THE_NODE: Final = frozenset({"cluster", "connection", "pubsub", "scripting", "server", "transactions"})
 #: So many of them are asked in one example.

@@ -6,7 +6,6 @@ from itertools import product
 
 import pytest
 
-from shardkv.commands.declaration.spec import TABLE
 from tests.support.engine_client import EngineClient
 
 from .test_lane import LaneClient
@@ -59,7 +58,7 @@ def test_no_command_is_charged_with_the_time_before_it(text: str) -> None:
     client.world.sleep(5)
     client.pipeline(*requests(text))
     assert client("SLOWLOG", "LEN") == 0
-    assert sum(command.stats.microseconds for command in TABLE.values()) < 1000
+    assert sum(stats.microseconds for stats in client.engine.stats.by_command.values()) < 1000
 
 
 @pytest.mark.parametrize("text", ["GET a;KEYS slow;GET a;DBSIZE", "GET a;NOPE;GET a;DBSIZE"])
@@ -70,7 +69,7 @@ def test_work_between_commands_is_charged_to_no_other(text: str, monkeypatch: py
     monkeypatch.setattr(type(client.engine.waiting), "serve", lambda _: client.world.sleep(5))
     monkeypatch.setitem(client.engine.waiting.ready, (0, b"list"), None)
     client.pipeline(*requests(text))
-    assert sum(command.stats.microseconds for command in TABLE.values()) < 1000
+    assert sum(stats.microseconds for stats in client.engine.stats.by_command.values()) < 1000
 
 
 def test_the_client_that_asks_is_not_idle() -> None:

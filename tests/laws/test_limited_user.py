@@ -17,13 +17,14 @@ from hypothesis import strategies as st
 
 from shardkv.commands.declaration.flags import Flags
 from shardkv.commands.declaration.grammar import Arg
-from shardkv.commands.declaration.spec import TABLE, Command
+from shardkv.commands.declaration.spec import Command
 from shardkv.commands.keys.migrate import Outcome
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import key_slot
 from tests.compat.machine.draw import request
 from tests.compat.machine.pools import ALL_KEYS, KEYS
+from tests.support.command_tables import SERVER_COMMANDS
 from tests.support.engine_client import EngineClient
 
 #: Every type has keys on both sides of this pattern.
@@ -72,7 +73,7 @@ WAYS: Final[tuple[Callable[[list[bytes]], list[list[bytes]]], ...]] = (
 def _reachable() -> list[Command]:
     return [
         command
-        for command in TABLE.values()
+        for command in SERVER_COMMANDS.values()
         if not command.subcommands and not command.flags & Flags.ADMIN and command.name not in WHOLE.keys() | OUTLASTING
     ]
 

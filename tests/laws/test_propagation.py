@@ -8,7 +8,6 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.commands.declaration.spec import TABLE
 from shardkv.config import Config
 from shardkv.keyspace.database import Database
 from shardkv.values.hashes import HashValue
@@ -17,11 +16,12 @@ from tests.compat.machine.pools import ALL_KEYS
 from tests.compat.machine.profiles import Profile, drawn
 from tests.compat.machine.sequences import Drawn, draw
 from tests.compat.versions import VECTOR_SETS
+from tests.support.command_tables import SERVER_COMMANDS
 from tests.support.engine_client import EngineClient
 from tests.support.oracle import Redis
 
 #: Every command that can be drawn, whatever its age.
-EVERY = Profile("law", Redis, (*drawn(), *(TABLE[name] for name in sorted(VECTOR_SETS))), ())
+EVERY = Profile("law", Redis, (*drawn(), *(SERVER_COMMANDS[name] for name in sorted(VECTOR_SETS))), ())
 #: How far the clock may move between two requests, in milliseconds: most expiry times that are drawn lie within.
 STEPS = (0, 0, 0, 1, 7, 40, 1200, 100_000)
 
@@ -124,5 +124,7 @@ def test_what_is_propagated_makes_another_engine_equal(number: int) -> None:
 
 def test_every_command_that_writes_is_drawn_or_played() -> None:
     names = {command.name for command in EVERY.commands}
-    writing = {command.name for command in TABLE.values() if command.is_write and command.group != "scripting"}
+    writing = {
+        command.name for command in SERVER_COMMANDS.values() if command.is_write and command.group != "scripting"
+    }
     assert writing - names - {"migrate"} <= {"restore", "restore-asking"}  # MIGRATE needs another node

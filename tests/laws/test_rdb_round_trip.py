@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 
 from shardkv.commands.server.digest import digest_value
 from shardkv.config import Config
+from shardkv.engine.modules.tables import load_config
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import SLOT_COUNT
 from shardkv.persist.rdb.faults import RdbFault
@@ -19,16 +20,16 @@ from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.payload import dump, load, unsealed
 from shardkv.persist.rdb.proof import RdbProof
 from shardkv.persist.rdb.writer import Snapshot
+from shardkv.types.vectors.codes import Coding, singles
+from shardkv.types.vectors.projection import Projection
+from shardkv.types.vectors.value import VectorSet
 from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
-from shardkv.values.projection import Projection
 from shardkv.values.sets import SetValue
 from shardkv.values.stored import encoding
 from shardkv.values.stream_groups import UNKNOWN, Group
 from shardkv.values.stream_ids import make_id
 from shardkv.values.streams import StreamValue
-from shardkv.values.vector_codes import Coding, singles
-from shardkv.values.vectors import VectorSet
 from shardkv.values.zsets import ZSetValue
 
 NOW = 4_000_000_000_000  # far ahead of any clock: a real node that is given such hashes expires no field
@@ -36,7 +37,7 @@ NOW = 4_000_000_000_000  # far ahead of any clock: a real node that is given suc
 
 def a_config() -> Config:
     """Limits so low that small values cross them."""
-    config = Config()
+    config = load_config()
     config.set(
         [
             (b"list-max-listpack-size", b"5"),

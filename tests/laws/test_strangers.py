@@ -12,8 +12,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.commands.declaration.spec import TABLE
 from tests.compat.machine.draw import request
+from tests.support.command_tables import SERVER_COMMANDS
 from tests.support.engine_client import EngineClient
 
 #: What may be asked by anybody.
@@ -50,7 +50,7 @@ def owner(request: pytest.FixtureRequest) -> EngineClient:
 def test_a_stranger_is_told_nothing_and_changes_nothing(owner: EngineClient, seed: int) -> None:
     rng = Random(seed)
     sent = owner.propagated()
-    for command in rng.sample(list(TABLE.values()), len(TABLE)):
+    for command in rng.sample(list(SERVER_COMMANDS.values()), len(SERVER_COMMANDS)):
         stranger = owner.other()
         words = request(rng, command)
         reply = stranger.raw(*words)

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from shardkv.commands.declaration.spec import TABLE
+from tests.support.command_tables import ALL_COMMANDS
 from tests.support.engine_client import EngineClient, refused
 
 
@@ -35,7 +36,7 @@ def test_command_info_has_key_specs(kv: EngineClient) -> None:
 
 
 def test_command_list_is_all_names_or_those_that_pass_a_filter(kv: EngineClient) -> None:
-    assert kv("COMMAND", "LIST") == list(TABLE)
+    assert kv("COMMAND", "LIST") == list(ALL_COMMANDS)
     assert set(kv("COMMAND", "LIST", "FILTERBY", "PATTERN", "CONFIG|*")) == {
         "config|get",
         "config|set",

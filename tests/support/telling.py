@@ -6,11 +6,11 @@ from collections.abc import Callable, Mapping
 from random import Random
 from typing import Final
 
-from shardkv.commands.declaration.spec import TABLE
 from shardkv.config import Config
 from shardkv.persist.rdb.primitives import crc64
 from tests.compat.machine.draw import request
 from tests.compat.machine.pools import ALL_KEYS, WILD
+from tests.support.command_tables import SERVER_COMMANDS
 from tests.support.engine_client import EngineClient, decode
 
 #: A script, or the body of a function, that carries out the words it is given.
@@ -56,7 +56,7 @@ OPTIONS: Final = [name.encode() for name in Config().get([b"*"])]
 
 def _inner(rng: Random) -> list[bytes]:
     """Some command of data, as it is drawn from its grammar."""
-    command = rng.choice([command for command in TABLE.values() if command.keys and not command.subcommands])
+    command = rng.choice([command for command in SERVER_COMMANDS.values() if command.keys and not command.subcommands])
     return request(rng, command)
 
 

@@ -18,16 +18,12 @@ from tests.support.engine_client import EngineClient
 def test_a_scrape_of_a_busy_node_goes_in_short_steps() -> None:
     """Between which clients are served: each is a few samples, however much there is to tell."""
     kv = EngineClient()
-    for command in TABLE.values():
-        command.stats.calls += 1
+    for name in TABLE:
+        stats = kv.engine.stats.by_command[name]
+        stats.calls += 1
         for microseconds in (1, 100, 5000, 70_000):
-            command.stats.durations.add(microseconds)
-    try:
-        pieces = list(steps(kv.engine))
-    finally:
-        for command in TABLE.values():
-            command.stats.calls = 0
-            command.stats.durations.reset()
+            stats.durations.add(microseconds)
+    pieces = list(steps(kv.engine))
     samples = [sum(not line.startswith(b"#") for line in piece.splitlines()) for piece in pieces]
     assert max(samples) <= 2 * PIECE
     text = b"".join(pieces)

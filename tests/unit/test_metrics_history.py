@@ -3,22 +3,17 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
 from typing import Any
 
 import pytest
 from shardkv_node.metrics.history import COLUMNS, KEPT, History
 
-from shardkv.commands.declaration.spec import TABLE
 from tests.support.engine_client import EngineClient
 
 
 @pytest.fixture
-def kv() -> Iterator[EngineClient]:
-    """An engine; what is counted for commands is the process's, and is set back."""
-    yield EngineClient()
-    for command in TABLE.values():
-        command.stats.durations.reset()
+def kv() -> EngineClient:
+    return EngineClient()
 
 
 def rows(history: History, after: int = 0) -> list[dict[str, Any]]:
@@ -28,7 +23,7 @@ def rows(history: History, after: int = 0) -> list[dict[str, Any]]:
 
 def test_a_sample_tells_what_has_happened_since_the_last(kv: EngineClient) -> None:
     history = History()
-    durations = TABLE["get"].stats.durations
+    durations = kv.engine.stats.by_command["get"].durations
     durations.add(500_000)
     history.sample(kv.engine, 100.0)
     assert rows(history) == []
@@ -53,12 +48,12 @@ def test_a_sample_tells_what_has_happened_since_the_last(kv: EngineClient) -> No
 def test_counters_that_begin_anew_are_no_negative_rate(kv: EngineClient) -> None:
     history = History()
     kv.engine.stats.commands = 1000
-    TABLE["get"].stats.durations.add(10, 50)
+    kv.engine.stats.by_command["get"].durations.add(10, 50)
     history.sample(kv.engine, 0.0)
     kv("CONFIG", "RESETSTAT")
     kv.engine.stats.commands = 6
-    TABLE["get"].stats.durations.reset()
-    TABLE["get"].stats.durations.add(20, 6)
+    kv.engine.stats.by_command["get"].durations.reset()
+    kv.engine.stats.by_command["get"].durations.add(20, 6)
     history.sample(kv.engine, 2.0)
     newest = rows(history)[-1]
     assert newest["commands"] == 3

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 
-from shardkv.pubsub.notify import ALL, CLASS_OF, SILENT, event_channel, key_channel, wanted
+from shardkv.pubsub.notify import ALL, CLASS_OF, event_channel, key_channel, wanted
 from tests.house.sources import modules
 
 #: Where the event stands in the calls that speak of one.
@@ -23,6 +23,8 @@ def _events_named() -> dict[str, str]:
     """The literal events in the calls that speak of one, with a place where each stands."""
     found = {}
     for path, tree in modules("shardkv"):
+        if "types" in path.parts:
+            continue  # events of modules are of class d
         for node in ast.walk(tree):
             if not isinstance(node, ast.Call) or (place := PLACES.get(_called(node))) is None:
                 continue
@@ -36,7 +38,7 @@ def _events_named() -> dict[str, str]:
 def test_every_event_in_the_source_has_a_class() -> None:
     named = _events_named()
     assert {"set", "del", "expired", "evicted", "new", "keymiss"} <= set(named)
-    assert {event: place for event, place in named.items() if event not in CLASS_OF.keys() | SILENT} == {}
+    assert {event: place for event, place in named.items() if event not in CLASS_OF} == {}
 
 
 def test_a_stands_for_all_classes_but_misses_and_new_keys() -> None:
@@ -48,7 +50,7 @@ def test_a_stands_for_all_classes_but_misses_and_new_keys() -> None:
 
 
 def test_what_could_reach_nobody_is_not_wanted() -> None:
-    assert [wanted(letters) for letters in ("", "K", "E", "KE", "A", "g$", "KEd")] == [None] * 7
+    assert [wanted(letters) for letters in ("", "K", "E", "KE", "A", "g$")] == [None] * 6
 
 
 def test_letters_choose_classes_and_channels() -> None:
@@ -61,3 +63,9 @@ def test_letters_choose_classes_and_channels() -> None:
 def test_channels_are_spelled_as_in_redis() -> None:
     assert key_channel(0, b"a b") == b"__keyspace@0__:a b"
     assert event_channel(15, "rename_to") == b"__keyevent@15__:rename_to"
+
+
+def test_d_stands_for_the_events_of_modules() -> None:
+    asked = wanted("KEd")
+    assert asked is not None
+    assert (asked.includes("json.set"), asked.includes("set")) == (True, False)

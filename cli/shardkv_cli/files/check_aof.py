@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import click
 
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.engine.modules.tables import tables_with
 from shardkv.persist.aof import manifest as manifests
 from shardkv.persist.aof.checking import Damage, FileCheck
 from shardkv.persist.aof.manifest import ManifestFault
@@ -65,7 +65,7 @@ class Report:
 
 def refuses(words: list[bytes]) -> str | None:
     """Why no node would carry out a command, as far as its name tells."""
-    if words[0].decode("latin-1").lower() in TABLE:
+    if words[0].decode("latin-1").lower() in tables_with().commands:
         return None
     return f"there is no command '{words[0][:64].decode('utf-8', 'backslashreplace')}'"
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from rich.progress import BarColumn, DownloadColumn, Progress, TextColumn, TimeRemainingColumn
 
-from shardkv.config import Config
+from shardkv.engine.modules.tables import load_config
 from shardkv.persist.rdb.events import Event
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.reader import RdbReader
@@ -27,7 +27,9 @@ class Walk:
     def __init__(self, path: Path, *, quiet: bool = False) -> None:
         self._path = path
         self._quiet = quiet
-        self.reader = RdbReader(Config())
+        config = load_config()
+        config.opaque_types = True
+        self.reader = RdbReader(config)
         self.size = 0  #: of the file, in bytes
 
     def __iter__(self) -> Iterator[Event]:

@@ -8,7 +8,8 @@ from typing import Final, TypeAlias
 
 from shardkv.acl.selector import WRITE
 from shardkv.commands.declaration.rights import keys_of
-from shardkv.commands.declaration.spec import TABLE, Command
+from shardkv.commands.declaration.spec import Command
+from shardkv.engine.modules.tables import tables_with
 from shardkv.resp.parser import RequestParser
 from shardkv.resp.request_bytes import pack_request
 
@@ -142,7 +143,9 @@ class Rule:
     usual: bool
 
 
-_commands: Final[dict[bytes, Command]] = {name.upper().encode(): command for name, command in TABLE.items()}
+_commands: Final[dict[bytes, Command]] = {
+    name.upper().encode(): command for name, command in tables_with().commands.items()
+}
 _rules: Final[dict[bytes, Rule]] = {}
 _SPELLINGS_MAX: Final = 4096
 

@@ -26,6 +26,7 @@ from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import key_slot
+from shardkv.persist.rdb.faults import SaveError
 from shardkv.persist.rdb.payload import dump
 
 from ..process import clock
@@ -275,7 +276,11 @@ class SlotJobs:
             if held is None or database is None:
                 delete += [number, key]
             else:
-                restore += [number, key, b"%d" % (database.expiry(key) or 0), dump(held, self._engine.config)]
+                try:
+                    payload = dump(held, self._engine.config, key, whole=True)
+                except SaveError as error:
+                    raise JobFault(error.reason) from None
+                restore += [number, key, b"%d" % (database.expiry(key) or 0), payload]
         for words in (restore, delete):
             if len(words) > 3:
                 await target.tell(words)

@@ -332,7 +332,9 @@ class AppendOnly:
         if config.aof_use_rdb_preamble:
             return self._snapshots.snapshot(for_log=True)
         seconds = clock.unix_ms() // 1000 if config.aof_timestamp_enabled else None
-        return CommandSnapshot(self._engine.databases, self._engine.scripts.library_codes(), seconds)
+        return CommandSnapshot(
+            self._engine.databases, self._engine.scripts.library_codes(), seconds, self._engine.services.requests()
+        )
 
     def _write_base(self, path: Path, base: Snapshot | CommandSnapshot, report: Report | None = None) -> None:
         """Write a base file. Raises OSError; nothing is left behind then."""

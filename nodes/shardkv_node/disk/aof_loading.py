@@ -21,7 +21,7 @@ from shardkv.persist.rdb.loader import RdbLoader
 
 from ..process import clock
 from .durable_files import Disk
-from .loading import STEP_BYTES, LoadFault, database_finder, restore_functions, tell_repairs
+from .loading import STEP_BYTES, LoadFault, database_finder, restore_definitions, tell_repairs
 
 if TYPE_CHECKING:
     from shardkv.engine.lane.core import Lane
@@ -97,10 +97,11 @@ class AofLoader:
                     loader.finish()
                 loader.feed(chunk)
                 yield self.loaded + loader.offset
-            restore_functions(engine, loader)
+            restore_definitions(engine, loader)
         except RdbFault as fault:
             raise LoadFault(f"The snapshot that the AOF file {path} begins with cannot be loaded: {fault}") from None
         tell_repairs(loader, f"The snapshot that the AOF file {path} begins with", self._log)
+        engine.services.loaded()  # the commands that follow may use them
         self.keys += loader.keys
         return loader.offset, loader.reader.rest
 

@@ -13,6 +13,7 @@ from shardkv.keyspace.database import Database
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.proof import RdbProof
+from shardkv.values.corruption import Malformed
 
 #: So many bytes are loaded in a step: some ten milliseconds.
 STEP_BYTES: Final = 1 << 18
@@ -62,16 +63,22 @@ def tell_repairs(loader: RdbLoader, what: str, log: Callable[[str, str], None]) 
         log("warning", f"{what}: {loader.repaired} keys were put right in all")
 
 
-def restore_functions(
+def restore_definitions(
     engine: Engine, loader: RdbLoader | RdbProof, *, flush: bool = True, replace: bool = False
 ) -> None:
     """Make the functions of a snapshot those of the engine (``flush``), or add them, in place of those of their names
-    only with ``replace``. Raises RdbFault, and then nothing is changed."""
+    only with ``replace``. Its module data take effect with ``Services.loaded``. Raises RdbFault, and then nothing is
+    changed."""
     try:
+        services = engine.services.read(loader.module_data, engine.modules.tables.services)
         engine.scripts.restore_libraries(loader.libraries, flush=flush, replace=replace, patient=True)
     except ReplyError as error:
         reason = error.text.removeprefix("ERR ")
         raise RdbFault(loader.offset, f"a library of functions in it cannot be loaded: {reason}") from None
+    except Malformed as malformed:
+        raise RdbFault(loader.offset, str(malformed)) from None
+    if isinstance(loader, RdbLoader):
+        engine.services.stage(services)
 
 
 def load_aside(path: Path, config: Config, now: int, served: bytearray) -> tuple[RdbLoader, dict[int, Database]]:

@@ -32,7 +32,7 @@ from .loading import (
     load_aside,
     load_steps,
     open_snapshot,
-    restore_functions,
+    restore_definitions,
     size_of,
     tell_repairs,
 )
@@ -98,7 +98,17 @@ class Snapshots:
         databases = [] if without_data else self._engine.databases
         libraries = [] if without_functions else self._engine.scripts.library_codes()
         stepwise = config.rdb_key_save_delay != 0
-        return Snapshot(databases, config, clock.unix_ms(), remarks, libraries, stepwise=stepwise, valkey=valkey)
+        records = () if without_data else self._engine.services.records()
+        return Snapshot(
+            databases,
+            config,
+            clock.unix_ms(),
+            remarks,
+            libraries,
+            module_data=records,
+            stepwise=stepwise,
+            valkey=valkey,
+        )
 
     def save(self) -> None:
         """Write the file while everybody waits. Raises OSError."""
@@ -263,7 +273,7 @@ class Snapshots:
             progress.used_memory = number(loader.remarks.get(b"used-mem")) or 0
             await trio.sleep(pause(config.key_load_delay, loader.keys - keys))
             keys = loader.keys
-        self._restore_functions(loader)
+        self._restore_definitions(loader)
         return loader
 
     def is_replica(self) -> bool:
@@ -273,9 +283,9 @@ class Snapshots:
             return bool(engine.cluster.view.me.is_replica)
         return engine.replication.address is not None or self._config.replicaof is not None
 
-    def _restore_functions(self, loader: RdbLoader, *, flush: bool = True, replace: bool = False) -> None:
+    def _restore_definitions(self, loader: RdbLoader, *, flush: bool = True, replace: bool = False) -> None:
         try:
-            restore_functions(self._engine, loader, flush=flush, replace=replace)
+            restore_definitions(self._engine, loader, flush=flush, replace=replace)
         except RdbFault as fault:
             raise LoadFault(f"The snapshot {self.path} cannot be loaded: {fault}") from None
 
@@ -285,7 +295,7 @@ class Snapshots:
         loader, found = load_aside(self.path, self._config, engine.now, engine.served)
         if not flush and not merge:
             self._refuse_known(found)
-        self._restore_functions(loader, flush=flush, replace=merge)
+        self._restore_definitions(loader, flush=flush, replace=merge)
         engine.databases.flushed(None)
         if flush:
             for database in engine.databases.opened:
@@ -296,6 +306,7 @@ class Snapshots:
                 target.take_over(database)
             else:
                 target.merge(database)
+        engine.services.loaded()
         self._loaded(loader)
 
     def _refuse_known(self, found: dict[int, Database]) -> None:

@@ -10,7 +10,6 @@ from typing import Any, Final, TypeAlias
 
 from shardkv.cluster.nodes import Node, ranges_of
 from shardkv.cluster.peers import Liveness
-from shardkv.commands.declaration.spec import TABLE
 from shardkv.engine.engine import Engine
 from shardkv.engine.info.info import SECTIONS
 from shardkv.observation.monitor_line import quoted
@@ -53,9 +52,9 @@ def node(engine: Engine, history: History, after: int) -> Iterator[bytes]:
     }
     yield _json(told)[:-1]
     used = {
-        name: [command.stats.calls, round(command.stats.microseconds), command.stats.failed]
-        for name, command in TABLE.items()
-        if command.stats.calls
+        name: [stats.calls, round(stats.microseconds), stats.failed]
+        for name, stats in engine.stats.by_command.items()
+        if stats.calls
     }
     yield b',"commands":' + _json(used)
     yield b',"samples":' + history.since(after) + b"}"

@@ -13,7 +13,6 @@ from itertools import islice
 from operator import sub
 from typing import Any, Final, TypeAlias
 
-from shardkv.commands.declaration.spec import TABLE
 from shardkv.engine.engine import Engine
 from shardkv.engine.info.memory import in_use
 from shardkv.observation.durations import Durations
@@ -52,7 +51,7 @@ class History:
         self.next = 0
         self._samples: deque[bytes] = deque(maxlen=KEPT)
         self._before: tuple[float, Numbers] | None = None
-        self._durations = _all_durations()
+        self._durations = Durations()
 
     def sample(self, engine: Engine, now: float) -> None:
         """Note what has happened since the last call, at ``now`` by a clock that only grows. The first one only begins
@@ -71,7 +70,7 @@ class History:
             facts["cpu_user"] + facts["cpu_sys"],
         ]
         before, self._before = self._before, (now, counters)
-        durations, self._durations = self._durations, _all_durations()
+        durations, self._durations = self._durations, _all_durations(engine)
         if before is None or now <= before[0]:
             return
         passed = now - before[0]
@@ -104,10 +103,10 @@ class History:
         return b"[" + b",".join(islice(self._samples, skipped, None)) + b"]"
 
 
-def _all_durations() -> Durations:
+def _all_durations(engine: Engine) -> Durations:
     """The durations of all commands together."""
     total = Durations()
-    each = [command.stats.durations for command in TABLE.values()]
+    each = [stats.durations for stats in engine.stats.by_command.values()]
     total.fine = list(map(sum, zip(total.prepare(), *(one.fine for one in each if one.fine), strict=True)))
     for durations in each:
         for place, count in durations.coarse.items():

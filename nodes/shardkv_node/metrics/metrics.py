@@ -22,7 +22,6 @@ from prometheus_client.exposition import generate_latest
 from prometheus_client.registry import Collector
 
 from shardkv.cluster import describe
-from shardkv.commands.declaration.spec import TABLE
 from shardkv.engine.engine import Engine
 from shardkv.engine.info.info import SECTIONS
 
@@ -86,7 +85,7 @@ def families(engine: Engine) -> Iterator[Metric]:
     yield from _identity(known)
     yield from _replicas(known)
     yield from _keyspace(dict(SECTIONS["Keyspace"](engine, facts)))
-    yield from _commands()
+    yield from _commands(engine)
     yield from _durations(engine)
     yield from _errors(engine)
     yield from _cluster(engine)
@@ -183,8 +182,8 @@ def _keyspace(fields: Fields) -> Iterator[Metric]:
         yield family
 
 
-def _commands() -> Iterator[Metric]:
-    used = [(name, command.stats) for name, command in TABLE.items() if _was_sent(command.stats)]
+def _commands(engine: Engine) -> Iterator[Metric]:
+    used = [(name, stats) for name, stats in engine.stats.by_command.items() if _was_sent(stats)]
     for name, doc in (
         ("commands_total", "Calls of a command."),
         ("commands_duration_seconds_total", "The time that they took."),
@@ -211,7 +210,7 @@ def _was_sent(stats: Any) -> bool:
 
 def _durations(engine: Engine) -> Iterator[Metric]:
     """As LATENCY HISTOGRAM and INFO latencystats show them, in microseconds; a few commands at a time."""
-    timed = [(name, command.stats) for name, command in TABLE.items() if command.stats.durations.calls]
+    timed = [(name, stats) for name, stats in engine.stats.by_command.items() if stats.durations.calls]
     for start in range(0, len(timed), COMMANDS):
         histogram = HistogramMetricFamily("redis_commands_latencies_usec", "How long calls took.", labels=("cmd",))
         for name, stats in timed[start : start + COMMANDS]:

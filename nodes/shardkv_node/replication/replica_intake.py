@@ -25,7 +25,7 @@ from shardkv.persist.rdb.proof import RdbProof
 from shardkv.persist.rdb.reader import RdbReader
 
 from ..disk.durable_files import TempFile
-from ..disk.loading import STEP_BYTES, database_finder, restore_functions, size_of, tell_repairs
+from ..disk.loading import STEP_BYTES, database_finder, restore_definitions, size_of, tell_repairs
 from ..process import clock
 
 #: A snapshot ends with so many bytes of check sum, since version 5 of the format.
@@ -71,7 +71,7 @@ class DirectIntake:
         IntakeFault, and then nothing has changed."""
         try:
             self.loader.finish()
-            restore_functions(self._engine, self.loader)
+            restore_definitions(self._engine, self.loader)
         except RdbFault as fault:
             raise IntakeFault(f"the snapshot cannot be loaded: {fault}") from None
         yield None
@@ -82,6 +82,7 @@ class DirectIntake:
         engine.databases.empty()
         for index, database in self._found.items():
             engine.databases.open(index).take_over(database)
+        engine.services.loaded()
         yield None
 
     def close(self) -> None:
@@ -149,7 +150,7 @@ class FileIntake:
                 while not proof.done:
                     proof.feed(file.read(STEP_BYTES))
                     yield None
-            restore_functions(engine, proof)
+            restore_definitions(engine, proof)
         except RdbFault as fault:
             raise IntakeFault(f"the snapshot cannot be loaded: {fault}") from None
         except OSError as error:
@@ -193,7 +194,7 @@ class FileIntake:
                 loader.feed(chunk)
                 progress.loaded = loader.offset
                 yield None
-            restore_functions(engine, loader)
+            restore_definitions(engine, loader)
         except (RdbFault, OSError) as fault:
             engine.databases.empty()  # a part of a data set is worse than none
             raise IntakeFault(f"the snapshot cannot be loaded: {fault}") from None

@@ -34,6 +34,7 @@ class Errand:
     private: bool = False
     divided: bool = False
     owed: bool = False
+    all_replies: bool = False  #: the errand's reply is that of each request, concatenated
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +89,7 @@ def judge(errand: Errand, replies: Sequence[bytes]) -> tuple[Verdict, bytes]:
         if verdict is not Verdict.DONE:
             final = errand.node is not None or (errand.divided and verdict is Verdict.ASK)
             return Verdict.DONE if final else verdict, reply
-    return Verdict.DONE, replies[-1]
+    return Verdict.DONE, b"".join(replies) if errand.all_replies else replies[-1]
 
 
 def is_refusal(reply: bytes) -> bool:

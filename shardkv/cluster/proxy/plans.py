@@ -63,26 +63,26 @@ def by_body(words: Words, slot: int, body: bytes) -> Plan:
 # ---- all shards
 
 
-def _shards(view: ClusterView) -> list[int]:
+def shard_slots(view: ClusterView) -> list[int]:
     """One slot of each shard: whoever owns it by the time it is asked speaks for the shard."""
     return [(node.slots & -node.slots).bit_length() - 1 for node in view.nodes.values() if node.slots]
 
 
 def everywhere(words: Words, views: Views, *, repeatable: bool) -> Plan:
     """Each shard is asked; all say the same, or one has an error."""
-    replies = yield [Errand((words,), slot, repeatable=repeatable) for slot in _shards(views())]
+    replies = yield [Errand((words,), slot, repeatable=repeatable) for slot in shard_slots(views())]
     return first_error(replies) or replies[0]
 
 
 def count_all(words: Words, views: Views) -> Plan:
     """The sum over the shards (DBSIZE)."""
-    replies = yield [Errand((words,), slot, repeatable=True) for slot in _shards(views())]
+    replies = yield [Errand((words,), slot, repeatable=True) for slot in shard_slots(views())]
     return join_counts(replies)
 
 
 def keys(words: Words, views: Views) -> Plan:
     """The keys of all shards (KEYS). One that moved meanwhile is named once."""
-    replies = yield [Errand((words,), slot, repeatable=True) for slot in _shards(views())]
+    replies = yield [Errand((words,), slot, repeatable=True) for slot in shard_slots(views())]
     error = first_error(replies)
     if error:
         return error
@@ -91,7 +91,7 @@ def keys(words: Words, views: Views) -> Plan:
 
 def random_key(words: Words, views: Views, dice: Random) -> Plan:
     """A key of any shard that has one (RANDOMKEY). The larger a shard, the likelier it is its turn."""
-    shards = _shards(views())
+    shards = shard_slots(views())
     told = yield [Errand(((b"DBSIZE",),), slot, repeatable=True) for slot in shards]
     error = first_error(told)
     if error:
@@ -107,7 +107,7 @@ def random_key(words: Words, views: Views, dice: Random) -> Plan:
 
 def known_scripts(words: Words, views: Views) -> Plan:
     """Which scripts all shards have (SCRIPT EXISTS)."""
-    replies = yield [Errand((words,), slot, repeatable=True) for slot in _shards(views())]
+    replies = yield [Errand((words,), slot, repeatable=True) for slot in shard_slots(views())]
     error = first_error(replies)
     if error:
         return error

@@ -22,7 +22,7 @@ from .plans import Views
 _ERROR: Final = ord("-")
 _ASKED: Final = b"-ASK "
 _ALL: Final = b"%d" % (2**31 - 1)
-_TYPES: Final = frozenset({b"string", b"list", b"set", b"zset", b"hash", b"stream", b"array", b"vectorset"})
+
 #: Until it is tried again to reach both sides.
 _AGAIN_SECONDS: Final = 0.05
 
@@ -35,14 +35,15 @@ def scan(
     pattern: bytes | None,
     count: int,
     kind: bytes | None,
+    nothing: bool = False,
 ) -> Plan:
-    """One step of a walk: ``count`` keys or so. The options are those of ``words``, read and found sound."""
+    """One step of a walk: ``count`` keys or so. The options are those of ``words``, read and found sound.
+    ``nothing``: ``kind`` is no type, which for SCAN is no error but matches no key."""
     found: list[bytes] = []
     slot, place = cursor & SLOT_MASK, cursor >> 14
     options: tuple[bytes, ...] = () if pattern is None else (b"MATCH", pattern)
-    if kind in _TYPES:
+    if kind is not None and not nothing:
         options += (b"TYPE", kind)
-    nothing = kind is not None and kind not in _TYPES  # SCAN knows no wrong type, only one that no key has
     while True:
         at = b"shardkv-{%b}-%d" % (tag_of_slot(slot), place) if place else b"0-{%b}-0" % tag_of_slot(slot)
         request = (b"CLUSTERSCAN", at, b"COUNT", b"%d" % count, *options)

@@ -165,7 +165,7 @@ def hello(ctx: Context, words: list[bytes]) -> dict[bytes, Any]:
         b"id": session.id,
         b"mode": mode_of(ctx.host).encode(),
         b"role": b"master",
-        b"modules": [],
+        b"modules": ctx.host.modules.listing(),
         **({b"availability_zone": to_bytes(zone)} if zone else {}),
     }
 

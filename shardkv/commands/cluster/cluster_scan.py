@@ -29,7 +29,6 @@ _FINGERPRINT: Final = b"shardkv"
 _CURSOR: Final = re.compile(rb"([^-]*)-[^-]*-[ \t\n\v\f\r]*\+?([0-9]{1,20})")
 _PLACES: Final = 1 << 64
 _DONE: Final = b"0"
-_TYPES: Final = frozenset({"string", "list", "set", "zset", "hash", "stream", "array", "vectorset"})
 
 
 @dataclass(slots=True)
@@ -59,7 +58,7 @@ class _Options:
 def clusterscan(ctx: Context, words: list[bytes]) -> list[Any]:
     """Iterates over the keys of the cluster, from node to node, with a cursor."""
     cluster_port(ctx)
-    cursor, options = words[1], _read(words)
+    cursor, options = words[1], _read(ctx, words)
     only = None if options.text is None else pattern_slot(options.text)
     if cursor == _DONE:
         first = next((slot for slot in (options.slot, only) if slot is not None), 0)
@@ -107,7 +106,7 @@ def _end_of_range(ctx: Context, slot: int) -> int:
     return end
 
 
-def _read(words: list[bytes]) -> _Options:
+def _read(ctx: Context, words: list[bytes]) -> _Options:
     options = _Options()
     for at in range(2, len(words), 2):
         token = words[at].upper()
@@ -122,7 +121,7 @@ def _read(words: list[bytes]) -> _Options:
                 raise SyntaxFault
         elif token == b"TYPE":
             options.kind = word.decode("utf-8", "surrogateescape")
-            if options.kind.lower() not in _TYPES:
+            if not ctx.host.modules.has_type(options.kind.lower()):
                 raise ReplyError(f"ERR unknown type name '{options.kind}'")
             options.kind = options.kind.lower()
         elif token == b"SLOT":

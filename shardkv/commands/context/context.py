@@ -7,20 +7,25 @@ came, unless the command says ``replicate``.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from collections.abc import Callable, Generator, Sequence
+from typing import TYPE_CHECKING, Any, Final, TypeVar, cast, overload
 
-from ...errors import WrongType
+from ...acl.selector import READ, WRITE, Selector
+from ...errors import OutOfMemory, ReplyError, WrongType
 from ...keyspace.extended_values import EXTENDED_TYPES
 from ...keyspace.lazy_free import LONG
 from ...keyspace.slots import key_slot
+from ...resp.numbers import INT64_MAX, INT64_MIN
 from ...resp.replies import NO_REPLY
 from ...values.hashes import HashValue
+from ..declaration.flags import Flags
 from ..declaration.spec import Command
 from .host import Host
 from .session import Blocked, Session
 
 if TYPE_CHECKING:
+    from random import Random
+
     from ...keyspace.database import Database, Value
 
 V = TypeVar("V")
@@ -32,7 +37,7 @@ STRING_TYPES = (bytes, int, bytearray)
 class Context:
     """The running command's view of the node."""
 
-    __slots__ = ("command", "db", "dirty", "effects", "host", "inside", "now", "session", "words")
+    __slots__ = ("command", "db", "dirty", "effects", "host", "inside", "now", "opened", "session", "words")
 
     def __init__(self, host: Host, session: Session) -> None:
         self.host = host
@@ -43,6 +48,8 @@ class Context:
         #: what is propagated instead of the request, each with the number of its database
         self.effects: list[tuple[int, list[bytes]]] | None = None
         self.inside = 0  #: depth: 1 and more inside EXEC or a script, where nothing may block
+        #: while a third-party command runs: the keys it may have changed, True if that is certain and not touched yet
+        self.opened: dict[bytes, bool] | None = None
         self.command: Command
         self.words: list[bytes]
 
@@ -149,12 +156,44 @@ class Context:
             self.create(key, value)
         return value
 
+    @overload
+    def edit(self, key: bytes, kind: type[V]) -> V | None: ...
+    @overload
+    def edit(self, key: bytes, kind: type[V], make: Callable[[], V]) -> V: ...
+    def edit(self, key: bytes, kind: type[V], make: Callable[[], V] | None = None) -> V | None:
+        """The value to be changed in place. Without a key it is ``make()``, or None. Raises WrongType."""
+        value = self.find(key, kind)
+        if value is not None:
+            if self.opened is not None:
+                self._open(self.opened, key, changed=False)
+        elif make is not None:
+            self.store(key, value := make())
+        return value
+
+    def _open(self, opened: dict[bytes, bool], key: bytes, *, changed: bool = True) -> None:
+        """A third-party command is about to write a key."""
+        if not self.command.is_write:
+            raise TypeError("a command that writes needs a parameter of type Changes")
+        if type(key) is not bytes:
+            raise TypeError(f"a key must be bytes, not {type(key).__name__}")
+        opened[key] = changed or opened.get(key, False)
+
+    def _check_storable(self, value: Value) -> None:
+        kind = type(value)
+        if kind is int and not INT64_MIN <= value <= INT64_MAX:
+            raise ReplyError("ERR increment or decrement would overflow")
+        if kind not in STRING_TYPES and kind not in self.host.config.module_types.values():
+            raise TypeError(f"a value must be bytes, an int or of a type of a loaded module, not {kind.__name__}")
+
     def create(self, key: bytes, value: Value) -> None:
         """Store a value under a key that does not exist."""
         self._put(key_slot(key), key, value)
 
     def store(self, key: bytes, value: Value, *, keep_ttl: bool = False) -> None:
         """Store a value in place of whatever is there. The expiry goes unless ``keep_ttl``."""
+        if self.opened is not None:
+            self._check_storable(value)
+            self._open(self.opened, key)
         db = self.db
         slot = key_slot(key)
         times = db.expires[slot]
@@ -188,6 +227,8 @@ class Context:
                 self.host.notice(db, key, "new")
         elif (type(old) not in STRING_TYPES or (type(old) is bytes and len(old) > LONG)) and old is not value:
             db.freeing.give(old)
+        if type(value) in db.feed.types:
+            db.feed.add(db.index, key)
         if type(value) is HashValue and value.times is not None:
             first = value.next_expiry
             if first is not None:
@@ -202,6 +243,8 @@ class Context:
 
     def delete(self, key: bytes, event: str | None = "del") -> bool:
         """Delete a live key and, unless ``event`` is None, touch it. False if there was none."""
+        if self.opened is not None:
+            self._open(self.opened, key, changed=self.peek(key) is not None)
         db = self.db
         if (db.expiring and self.peek(key) is None) or not db.discard(key):
             return False
@@ -217,21 +260,40 @@ class Context:
 
     def expire_at(self, key: bytes, at: int | None) -> None:
         """Set (Unix milliseconds) or clear the expiry of a key that exists."""
+        if self.opened is not None:
+            if at is not None and (type(at) is not int or not 0 < at <= INT64_MAX):
+                raise ValueError(f"an expiry must be an int of Unix milliseconds, not {at!r}")
+            if self.peek(key) is None:
+                return
+            self._open(self.opened, key, changed=key not in self.opened)
         self.db.expire_at(key, at)
         if self.host.following and at is not None and not self.session.is_primary:
             self.host.expiring.remember(self.db, key)
 
-    def touch(self, key: bytes, event: str, changes: int = 1) -> None:
+    def touch(self, key: bytes, event: str | None, changes: int = 1) -> None:
         """``key`` was changed, and this is what happened: dirty count, WATCH, waiting clients, caches and keyspace
-        events."""
+        events (none if ``event`` is None)."""
+        if self.opened is not None:
+            self._open(self.opened, key)
+            self.opened[key] = False
         self.dirty += changes
         host = self.host
         if host.attentive:
             host.attend(self.db, key, event)
 
+    def notify(self, key: bytes, event: str) -> None:
+        """Publish a keyspace event without marking the key as changed."""
+        self.host.notice(self.db, key, event)
+
+    def propagate(self) -> None:
+        """Send the request to the AOF and the replicas although no key was touched."""
+        self.dirty += 1
+
     def replicate(self, *words: bytes, db: Database | None = None) -> None:
         """Propagate these words instead of the request; may be said several times. Never said with no change: nothing
         goes out then."""
+        if self.opened is not None and {type(word) for word in words} != {bytes}:
+            raise TypeError("replicate takes the words of a request as bytes")
         if self.effects is None:
             self.effects = []
         self.effects.append(((db or self.db).index, list(words)))
@@ -253,9 +315,23 @@ class Context:
         another node says that it goes."""
         return at <= self.db.now and not self.host.expiring.elsewhere
 
-    def call(self, words: list[bytes]) -> Any:
-        """Run another request inside this one."""
-        return self.host.run_inside(words)
+    def call(self, words: Sequence[bytes]) -> Any:
+        """Run another request inside this one, with the client's permissions. Returns its reply, or its error."""
+        host, request, opened = self.host, list(words), self.opened
+        if {type(word) for word in request} != {bytes}:
+            raise TypeError("call takes the words of a request as a list of bytes")
+        if (command := host.look_up(request)) is not None:
+            if not command.fewest <= len(request) <= command.most:
+                return command.miscounted()
+            if command.flags & Flags.NOSCRIPT or (command.is_write and not self.command.is_write):
+                return ReplyError(f"ERR '{command.name}' cannot be called from '{self.command.name}'")
+            if (refusal := host.access.refuse(self.session, command, request)) is not None:
+                return refusal
+        self.opened = None  # it propagates its own changes
+        try:
+            return host.run_inside(request)
+        finally:
+            self.opened = opened
 
     def block(
         self,
@@ -285,3 +361,61 @@ class Context:
         )
         self.host.waiting.add(self.session, blocked)
         return NO_REPLY
+
+    # ---- for modules
+
+    @property
+    def rng(self) -> Random:
+        """The engine's source of randomness."""
+        return self.host.rng
+
+    @property
+    def resp3(self) -> bool:
+        """Whether the reply is sent in RESP3."""
+        return self.session.resp3
+
+    @property
+    def sharded(self) -> bool:
+        """Whether other shards of a cluster hold keys, too."""
+        return self.host.sharded
+
+    def log(self, level: str, text: str) -> None:
+        """Write a line to the log; ``level`` is debug, verbose, notice or warning."""
+        self.host.world.log(level, text)
+
+    def options(self, table: type[V]) -> V:
+        """The current values of a module's options."""
+        return cast("V", self.host.config)
+
+    def service(self, kind: type[V]) -> V:
+        """This engine's instance of a module's service. It has seen all changes so far."""
+        return cast("V", self.host.services.get(kind, self.command.module))
+
+    def run_steps(self, steps: Generator[Any, Any, Any]) -> Any:
+        """Run a generator as the rest of this command, which has to return the result. Other clients may be served at
+        each ``yield``, so keys may change there: write after the last one."""
+        return self.host.run_steps(steps)
+
+    def reserve(self, size: int) -> None:
+        """Raise the OOM error if ``size`` more bytes cannot be held under ``maxmemory``."""
+        if not self.obeying and not self.host.memory.has_room(size):
+            raise OutOfMemory
+
+    @property
+    def may_read_all(self) -> bool:
+        """Whether ``may_read`` holds for every key."""
+        return self._permits(lambda selector: selector.reads_every_key)
+
+    def may_read(self, key: bytes) -> bool:
+        """Whether the client's user may read a key that the request does not name."""
+        return self._permits(lambda selector: selector.allows_key(key, READ))
+
+    def may_write(self, key: bytes) -> bool:
+        """Whether the client's user may write it."""
+        return self._permits(lambda selector: selector.allows_key(key, WRITE))
+
+    def _permits(self, allows: Callable[[Selector], bool]) -> bool:
+        user, scope = self.session.user, self.session.key_scope
+        if scope is not None and not allows(scope):
+            return False
+        return user is None or user.unrestricted or any(map(allows, user.selectors))

@@ -3,7 +3,7 @@ and the node (``world``)."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Generator, Iterable
 from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from ...persist.aof.state import AofState
     from ...persist.snapshots import SnapshotState
     from ..declaration.spec import Command
+    from ..declaration.table import CommandTable
     from .context import Context
     from .ports import (
         AccessPort,
@@ -23,11 +24,14 @@ if TYPE_CHECKING:
         DatabasesPort,
         ExpiringPort,
         LimitsPort,
+        MemoryPort,
         MessagePort,
         MigratingKeysPort,
+        ModulesPort,
         PropagationPort,
         ReplicationPort,
         ScriptsPort,
+        ServicesPort,
         SlotCounter,
         StoppingPort,
         TransactionsPort,
@@ -47,6 +51,9 @@ class Host(Protocol):
     sessions: dict[int, Session]
     stats: Any
     attentive: bool
+    now: int
+    stopwatch: Callable[[], float]
+    table: CommandTable
     commands: dict[bytes, Command]
     slow_log: CommandLog
     command_logs: dict[bytes, CommandLog]  #: by the types of COMMANDLOG
@@ -110,10 +117,29 @@ class Host(Protocol):
     def messages(self) -> MessagePort:
         """Channels, their subscribers, and the caches of clients."""
 
+    @property
+    def memory(self) -> MemoryPort:
+        """The memory limit."""
+
+    @property
+    def modules(self) -> ModulesPort:
+        """The loaded modules."""
+
+    @property
+    def services(self) -> ServicesPort:
+        """The services of the modules."""
+
+    @property
+    def sharded(self) -> bool:
+        """Whether other shards hold keys, and can be asked."""
+
+    def run_steps(self, steps: Generator[Any, Any, Any]) -> Any:
+        """Run a generator as the rest of the current command. Returns its reply, or NO_REPLY if that comes later."""
+
     def forget_messages(self, session: Session) -> None:
         """End a session's subscriptions and its tracking, without a word to it."""
 
-    def attend(self, database: Database, key: bytes, event: str, *, wakes: bool = True) -> None:
+    def attend(self, database: Database, key: bytes, event: str | None, *, wakes: bool = True) -> None:
         """Tell watchers, waiting clients (unless not ``wakes``), caches and subscribers of a change."""
 
     def notice(self, database: Database, key: bytes, event: str) -> None:

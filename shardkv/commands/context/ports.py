@@ -30,6 +30,8 @@ class DatabasesPort(Protocol):
 
     def __iter__(self) -> Iterator[Database | None]: ...
 
+    def __getitem__(self, index: int, /) -> Database | None: ...
+
     def open(self, index: int) -> Database:
         """The database with this number, made when it is first used. Raises ReplyError out of range."""
 
@@ -390,3 +392,42 @@ class ScriptsPort(Protocol):
 
     def restore_libraries(self, codes: list[bytes], *, flush: bool, replace: bool) -> None:
         """Load several libraries: in place of all, of those with their names, or beside them."""
+
+
+class MemoryPort(Protocol):
+    """The memory limit."""
+
+    def has_room(self, size: int) -> bool:
+        """Whether ``size`` more bytes fit under ``maxmemory``, after eviction if the policy allows it."""
+
+
+class ModulesPort(Protocol):
+    """The loaded modules."""
+
+    def listing(self) -> list[dict[bytes, Any]]:
+        """The modules as MODULE LIST and HELLO show them."""
+
+    def has_type(self, name: str) -> bool:
+        """Whether TYPE can reply with this name, given in lower case."""
+
+    def load(self, name: str, arguments: Sequence[str]) -> str:
+        """Load a module and return its name. Raises ReplyError."""
+
+    def unload(self, name: str) -> None:
+        """Unload a module. Raises ReplyError."""
+
+
+class ServicesPort(Protocol):
+    """The services of the modules."""
+
+    def get(self, kind: type, module: str = "") -> Any:
+        """The service of this class, which has seen all changes so far."""
+
+    def drop(self, module: str) -> None:
+        """End the services of a module that was unloaded."""
+
+    def configure_feed(self) -> None:
+        """A service follows other keys now."""
+
+    def wake(self) -> None:
+        """A service has background work."""

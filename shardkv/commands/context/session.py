@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
+    from ...acl.selector import Selector
     from ...acl.user import User
     from ...keyspace.database import Database
     from ...pubsub.tracking import Tracking
@@ -81,6 +82,7 @@ class Session:
     # ---- cluster
     asking: bool = False
     readonly: bool = False
+    key_scope: Selector | None = None  #: the key patterns of the client for which another node is asking
     # ---- switches
     reply_off: bool = False
     reply_skip: int = 0

@@ -10,7 +10,7 @@ of the options. The constructors at the end of this file are the vocabulary; ``S
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 
@@ -44,6 +44,7 @@ class Arg:
     use: KeyUse = KeyUse.NONE
     parts: tuple[Arg, ...] = ()
     shown: str | None = None
+    convert: Callable[[bytes], object] | None = None  #: replaces the conversion that ``kind`` implies
 
     def minimum(self) -> int:
         """The least number of words this takes."""

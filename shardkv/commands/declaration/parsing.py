@@ -1,211 +1,154 @@
-"""From a grammar to a parser of the words behind a command's name.
+"""From a grammar to the function that parses a request and calls the command's body.
 
-A command whose words are all plain keys and values needs no parser: its function is called with the words as they are.
-Where there are numbers or options, ``compile_parser`` builds one closure that returns ``(positional, keywords)``:
+The function is generated as source, as ``dataclasses`` does it, so that a request pays only for the words it has:
 
 - leading arguments arrive in order, integers and doubles converted;
-- options arrive as keywords, in any order: ``flag("GET")`` as ``get=True``,
-  ``integer("count", token="COUNT")`` as ``count=10``, a choice of pure
-  tokens as its token (``condition="NX"``), a choice with values as ``(token, value)``;
-- what repeats at the end arrives as further positional words, untouched.
+- options arrive as keywords, in any order: ``flag("GET")`` as ``get=True``, ``integer("count", token="COUNT")`` as
+  ``count=10``, a block as a list, a repeated option as a list of its values, a choice of pure tokens as its token
+  (``condition="NX"``), a choice with values as ``(token, value)``;
+- what repeats at the end arrives as further positional arguments.
 
-Two phases, as most of Redis's own parsers: first the words are matched (``ERR syntax error``), then numbers are
-converted, in the order they were given.
+There are two phases, as in most of Redis's parsers: first the words are matched (``ERR syntax error``), then converted.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any, TypeAlias
+from functools import cache
+from itertools import groupby
+from typing import Any, Final, TypeAlias
 
 from ...errors import SyntaxFault
 from ...resp.numbers import parse_float, parse_int
 from .grammar import Arg, Kind
 
-Parsed: TypeAlias = tuple[list[Any], dict[str, Any]]
-Parser: TypeAlias = Callable[[list[bytes]], Parsed]
-Convert: TypeAlias = Callable[[bytes], Any]
+Body: TypeAlias = Callable[..., Any]
 
-_CONVERT: dict[Kind, Convert] = {Kind.INTEGER: parse_int, Kind.UNIX_TIME: parse_int, Kind.DOUBLE: parse_float}
+_CONVERT: Final[dict[Kind, Body]] = {Kind.INTEGER: parse_int, Kind.UNIX_TIME: parse_int, Kind.DOUBLE: parse_float}
 
 
-def plain(grammar: Sequence[Arg]) -> bool:
-    """Whether the words can go to the function as they are."""
-    return all(_plain_arg(arg) for arg in grammar)
+def make_caller(body: Body, grammar: Sequence[Arg], name_words: int, arity: int) -> Body:
+    """``body`` as a function of ``(ctx, words)``, for requests that passed the arity check. ``name_words``: 1, or 2
+    for a subcommand."""
+    if all(map(_is_plain, grammar)):
+        words = [f"words[{at}]" for at in range(name_words, arity)] if arity > 0 else [f"*words[{name_words}:]"]
+        return _factory((), tuple(words), 0)(body)
+    source = _Source(grammar, name_words, abs(arity))
+    lines = (*source.matching, *source.converting)
+    return _factory(lines, tuple(source.arguments), len(source.converters))(body, *source.converters)
 
 
-def _plain_arg(arg: Arg) -> bool:
-    if arg.kind is Kind.BLOCK and arg.many and arg.token is None:
-        return True  # pairs: the function takes them raw
-    if arg.many and arg.token is None and arg.kind not in (Kind.ONE_OF, Kind.BLOCK):
-        return True
-    return arg.kind in (Kind.KEY, Kind.STRING, Kind.PATTERN) and arg.token is None
+@cache
+def _factory(lines: tuple[str, ...], arguments: tuple[str, ...], converters: int) -> Callable[..., Body]:
+    """Compile a function that binds a body and its converters. Commands of the same shape share it."""
+    parameters = "".join(f", convert{number}" for number in range(converters))
+    statements = "".join(f"\n  {line}" for line in (*lines, f"return body({', '.join(('ctx', *arguments))})"))
+    scope: dict[str, Any] = {"SyntaxFault": SyntaxFault}
+    exec(f"def bind(body{parameters}):\n def run(ctx, words):{statements}\n return run", scope)
+    bind: Callable[..., Body] = scope["bind"]
+    return bind
 
 
-def keyword_name(name: str) -> str:
-    """A Python identifier from an argument's name."""
-    return name.replace("-", "_").replace(" ", "_").lower()
+def _is_plain(arg: Arg) -> bool:
+    """Whether the words go to the body as they are."""
+    if arg.token is not None or arg.convert is not None or arg.kind is Kind.ONE_OF:
+        return False
+    return arg.many or arg.kind in (Kind.KEY, Kind.STRING, Kind.PATTERN)
 
 
-class _Option:
-    """One token of an option group: what follows it and where the result goes."""
-
-    __slots__ = ("choice", "convert", "count", "exclusive", "keyword", "many", "token")
-
-    def __init__(self, arg: Arg, choice: Arg | None) -> None:
-        self.token = (arg.token or arg.name).upper()
-        self.keyword = keyword_name(choice.name if choice is not None else arg.name)
-        self.choice = choice is not None and any(part.kind is not Kind.TOKEN for part in choice.parts)
-        self.exclusive = choice is not None
-        self.many = arg.many
-        self.count = 0 if arg.kind is Kind.TOKEN else arg.minimum() - (0 if arg.optional else 1)
-        if arg.kind is not Kind.TOKEN and arg.optional:
-            self.count = max(1, sum(part.minimum() for part in arg.parts) if arg.parts else 1)
-        if arg.kind is Kind.BLOCK:
-            self.convert: list[Convert | None] = [_CONVERT.get(part.kind) for part in arg.parts]
-        else:
-            self.convert = [_CONVERT.get(arg.kind)]
+def _is_option(arg: Arg) -> bool:
+    return arg.token is not None or (arg.kind is Kind.ONE_OF and all(part.token is not None for part in arg.parts))
 
 
-def _options_of(group: Sequence[Arg]) -> dict[bytes, _Option]:
-    table: dict[bytes, _Option] = {}
-    for arg in group:
-        if arg.kind is Kind.ONE_OF:
-            for part in arg.parts:
-                option = _Option(part, arg)
-                table[option.token.encode()] = option
-        else:
-            option = _Option(arg, None)
-            table[option.token.encode()] = option
-    return table
+def _alternatives(option: Arg) -> dict[bytes, Arg]:
+    parts = option.parts if option.kind is Kind.ONE_OF else (option,)
+    return {(part.token or part.name).upper().encode(): part for part in parts}
 
 
-def _has_token(arg: Arg) -> bool:
-    if arg.token is not None:
-        return True
-    return arg.kind is Kind.ONE_OF and all(part.token is not None for part in arg.parts)
+class _Source:
+    """The statements of one parser."""
 
-
-def compile_parser(grammar: Sequence[Arg], name_words: int) -> Parser | None:
-    """The parser of a grammar, or None when the words need none. ``name_words``: 1, or 2 for a subcommand."""
-    if plain(grammar):
-        return None
-    steps: list[tuple[str, Any]] = []
-    group: list[Arg] = []
-    for arg in grammar:
-        if arg.optional and _has_token(arg):
-            group.append(arg)
-            continue
-        if group:
-            steps.append(("options", _options_of(group)))
-            group = []
-        if arg.many and arg.token is None:
-            steps.append(("rest", _CONVERT.get(arg.kind)))
-        elif arg.kind is Kind.ONE_OF and _has_token(arg):
-            steps.append(("choice", _options_of([arg])))
-        elif arg.token is not None:
-            steps.append(("options", _options_of([arg])))
-        elif arg.optional:
-            steps.append(("perhaps", _CONVERT.get(arg.kind)))
-        else:
-            steps.append(("one", _CONVERT.get(arg.kind)))
-    if group:
-        steps.append(("options", _options_of(group)))
-    program = tuple(steps)
-
-    def parse(words: list[bytes]) -> Parsed:
-        at = name_words
-        end = len(words)
-        positional: list[Any] = []
-        keywords: dict[str, Any] = {}
-        later: list[tuple[list[Any] | None, int, str, Convert, bytes]] = []
-        for kind, what in program:
-            if kind == "one" or kind == "perhaps":
-                if at >= end:
-                    if kind == "perhaps":
-                        continue
-                    raise SyntaxFault
-                if what is not None:
-                    later.append((positional, len(positional), "", what, words[at]))
-                positional.append(words[at])
-                at += 1
-            elif kind == "rest":
-                if what is not None:
-                    for word in words[at:]:
-                        later.append((positional, len(positional), "", what, word))
-                        positional.append(word)
-                else:
-                    positional.extend(words[at:])
-                at = end
-            elif kind == "choice":
-                option = what.get(words[at].upper()) if at < end else None
-                if option is None:
-                    raise SyntaxFault
-                at = _take(option, words, at, keywords, later)
+    def __init__(self, grammar: Sequence[Arg], at: int, least: int) -> None:
+        self.matching: list[str] = []
+        self.converting: list[str] = []
+        self.arguments: list[str] = []
+        self.converters: list[Body] = []
+        rest = list(grammar)
+        while rest and at < least and rest[0].fixed() and not _is_option(rest[0]):
+            self._pass(self._converted(rest.pop(0), f"words[{at}]"))
+            at += 1
+        if not rest:
+            self.matching.append(f"if len(words) > {at}: raise SyntaxFault")
+            return
+        self.matching.append(f"at, end, options = {at}, len(words), {{}}")
+        tokens = tuple(token for arg in rest if _is_option(arg) for token in _alternatives(arg))
+        for are_options, args in groupby(rest, _is_option):
+            if are_options:
+                self._options(list(args))
             else:
-                while at < end:
-                    option = what.get(words[at].upper())
-                    if option is None:
-                        break
-                    at = _take(option, words, at, keywords, later)
-        if at < end:
-            raise SyntaxFault
-        for place, index, keyword, convert, word in later:
-            number = convert(word)
-            if place is not None:
-                place[index] = number
-            else:
-                held = keywords[keyword]
-                if isinstance(held, tuple):
-                    keywords[keyword] = (held[0], number)
-                else:
-                    keywords[keyword] = number
-        return positional, keywords
+                for arg in args:
+                    self._positional(arg, tokens)
+        self.matching.append("if at < end: raise SyntaxFault")
+        if tokens:
+            self.arguments.append("**options")
 
-    return parse
+    def _converted(self, arg: Arg, word: str) -> str:
+        """The expression that converts the expression ``word``."""
+        convert = arg.convert or _CONVERT.get(arg.kind)
+        if convert is None:
+            return word
+        self.converters.append(convert)
+        return f"convert{len(self.converters) - 1}({word})"
 
+    def _pass(self, expression: str, star: str = "") -> None:
+        name = f"value{len(self.arguments)}"
+        self.converting.append(f"{name} = {expression}")
+        self.arguments.append(star + name)
 
-def _take(
-    option: _Option,
-    words: list[bytes],
-    at: int,
-    keywords: dict[str, Any],
-    later: list[tuple[list[Any] | None, int, str, Convert, bytes]],
-) -> int:
-    """Take one option that stands at ``at``; returns where to go on."""
-    name = option.keyword
-    count = option.count
-    if option.exclusive and name in keywords:
-        held = keywords[name]
-        if count or held != (((option.token, True)) if option.choice else option.token):
-            raise SyntaxFault
-    if at + count >= len(words):
-        raise SyntaxFault
-    if count == 0:
-        if option.choice:
-            keywords[name] = (option.token, True)
+    def _positional(self, arg: Arg, tokens: tuple[bytes, ...]) -> None:
+        taken = f"taken{len(self.arguments)}"
+        if not arg.optional:
+            self.matching.append("if at >= end: raise SyntaxFault")
+        self.matching.append(f"{taken} = words[at:{'' if arg.many else 'at + 1'}]")
+        if arg.optional and not arg.many and tokens:
+            self.matching.append(f"if {taken} and {taken}[0].upper() in {tokens!r}: {taken} = ()")
+        self.matching.append(f"at += len({taken})")
+        each = self._converted(arg, "word")
+        self._pass(taken if each == "word" else f"[{each} for word in {taken}]", "*")
+
+    def _options(self, options: list[Arg]) -> None:
+        """Options that may come in any order."""
+        self.matching += ["while at < end:", " token = words[at].upper()"]
+        required = []
+        for option in options:
+            keyword = repr(option.name.replace("-", "_").replace(" ", "_"))
+            for token, arg in _alternatives(option).items():
+                self.matching.append(f" if token == {token!r}:")
+                self.matching += [f"  {line}" for line in (*self._option(option, arg, keyword), "continue")]
+            if not option.optional:
+                required.append(f"if {keyword} not in options: raise SyntaxFault")
+        self.matching += [" break", *required]
+
+    def _option(self, option: Arg, arg: Arg, keyword: str) -> list[str]:
+        """The statements that take ``arg``, which is ``option`` or one of its choices."""
+        tagged = option is not arg and any(part.kind is not Kind.TOKEN for part in option.parts)
+        if arg.kind is Kind.TOKEN:
+            found = repr((arg.token, True) if tagged else option is arg or arg.token)
+            return [f"if options.setdefault({keyword}, {found}) != {found}: raise SyntaxFault", "at += 1"]
+        parts = arg.parts or (arg,)
+        values = ", ".join(self._converted(part, f"words[at + {n}]") for n, part in enumerate(parts, 1))
+        found = f"[{values}]" if len(parts) > 1 else values
+        place = f"place{len(self.converting)}"
+        lines = [f"if at + {len(parts)} >= end: raise SyntaxFault"]
+        if option is not arg:
+            lines.append(f"if {keyword} in options: raise SyntaxFault")
+            found = f"({arg.token!r}, {found})"
+        if arg.many:
+            self.matching.insert(0, f"{place} = []")
+            lines.append(f"{place}.append(at)")
+            self.converting.append(f"if {place}: options[{keyword}] = [{found} for at in {place}]")
         else:
-            keywords[name] = option.token if option.exclusive else True
-        return at + 1
-    if count == 1:
-        word = words[at + 1]
-        convert = option.convert[0]
-        if option.choice:
-            keywords[name] = (option.token, word)
-        elif option.many:
-            keywords.setdefault(name, []).append(word if convert is None else convert(word))
-            return at + 2
-        else:
-            keywords[name] = word
-        if convert is not None:
-            later.append((None, 0, name, convert, word))
-        return at + 2
-    taken: list[Any] = []
-    for index in range(count):
-        part = words[at + 1 + index]
-        turn = option.convert[index] if index < len(option.convert) else None
-        taken.append(part)
-        if turn is not None:
-            later.append((taken, index, "", turn, part))
-    keywords[name] = taken if not option.choice else (option.token, taken)
-    return at + 1 + count
+            self.matching.insert(0, f"{place} = 0")
+            lines.append(f"{place} = at")
+            self.converting.append(f"if at := {place}: options[{keyword}] = {found}")
+        return [*lines, f"options[{keyword}] = None", f"at += {len(parts) + 1}"]

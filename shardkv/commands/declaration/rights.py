@@ -25,9 +25,6 @@ _CHANNELS: Final[dict[str, tuple[int, int | None, int]]] = {
     "ssubscribe": (1, None, 0),
     "psubscribe": (1, None, 1),
 }
-#: The key specs of each command that was asked for, with what they need; None: it depends on the request's options.
-#: (Asking a Flag costs much.)
-_specs: dict[str, tuple[tuple[KeySpec, int], ...] | None] = {}
 
 
 @cache
@@ -38,7 +35,9 @@ def _need(use: KeyUse) -> int | None:
     return sum({right for flag, right in _NEEDS if flag in use})
 
 
+@cache
 def _fixed_specs(command: Command) -> tuple[tuple[KeySpec, int], ...] | None:
+    """The key specs with the permissions they need; None if that depends on the request's options."""
     if command.find_keys is not None or depends_on_options(command):
         return None
     needs = [(spec, _need(spec.use)) for spec in command.keys]
@@ -47,10 +46,7 @@ def _fixed_specs(command: Command) -> tuple[tuple[KeySpec, int], ...] | None:
 
 def keys_of(command: Command, words: list[bytes]) -> list[Use]:
     """The keys of a request, each with what is done to it."""
-    name = command.name
-    if name not in _specs:
-        _specs[name] = _fixed_specs(command)
-    fixed = _specs[name]
+    fixed = _fixed_specs(command)
     if fixed is None:
         found = [(position, _need(use)) for position, use in keys_with_use(command, words)]
         return [(position, need) for position, need in found if need is not None]

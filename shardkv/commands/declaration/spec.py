@@ -1,23 +1,22 @@
 """``@command``: a command is one small function under one declaration, and the rest derives from the two.
 
-``TABLE`` maps each lower-case name (``get``, ``client|list``) to its ``Command``. A container (``CLIENT``) is declared
-by ``container`` and finds its subcommands in the same table.
+``TABLE`` maps the lower-case name of each core command (``get``, ``client|list``) to its ``Command``; an engine's
+``CommandTable`` adds those of its modules. A container (``CLIENT``) is declared by ``container``.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeVar
 
 from ...errors import ReplyError
 from ...observation.durations import Durations
 from .docstrings import docstring_of
 from .flags import SHOWN_FLAGS, AtIndex, Doc, Flags, KeyNum, KeySpec, KeyUse, Range
 from .grammar import Arg, arity_of, key_specs_of, syntax_of
-from .parsing import Parser, compile_parser
+from .parsing import Body, make_caller
 
-Body: TypeAlias = Callable[..., Any]
 F = TypeVar("F", bound=Body)
 
 #: Groups as COMMAND DOCS names them, with the ACL category that each implies.
@@ -31,7 +30,7 @@ GROUP_CATEGORY: Final[Mapping[str, str | None]] = {
     "hyperloglog": "hyperloglog",
     "geo": "geo",
     "stream": "stream",
-    "module": None,  # vector sets
+    "array": "array",
     "generic": "keyspace",
     "connection": "connection",
     "pubsub": "pubsub",
@@ -42,7 +41,7 @@ GROUP_CATEGORY: Final[Mapping[str, str | None]] = {
 }
 
 #: All ACL categories, in the order in which Redis lists them.
-CATEGORIES: Final = (
+CATEGORIES: Final[tuple[str, ...]] = (
     "keyspace",
     "read",
     "write",
@@ -51,6 +50,7 @@ CATEGORIES: Final = (
     "list",
     "hash",
     "string",
+    "array",
     "bitmap",
     "hyperloglog",
     "geo",
@@ -66,6 +66,9 @@ CATEGORIES: Final = (
     "scripting",
 )
 
+#: Commands that run at once inside MULTI.
+NOT_QUEUED: Final = frozenset({"exec", "discard", "multi", "watch", "quit", "reset"})
+
 
 @dataclass(slots=True)
 class CommandStats:
@@ -80,7 +83,7 @@ class CommandStats:
 
 @dataclass(slots=True, eq=False)
 class Command:
-    """One command. Declared above the line, derived below it, counted at the end."""
+    """One command. It is shared by all engines of the process, which keep its counters themselves."""
 
     name: str
     body: Body
@@ -102,6 +105,9 @@ class Command:
     find_keys: Callable[[list[bytes]], list[int]] | None
     parent: str | None
     subcommands: dict[bytes, Command] = field(default_factory=dict)
+    module: str = ""  #: the name of the module that declares it
+    internal: bool = False  #: for other nodes; COMMAND does not list it
+    guard: Callable[[Body], Body] = lambda run: run  #: wraps a module's code so that its faults are contained
     # ---- derived once
     run: Body = field(init=False)  #: takes (ctx, words): the body, with whatever parsing the grammar asks for
     fewest: int = 0  #: words, the name included; beyond every request for a container
@@ -116,12 +122,11 @@ class Command:
     loads_stale: bool = False
     runs_script: bool = False
     roams: bool = False  #: what it finds expired goes out key by key, for a walk is no transaction
-    # ---- counted
-    stats: CommandStats = field(default_factory=CommandStats)
+    queueable: bool = False  #: in MULTI no gate can object to queueing it, for a plain client on a calm node
 
     def __post_init__(self) -> None:
         words = 1 if self.parent is None else 2
-        self.run = self.body if self.raw else _caller(self.body, compile_parser(self.grammar, words), words, self.arity)
+        self.run = self.body if self.raw else make_caller(self.body, self.grammar, words, self.arity)
         self.fewest = abs(self.arity)
         if self.arity > 0:
             self.most = self.arity
@@ -130,6 +135,7 @@ class Command:
         self.roams = bool(self.flags & Flags.ROAMING)
         self.denies_oom = bool(self.flags & Flags.DENYOOM)
         self.asks = bool(self.flags & Flags.ASKING)
+        self.queueable = self.name not in NOT_QUEUED and not self.flags & (Flags.NO_MULTI | Flags.PROTECTED)
         self._derive_range()
 
     def _derive_range(self) -> None:
@@ -210,9 +216,27 @@ TABLE: Final[dict[str, Command]] = {}
 _NEVER: Final = 1 << 62
 
 
-def command(
+def command(name: str, *grammar: Arg, **details: Any) -> Callable[[F], F]:
+    """Declare a core command; ``details`` are the keywords of ``make_command``.
+
+    ``name`` is as a user types it (``"CLIENT LIST"`` is a subcommand of an earlier ``container``). The decorated
+    function takes ``(ctx, *words)``, or the parsed arguments when the grammar has numbers or options, or ``(ctx,
+    words)`` with the request as it is when ``raw``. ``arity``, ``keys``, ``acl`` and ``drop_acl`` override what would
+    be derived, each with a line of why.
+    """
+
+    def declare(body: F) -> F:
+        register(name, body, grammar, **details)
+        return body
+
+    return declare
+
+
+def make_command(
     name: str,
-    *grammar: Arg,
+    body: Body,
+    grammar: tuple[Arg, ...] = (),
+    *,
     flags: Flags = Flags.NONE,
     group: str,
     since: str,
@@ -228,68 +252,12 @@ def command(
     deprecated_since: str = "",
     raw: bool = False,
     find_keys: Callable[[list[bytes]], list[int]] | None = None,
-) -> Callable[[F], F]:
-    """Declare a command.
-
-    ``name`` is as a user types it (``"CLIENT LIST"`` is a subcommand of an earlier ``container``). The decorated
-    function takes ``(ctx, *words)``, or the parsed arguments when the grammar has numbers or options, or ``(ctx,
-    words)`` with the request as it is when ``raw``. ``arity``, ``keys``, ``acl`` and ``drop_acl`` override what would
-    be derived, each with a line of why.
-    """
-
-    def declare(body: F) -> F:
-        register(
-            name,
-            body,
-            grammar,
-            flags=flags,
-            group=group,
-            since=since,
-            complexity=complexity,
-            arity=arity,
-            keys=keys,
-            acl=acl,
-            drop_acl=drop_acl,
-            tips=tips,
-            history=history,
-            doc_flags=doc_flags,
-            replaced_by=replaced_by,
-            deprecated_since=deprecated_since,
-            raw=raw,
-            find_keys=find_keys,
-        )
-        return body
-
-    return declare
-
-
-def register(
-    name: str,
-    body: Body,
-    grammar: tuple[Arg, ...] = (),
-    *,
-    flags: Flags,
-    group: str,
-    since: str,
-    complexity: str = "O(1)",
-    arity: int | None = None,
-    keys: Sequence[KeySpec] | None = None,
-    acl: Sequence[str] = (),
-    drop_acl: Sequence[str] = (),
-    tips: Sequence[str] = (),
-    history: Mapping[str, str] | None = None,
-    doc_flags: Doc = Doc.NONE,
-    replaced_by: str = "",
-    deprecated_since: str = "",
-    raw: bool = False,
-    find_keys: Callable[[list[bytes]], list[int]] | None = None,
 ) -> Command:
-    """What ``command`` does, as a call. A name that is taken is an error of ours."""
+    """A command that is in no table yet."""
     words = name.lower().split(" ")
     full = "|".join(words)
-    assert full not in TABLE, f"{full} is declared twice"
     specs = tuple(keys) if keys is not None else key_specs_of(grammar, len(words))
-    made = Command(
+    return Command(
         name=full,
         body=body,
         grammar=grammar,
@@ -310,33 +278,21 @@ def register(
         find_keys=find_keys,
         parent=words[0] if len(words) == 2 else None,
     )
-    TABLE[full] = made
+
+
+def register(name: str, body: Body, grammar: tuple[Arg, ...] = (), **details: Any) -> Command:
+    """What ``command`` does, as a call."""
+    made = make_command(name, body, grammar, **details)
+    assert made.name not in TABLE, f"{made.name} is declared twice"
+    TABLE[made.name] = made
     if made.parent is not None:
         above = TABLE[made.parent]
-        above.subcommands[words[1].encode()] = made
+        above.subcommands[made.name.partition("|")[2].encode()] = made
         if above.arity == -1:
             above.most = 1  # COMMAND alone is a command of its own
         else:
             above.fewest = _NEVER
     return made
-
-
-def _caller(body: Body, parse: Parser | None, words: int, arity: int) -> Body:
-    """``body`` as a function of (ctx, words). Few words and no options, the commonest case, cost no slice."""
-    if parse is not None:
-
-        def parsed(ctx: Any, request: list[bytes]) -> Any:
-            positional, keywords = parse(request)
-            return body(ctx, *positional, **keywords)
-
-        return parsed
-    if arity == words:
-        return lambda ctx, request: body(ctx)
-    if arity == words + 1:
-        return lambda ctx, request: body(ctx, request[words])
-    if arity == words + 2:
-        return lambda ctx, request: body(ctx, request[words], request[words + 1])
-    return lambda ctx, request: body(ctx, *request[words:])
 
 
 def container(name: str, *, group: str, since: str, doc: str, flags: Flags = Flags.NONE) -> None:

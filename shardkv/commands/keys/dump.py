@@ -46,7 +46,7 @@ _INT64: Final = 1 << 64
 def dump_(ctx: Context, name: bytes) -> bytes | None:
     """Returns the value at a key serialized for RESTORE, null without a key."""
     held = ctx.look(name)
-    return None if held is None else dump(held, ctx.host.config)
+    return None if held is None else dump(held, ctx.host.config, name)
 
 
 @command(

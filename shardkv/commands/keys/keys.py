@@ -205,6 +205,8 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
     ctx.db.remove(name)
     ctx.touch(name, "rename_from")
     ctx.touch(new, "rename_to", changes=0)
+    if (renamed := getattr(held, "renamed", None)) is not None:  # values of modules may refer to keys
+        renamed(ctx, name, new)
     return True
 
 

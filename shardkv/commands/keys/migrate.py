@@ -157,7 +157,7 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
             expires_at = db.expiry(name) if db.expiring else None
             ttl = b"0" if expires_at is None else b"%d" % max(1, expires_at - ctx.now)
             keys.append(name)
-            requests.append((verb, name, ttl, dump_packed(held, packing), *tail))
+            requests.append((verb, name, ttl, dump_packed(held, packing, name, whole=True), *tail))
     if not keys:
         return Simple("NOKEY")
     if not 0 < port < 65536:

@@ -103,7 +103,7 @@ def shown(ctx: Context, found: list[bytes], text: bytes | None, kind: str | None
     if matches is not None:
         found = [name for name in found if matches(name)]
     if kind is not None:
-        found = [name for name in found if (value := ctx.peek(name)) is not None and type_name(value) == kind]
+        found = [name for name in found if (value := ctx.peek(name)) is not None and type_name(value).lower() == kind]
     return found
 
 

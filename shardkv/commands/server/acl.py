@@ -16,7 +16,7 @@ from ..context.context import Context
 from ..declaration.flags import ALL_NODES_AGREE, Flags
 from ..declaration.grammar import flag, integer, maybe, one_of, value
 from ..declaration.rights import refusal_text
-from ..declaration.spec import CATEGORIES, command, container
+from ..declaration.spec import command, container
 
 _OPEN: Final = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _ADMIN: Final = _OPEN | Flags.ADMIN
@@ -175,7 +175,7 @@ def acl_cat(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the categories of commands, or the commands of one."""
     _too_many(words, 3)
     if len(words) == 2:
-        return [category.encode() for category in CATEGORIES]
+        return [category.encode() for category in ctx.host.table.categories]
     members = ctx.host.access.users.catalog.members(to_text(words[2]))
     if members is None:
         raise ReplyError(f"ERR Unknown category '{to_text(words[2])}'")

@@ -12,7 +12,7 @@ from ..context.context import Context
 from ..declaration.flags import AtIndex, AtKeyword, Doc, Flags, KeyNum, KeySpec, KeyUse, Range
 from ..declaration.grammar import Arg, Kind, maybe, one_of, value
 from ..declaration.key_use import keys_with_use
-from ..declaration.spec import CATEGORIES, TABLE, Command, command, register
+from ..declaration.spec import CATEGORIES, Command, command, register
 
 _FLAGS = Flags.LOADING | Flags.STALE
 _UPPER_USES = KeyUse.RO | KeyUse.RW | KeyUse.OW | KeyUse.RM
@@ -82,6 +82,8 @@ def info_entry(entry: Command) -> list[Any]:
 
     Made once: every client of a cluster asks for all of them when it connects, and others wait meanwhile.
     """
+    categories = [name for name in CATEGORIES if name in entry.categories]
+    categories += sorted(entry.categories.difference(CATEGORIES))
     subcommands = [info_entry(child) for child in entry.subcommands.values()]
     return [
         entry.name.encode(),
@@ -90,26 +92,21 @@ def info_entry(entry: Command) -> list[Any]:
         entry.first,
         entry.last,
         entry.step,
-        SetReply([Simple(f"@{name}") for name in CATEGORIES if name in entry.categories]),
+        SetReply([Simple(f"@{name}") for name in categories]),
         SetReply([tip.encode() for tip in entry.tips]),
         SetReply(_specs_reply(entry)),
         subcommands or SetReply([]),
     ]
 
 
-@cache
-def _top() -> tuple[Command, ...]:
-    return tuple(entry for entry in TABLE.values() if entry.parent is None)
-
-
-def _named(name: bytes) -> Command | None:
+def _named(ctx: Context, name: bytes) -> Command | None:
     """A command by its name, subcommands as ``config|get``, in either case."""
-    return TABLE.get(name.decode("latin-1").lower())
+    return ctx.host.table.get(name.decode("latin-1").lower())
 
 
 def command_(ctx: Context) -> list[Any]:
     """Returns details of all commands."""
-    return [info_entry(entry) for entry in _top()]
+    return [info_entry(entry) for entry in ctx.host.table.top]
 
 
 # COMMAND is a command of its own and a container as well, which no decorator says.
@@ -129,7 +126,7 @@ register(
 @command("COMMAND COUNT", flags=_FLAGS, group="server", since="2.8.13", acl=("connection",))
 def command_count(ctx: Context) -> int:
     """Returns how many commands there are, subcommands not counted."""
-    return len(_top())
+    return len(ctx.host.table.top)
 
 
 @command(
@@ -147,7 +144,7 @@ def command_info(ctx: Context, *names: bytes) -> list[Any]:
     """Returns details of some commands, or of all."""
     if not names:
         return command_(ctx)
-    found = [_named(name) for name in names]
+    found = [_named(ctx, name) for name in names]
     return [None if entry is None else info_entry(entry) for entry in found]
 
 
@@ -162,6 +159,8 @@ def docs_entry(entry: Command) -> dict[bytes, Any]:
         b"group": entry.group.encode(),
         b"complexity": entry.complexity.encode(),
     }
+    if entry.module:
+        shown[b"module"] = entry.module.encode()
     if entry.doc_flags:
         shown[b"doc_flags"] = SetReply([Simple((flag.name or "").lower()) for flag in Doc if flag in entry.doc_flags])
     if entry.deprecated_since:
@@ -212,7 +211,7 @@ def _arguments(args: tuple[Arg, ...], specs: int, seen: list[int]) -> list[dict[
 )
 def command_docs(ctx: Context, *names: bytes) -> dict[bytes, Any]:
     """Returns the documentation of some commands, or of all."""
-    found = [_named(name) for name in names] if names else _top()
+    found = [_named(ctx, name) for name in names] if names else ctx.host.table.top
     return {entry.name.encode(): docs_entry(entry) for entry in found if entry is not None}
 
 
@@ -241,18 +240,18 @@ def command_docs(ctx: Context, *names: bytes) -> dict[bytes, Any]:
 def command_list(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the names of all commands, or of those of a module, an ACL category, or that match a pattern."""
     if len(words) == 2:
-        return [entry.name.encode() for entry in TABLE.values()]
+        return [entry.name.encode() for entry in ctx.host.table.listed]
     if len(words) != 5 or words[2].upper() != b"FILTERBY":
         raise SyntaxFault
     kind, wanted = words[3].upper(), words[4]
     if kind == b"MODULE":
-        return []
+        return [entry.name.encode() for entry in ctx.host.table.listed if wanted and entry.module.encode() == wanted]
     if kind == b"ACLCAT":
         category = wanted.decode("latin-1").lower()
-        return [entry.name.encode() for entry in TABLE.values() if category in entry.categories]
+        return [entry.name.encode() for entry in ctx.host.table.listed if category in entry.categories]
     if kind == b"PATTERN":
         matches = glob(wanted, nocase=True)
-        return [name for name in (entry.name.encode() for entry in TABLE.values()) if matches(name)]
+        return [name for name in (entry.name.encode() for entry in ctx.host.table.listed) if matches(name)]
     raise SyntaxFault
 
 

@@ -8,6 +8,7 @@ none. A type of value adds itself by ``digests``.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import reduce
 from hashlib import sha1
 from typing import Any, Final, TypeAlias
 
@@ -35,7 +36,14 @@ def _feed_string(digest: bytes, value: Any) -> bytes:
     return mix(digest, string_bytes(value))
 
 
-#: For each type of value: Redis's number of the type, and what adds a value to a digest.
+def _feed_module_value(digest: bytes, value: Any) -> bytes:
+    total = ZERO
+    for item in value.digest_items():
+        total = xor(total, reduce(mix, item if isinstance(item, tuple) else (item,), ZERO))
+    return xor(digest, total)
+
+
+#: For each core type of value: Redis's number of the type, and what adds a value to a digest.
 _TYPES: Final[dict[type, tuple[int, Feed]]] = dict.fromkeys((bytes, int, bytearray), (0, _feed_string))
 
 
@@ -52,7 +60,7 @@ def digests(kind: type, number: int) -> Callable[[Feed], Feed]:
 
 def digest_value(database: Database, key: bytes, value: Any, digest: bytes = ZERO) -> bytes:
     """The digest of a value with whether it expires, added to ``digest``."""
-    number, feed = _TYPES[type(value)]
+    number, feed = _TYPES.get(type(value), (5, _feed_module_value))
     digest = feed(mix(digest, number.to_bytes(4)), value)
     if database.expiry(key) is not None:
         digest = xor(digest, _EXPIRES)

@@ -9,7 +9,7 @@ from ...resp.replies import Verbatim
 from ..context.context import Context
 from ..declaration.flags import Flags
 from ..declaration.grammar import maybe, value
-from ..declaration.spec import TABLE, Command, command, container
+from ..declaration.spec import Command, command, container
 
 _FLAGS = Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _SINCE = "2.8.13"
@@ -69,17 +69,17 @@ def latency_doctor(ctx: Context) -> Verbatim:
 )
 def latency_histogram(ctx: Context, *names: bytes) -> dict[bytes, Any]:
     """Tells of these commands, or all that were called, how many calls took up to how many microseconds."""
-    asked = [found for name in names for found in _with_subcommands(_name(name).lower())] if names else TABLE.values()
+    table, counted = ctx.host.table, ctx.host.stats.by_command
+    asked = [found for name in names for found in _with_subcommands(table.get(_name(name).lower()))]
     shown: dict[bytes, Any] = {}
-    for found in asked:
-        durations = found.stats.durations
+    for found in asked if names else table.values():
+        durations = counted[found.name].durations
         if calls := durations.calls:
             shown[found.name.encode()] = {b"calls": calls, b"histogram_usec": dict(durations.cumulative())}
     return shown
 
 
-def _with_subcommands(name: str) -> list[Command]:
-    found = TABLE.get(name)
+def _with_subcommands(found: Command | None) -> list[Command]:
     return [] if found is None else [found, *found.subcommands.values()]
 
 

@@ -1,10 +1,13 @@
-"""MODULE: there are none, for they are made for redis-server. Whoever asks is told so in Redis's own words."""
+"""MODULE: list, load and unload modules written in Python."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
-from ...errors import ReplyError
+from ...config.quoting import to_text
+from ...errors import ReplyError, SyntaxFault
+from ...resp.replies import OK, Simple
 from ..context.context import Context
 from ..declaration.flags import Flags
 from ..declaration.grammar import block, maybe, value
@@ -19,14 +22,14 @@ container("MODULE", group="server", since="4.0.0", doc="A container for module c
 
 @command("MODULE LIST", flags=_FLAGS, group="server", since="4.0.0", tips=("nondeterministic_output_order",))
 def module_list(ctx: Context) -> list[Any]:
-    """Tells the modules that are loaded: none."""
-    return []
+    """Returns the loaded modules, the built-in ones included."""
+    return ctx.host.modules.listing()
 
 
 @command("MODULE LOAD", value("path"), maybe(value("arg", many=True)), flags=_LOADING, group="server", since="4.0.0")
-def module_load(ctx: Context, path: bytes, *args: bytes) -> None:
-    """Would load a module; an error, always."""
-    _refuse_to_load(ctx, path)
+def module_load(ctx: Context, path: bytes, *args: bytes) -> Simple:
+    """Loads a Python module. The arguments are pairs of one of its options and a value."""
+    return _load(ctx, path, args)
 
 
 @command(
@@ -37,25 +40,38 @@ def module_load(ctx: Context, path: bytes, *args: bytes) -> None:
     flags=_LOADING,
     group="server",
     since="7.0.0",
-    raw=True,  # whatever the words are, the answer is the same
+    raw=True,  # ARGS takes all remaining words
 )
-def module_loadex(ctx: Context, words: list[bytes]) -> None:
-    """Would load a module with options of its own; an error, always."""
-    _refuse_to_load(ctx, words[2])
+def module_loadex(ctx: Context, words: list[bytes]) -> Simple:
+    """Loads a Python module and sets its options."""
+    options, rest = [], words[3:]
+    while len(rest) >= 3 and rest[0].upper() == b"CONFIG":
+        options += rest[1:3]
+        del rest[:3]
+    if rest and rest[0].upper() != b"ARGS":
+        raise SyntaxFault
+    return _load(ctx, words[2], options + rest[1:])
 
 
 @command("MODULE UNLOAD", value("name"), flags=_LOADING, group="server", since="4.0.0")
-def module_unload(ctx: Context, name: bytes) -> None:
-    """Would unload a module; an error, for none is loaded."""
+def module_unload(ctx: Context, name: bytes) -> Simple:
+    """Unloads a module that has no data types."""
     _check_allowed(ctx)
-    raise ReplyError("ERR Error unloading module: no such module with that name")
+    ctx.host.modules.unload(to_text(name))
+    ctx.host.services.drop(to_text(name))
+    ctx.log("notice", f"Module {to_text(name)} unloaded")
+    return OK
 
 
-def _refuse_to_load(ctx: Context, path: bytes) -> None:
+def _load(ctx: Context, path: bytes, arguments: Sequence[bytes]) -> Simple:
     _check_allowed(ctx)
-    shown = path.decode("utf-8", "backslashreplace")
-    ctx.host.world.log("warning", f"Module {shown} failed to load: modules are made for redis-server")
-    raise ReplyError("ERR Error loading the extension. Please check the server logs.")
+    try:
+        name = ctx.host.modules.load(to_text(path), list(map(to_text, arguments)))
+    except ReplyError as error:
+        ctx.log("warning", error.text.removeprefix("ERR "))
+        raise
+    ctx.log("notice", f"Module '{name}' loaded from {to_text(path)}")
+    return OK
 
 
 def _check_allowed(ctx: Context) -> None:

@@ -107,7 +107,7 @@ def pfcount(ctx: Context, name: bytes, *names: bytes) -> int:
     data = grown(text, 0)
     keep_cardinality(data, count)
     ctx.db.put(name, data)
-    ctx.touch(name, "pfcount")  # of no class that anybody could listen for
+    ctx.touch(name, None)
     ctx.replicate(*ctx.words)
     return count
 
@@ -187,7 +187,7 @@ def _densify(ctx: Context, name: bytes, data: bytearray) -> bool:
         return False
     become_dense(data)
     ctx.db.put(name, data)
-    ctx.touch(name, "pfdebug")  # of no class that anybody could listen for
+    ctx.touch(name, None)
     return True
 
 

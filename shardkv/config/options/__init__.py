@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
 from .features import Access, Directives, Observation, Scripts, Tls
 from .memory import Encodings, Kernel, MemoryLimit
 from .network import Clients, Network, Process
@@ -27,7 +30,13 @@ class Config(
     Kernel,
     Directives,
 ):
-    """The options of a node and their values: ``config.maxclients`` is an ``int`` that costs one attribute read."""
+    """The options of a node and their values: ``config.maxclients`` is an ``int`` that costs one attribute read.
+
+    An engine's configuration is of a subclass that adds the options and the types of its modules.
+    """
+
+    module_types: ClassVar[Mapping[str, Any]] = {}  #: the classes that RDB decoders load module values with, by name
+    opaque_types: bool = True  #: values of other module types are kept as bytes, for tools; a node refuses them
 
 
 __all__ = ["Config"]

@@ -163,9 +163,9 @@ class Directives(Table, title="directives"):
         sensitive=True,
     )
     loadmodule = Option(
-        Refused("modules are not supported: shardkv cannot load code made for redis-server"),
-        None,
-        "A module to load: refused, for they are made for redis-server.",
+        Lines(),
+        (),
+        "A Python module to load (package.module, an entry point or a .py file), then pairs of its options and values.",
         mutable=IMMUTABLE,
         file_only=True,
     )

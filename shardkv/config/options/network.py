@@ -229,7 +229,7 @@ class Process(Table, title="general"):
     enable_module_command = Option(
         ALLOWANCE,
         "no",
-        "Whether MODULE LOAD and its kin may be tried (they fail): no, yes, or by local clients.",
+        "Whether MODULE LOAD, LOADEX and UNLOAD are allowed: no, yes, or by local clients.",
         mutable=IMMUTABLE,
     )
     enable_protected_configs = Option(

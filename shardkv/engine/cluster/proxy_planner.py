@@ -88,6 +88,7 @@ class Planner:
                 pattern=pattern,
                 count=count,
                 kind=None if kind is None else kind.encode("latin-1"),
+                nothing=kind is not None and not self._engine.modules.has_type(kind),
             )
         if name == "dbsize":
             return plans.count_all(words, views)

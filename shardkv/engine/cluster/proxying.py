@@ -8,7 +8,7 @@ only what that user may, which only this node knows. All these are answered as w
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import partial
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from ...cluster.proxy import plans
@@ -18,7 +18,7 @@ from ...cluster.proxy.pipelines import Piped, pipeline
 from ...cluster.proxy.waiting import Timeout
 from ...commands.context.session import Blocked, Session
 from ...commands.declaration.flags import Flags
-from ...commands.declaration.spec import TABLE, Command
+from ...commands.declaration.spec import Command
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
@@ -33,15 +33,6 @@ if TYPE_CHECKING:
 
 #: What asks itself what its user may, where it runs.
 _ASKS_ITSELF: Final = frozenset({"sort", "sort_ro"})
-#: What is answered at once, whoever asks, and whether it can be asked twice.
-_AT_ONCE: Final = {
-    name: bool(command.flags & Flags.READONLY)
-    for name, command in TABLE.items()
-    if command.keys
-    and not command.flags & (Flags.BLOCKING | Flags.NO_MULTI | Flags.PROTECTED)
-    and not command.runs_script
-    and name not in STAYS | {"watch"}
-}
 #: Requests of one pipeline that are asked for at the same time, and their bytes.
 RUN_MAX: Final = 256
 RUN_BYTES: Final = 1024 * 1024
@@ -94,7 +85,7 @@ class Proxying:
             return False
         engine = self._engine
         slot = key_slot(words[1])
-        repeatable = _AT_ONCE.get(command.name)
+        repeatable = _repeatable(command)
         if repeatable is None or engine.served[slot] or not engine.calm:
             return False
         view = self._planner.view()
@@ -167,13 +158,17 @@ class Proxying:
                 if following is None or self._only_slot(engine.look_up(following), following) < 0:
                     return at
             if engine.served[slot] and slot not in groups:
-                replies.append(encode(engine.call(session, command, words), session.resp3))
+                engine.replies_at_once = True
+                try:
+                    replies.append(encode(engine.call(session, command, words), session.resp3))
+                finally:
+                    engine.replies_at_once = False
                 if engine.messages.held is not None:
                     engine.messages.replied()
             else:
-                groups.setdefault(slot, []).append(Piped(len(replies), words, _AT_ONCE[command.name]))
+                groups.setdefault(slot, []).append(Piped(len(replies), words, bool(_repeatable(command))))
                 replies.append(b"")
-                command.stats.calls += 1
+                engine.stats.by_command[command.name].calls += 1
                 if last is None or command.is_write:
                     last = (command, words)
             size += sum(map(len, words))
@@ -187,7 +182,7 @@ class Proxying:
 
     def _only_slot(self, command: Command | None, words: list[bytes]) -> int:
         """The slot of a request that is answered by who has that, in no time and whoever asks; -1 for any other."""
-        if command is None or command.name not in _AT_ONCE or not command.fewest <= len(words) <= command.most:
+        if command is None or _repeatable(command) is None or not command.fewest <= len(words) <= command.most:
             return -1
         if command.first == command.last == 1 and command.simple_range:
             return key_slot(words[1])
@@ -268,6 +263,15 @@ class Proxying:
         if reply is None:
             session.close_after_reply = True
         self._engine.waiting.end(session, NO_REPLY if silent or reply is None else Encoded(reply))
+
+
+@cache
+def _repeatable(command: Command) -> bool | None:
+    """Whether a command can be sent twice. None unless it is answered at once, for any client."""
+    special = command.flags & (Flags.BLOCKING | Flags.NO_MULTI | Flags.PROTECTED) or command.runs_script
+    if special or not command.keys or command.name in STAYS | {"watch"}:
+        return None
+    return bool(command.flags & Flags.READONLY)
 
 
 def _can_ask(session: Session) -> bool:

@@ -71,6 +71,13 @@ class ShortWay:
         self.shortcuts: dict[bytes, Shortcut] = {}
         self._spellings: dict[bytes, Command] = {}
 
+    def learn_all(self, commands: dict[bytes, Command]) -> None:
+        """``learn`` for a whole table of names."""
+        twins = self._all_twins
+        for spelling, command in commands.items():
+            if command.name in twins:
+                self.learn(spelling, command)
+
     def learn(self, spelling: bytes, command: Command) -> None:
         """A name, as clients send it, of a command that may have a twin."""
         name = command.name
@@ -80,8 +87,9 @@ class ShortWay:
         if twin is not None:
             reads = name in READERS
             steady = reads or name in STEADY_WRITERS
-            fine = command.stats.durations.prepare()
-            self.shortcuts[spelling] = Shortcut(twin, self._runs.get(name), name, command.stats, fine, reads, steady)
+            stats = self._stats.by_command[name]
+            fine = stats.durations.prepare()
+            self.shortcuts[spelling] = Shortcut(twin, self._runs.get(name), name, stats, fine, reads, steady)
 
     def keep_accounting(self, *, on: bool) -> None:
         """From now on, have twins that account for the memory of keys, or the plain ones. ``shortcuts`` stays the same

@@ -41,7 +41,7 @@ def restore_asking(engine: Engine) -> Twin:
             value = load(*opened, config)
         except RdbFault:
             return None
-        if type(value) is HashValue and value.times is not None:
+        if (type(value) is HashValue and value.times is not None) or type(value) in db.feed.types:
             return None
         held[key] = value
         db.grown(slot, len(held))

@@ -13,7 +13,6 @@ from ...acl.selector import Reason
 from ...commands.clients.connection import mode_of
 from ...commands.context.versions import REDIS_VERSION, SHARDKV_VERSION
 from ...commands.context.world import Facts
-from ...commands.declaration.spec import TABLE
 from ...commands.hashes.expired_fields import hashes_that_expire
 from ...pubsub.channels import Way
 from .clients import clients
@@ -160,14 +159,14 @@ def _cpu(engine: Engine, facts: Facts) -> Fields:
     yield "used_cpu_user_main_thread", f"{facts['cpu_user_main']:.6f}"
 
 
-def _nothing(engine: Engine, facts: Facts) -> Fields:
-    """Modules, which there are none."""
-    return iter(())
+def _modules(engine: Engine, facts: Facts) -> Fields:
+    for name, module in engine.modules.tables.modules.items():
+        yield "module", f"name={name},ver={module.version_number},api=1,filters=0,usedby=[],using=[],options=[]"
+    yield from engine.services.info()
 
 
 def _commandstats(engine: Engine, facts: Facts) -> Fields:
-    for name, command in TABLE.items():
-        stats = command.stats
+    for name, stats in engine.stats.by_command.items():
         if stats.calls or stats.rejected or stats.failed:
             each = stats.microseconds / stats.calls if stats.calls else 0.0
             yield (
@@ -179,8 +178,8 @@ def _commandstats(engine: Engine, facts: Facts) -> Fields:
 
 def _latencystats(engine: Engine, facts: Facts) -> Fields:
     wanted = engine.config.latency_tracking_info_percentiles
-    for name, command in TABLE.items():
-        durations = command.stats.durations
+    for name, stats in engine.stats.by_command.items():
+        durations = stats.durations
         if wanted and durations.calls:
             found = zip(wanted, durations.percentiles(wanted), strict=True)
             yield f"latency_percentiles_usec_{name}", ",".join(f"p{share:g}={value:.3f}" for share, value in found)
@@ -215,7 +214,7 @@ SECTIONS: Final[dict[str, Section]] = {
     "Stats": _stats,
     "Replication": replication,
     "CPU": _cpu,
-    "Modules": _nothing,
+    "Modules": _modules,
     "Commandstats": _commandstats,
     "Errorstats": _errorstats,
     "Latencystats": _latencystats,

@@ -128,6 +128,7 @@ def stats(engine: Engine, facts: Facts) -> dict[bytes, Any]:
         b"lua.caches": shown["used_memory_scripts_eval"],
         b"functions.caches": shown["used_memory_functions"],
     }
+    found |= {f"module.{name}".encode(): size for name, size in engine.services.memory().items()}
     for database in sorted(engine.databases.opened, key=lambda opened: opened.index):
         if database.size:
             found[b"db.%d" % database.index] = {

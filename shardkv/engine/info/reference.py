@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from ... import commands as _all_commands
 from ...commands.context.versions import REDIS_VERSION
 from ...commands.declaration.flags import Doc
-from ...commands.declaration.spec import GROUP_CATEGORY, TABLE, Command
+from ...commands.declaration.spec import GROUP_CATEGORY, Command
+from ..modules.tables import tables_with
 
 _TITLES: Final = {
     "string": "Strings",
@@ -27,13 +27,18 @@ _TITLES: Final = {
     "scripting": "Scripting",
     "server": "Server",
     "cluster": "Cluster",
-    "module": "Vector sets",
+    "vectorset": "Vector sets",
+    "ReJSON": "JSON",
+    "timeseries": "Time series",
+    "bf": "Probabilistic types",
+    "search": "Search",
 }
 #: Versions that only Valkey has had.
 _OF_VALKEY: Final = ("8.1.0", "9.0.0")
 _TOP: Final = f"""# Commands
 
-Written by `make docs` from the declarations in `shardkv/commands`; not to be edited. The commands behave as those of
+Written by `make docs` from the declarations in `shardkv/commands` and `shardkv/types`; not to be edited.
+The commands behave as those of
 Redis {REDIS_VERSION}, the younger ones as those of the server and version that brought them. `COMMAND DOCS` tells
 clients the same.
 """
@@ -43,6 +48,8 @@ def _entry(command: Command) -> list[str]:
     usage = f"{command.word.upper()} {command.syntax}".rstrip()
     lines = ["", f"`{usage}`", "", command.doc]
     server = "Valkey" if command.since in _OF_VALKEY else "Redis"
+    if command.module and command.categories:
+        server = command.module
     notes = [f"Since {server} {command.since}.", f"{command.complexity.rstrip('.')}."]
     if command.doc_flags & Doc.DEPRECATED:
         # Redis marks options by an exclamation mark, for its own pages.
@@ -54,23 +61,21 @@ def _entry(command: Command) -> list[str]:
 def text() -> str:
     """The whole reference, in Markdown."""
     lines = [_TOP.rstrip()]
-    for group in GROUP_CATEGORY:
+    tables = tables_with()
+    for group in (*GROUP_CATEGORY, *tables.modules):
         found = sorted(
             (
                 command
-                for command in TABLE.values()
-                if command.group == group and (not command.subcommands or command.arity == -1)
+                for command in tables.commands.listed
+                if (command.module or command.group) == group and (not command.subcommands or command.arity == -1)
             ),
             key=lambda command: command.name,
         )
         if found:
-            lines += ["", f"## {_TITLES[group]}"]
+            lines += ["", f"## {_TITLES.get(group, group)}"]
             for command in found:
                 lines += _entry(command)
     return "\n".join(lines) + "\n"
-
-
-__all__ = ["_all_commands", "text"]
 
 
 if __name__ == "__main__":

@@ -1,10 +1,12 @@
-"""Counters of the whole engine, for INFO. Per-command counters sit on each ``Command``."""
+"""Counters of the whole engine, for INFO."""
 
 from __future__ import annotations
 
-from collections import deque
+from collections import defaultdict, deque
 from dataclasses import dataclass, field
 from typing import Final
+
+from ...commands.declaration.spec import CommandStats
 
 #: INFO keeps this many samples of each rate, one every 100 ms, as Redis does.
 SAMPLES: Final = 16
@@ -64,6 +66,7 @@ class Stats:
     replication_bytes_out: int = 0
     reads: int = 0
     writes: int = 0
+    by_command: defaultdict[str, CommandStats] = field(default_factory=lambda: defaultdict(CommandStats))
     errors: dict[str, int] = field(default_factory=dict)
     commands_rate: Rate = field(default_factory=Rate)
     input_rate: Rate = field(default_factory=Rate)
@@ -73,7 +76,11 @@ class Stats:
 
     def reset(self) -> None:
         """Start counting anew, in place: the data plane holds on to this object."""
-        fresh = Stats()
+        for counted in self.by_command.values():
+            counted.calls = counted.rejected = counted.failed = 0
+            counted.microseconds = 0.0
+            counted.durations.reset()
+        fresh = Stats(by_command=self.by_command)
         for name in self.__slots__:
             setattr(self, name, getattr(fresh, name))
 

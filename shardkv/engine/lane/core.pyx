@@ -30,7 +30,7 @@ from ...keyspace.prefetch cimport Seek, prefetch
 from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...commands.context.context import Context
 from ...commands.context.session import Session
-from ...commands.declaration.spec import TABLE, CommandStats
+from ...commands.declaration.spec import CommandStats
 from ...errors import ReplyError
 from ...observation.durations import FINE, FINE_SCALE
 from ...resp.encoder import encode, respond
@@ -132,12 +132,13 @@ cdef bint is_large(PyObject *reply) noexcept:
 cdef class Known:
     """A command as the lane knows it."""
 
-    def __init__(self, command):
+    def __init__(self, command, stats):
         self.command = command
         self.run = command.run
         self.name = command.name
-        self.stats = command.stats
-        self.fine = command.stats.durations.prepare()
+        self.stats = stats
+        self.queueable = command.queueable
+        self.fine = stats.durations.prepare()
         self.fewest = command.fewest if command.fewest < NEVER else NEVER
         self.most = command.most if command.most < NEVER else NEVER
         self.writes = command.is_write
@@ -156,11 +157,10 @@ class Nothing:
     fewest = most = 1 << 62
     first = last = 0
     keys = ()
-    is_write = runs_script = simple_range = False
-    stats = CommandStats()
+    is_write = runs_script = simple_range = queueable = False
 
 
-cdef Known UNKNOWN = Known(Nothing)
+cdef Known UNKNOWN = Known(Nothing, CommandStats())
 
 
 cdef inline int restart_clocks(Lane lane) except -1:
@@ -199,8 +199,7 @@ cdef class Lane(Keyspace):
         self.propagation = engine.propagation
         self.observed = PyByteArray_AS_STRING(<PyObject *>engine.observed.slots)  # kept alive by the engine
         self.known_by_command = {}
-        for spelling, command in engine.commands.items():
-            self.learn(spelling, command)
+        self.learn_commands()
         self.configure()
 
     def __dealloc__(self):
@@ -208,19 +207,26 @@ cdef class Lane(Keyspace):
 
     # ---- set-up
 
-    def learn(self, spelling, command):
-        """A name under which a command goes. In which case it is written makes no difference here."""
-        self.names.add(spelling.lower(), self.known_of(command))  # known_by_command keeps it
+    def learn_commands(self):
+        """Serve the commands that the engine has now."""
+        cdef Known known
+        for command, known in self.known_by_command.items():
+            # Requests that are already cut may refer to an unloaded command: NEVER has them looked up again.
+            known.fewest = min(command.fewest, NEVER) if self.engine.table.get(known.name) is command else NEVER
+        self.names = Names()
+        for spelling, command in self.engine.commands.items():
+            if spelling.islower():
+                self.names.add(spelling, self.known_of(command))  # known_by_command keeps it
 
     cdef Known known_of(self, command):
         known = self.known_by_command.get(command)
         if known is None:
-            known = self.known_by_command[command] = Known(command)
+            known = self.known_by_command[command] = Known(command, self.stats.by_command[command.name])
         return known
 
     cdef int add_path(self, str name, Path path) except -1:
         """Answer a command by this path from now on."""
-        self.known_of(TABLE[name]).path = path
+        self.known_of(self.engine.table[name]).path = path
         return 0
 
     def configure(self):
@@ -232,6 +238,7 @@ cdef class Lane(Keyspace):
         self.slow = engine.observer.slow
         self.large_reply = engine.observer.large_reply
         self.attended = engine.any_key_observed
+        self.followed = engine.services.feed.prefixes
         self.long_output = engine.observer.long_output
         self.tracks = engine.observer.tracks
         config = engine.config
@@ -449,12 +456,15 @@ cdef class Lane(Keyspace):
         cdef Known known = <Known>request.known
         if known.path == NULL or not known.fewest <= request.count <= known.most:
             return LEFT
+        self.writing = known.writes
         if request.key == NULL:
             return known.path(self, request)
         if not self.served[request.slot] or (known.writes and (self.attended or self.observed[request.slot])):
             return LEFT
         if not self.find(request) or not known.path(self, request):
             return LEFT
+        if known.writes and self.followed:
+            self.feed_key(request)
         if known.writes and self.accounting != NULL:
             self.settle(request)
         return DONE

@@ -26,6 +26,8 @@ cdef class Keyspace(Output):
     cdef long long now
     cdef bint expiring
     cdef bint attended  #: somebody hears of every key
+    cdef tuple followed  #: prefixes of the keys whose changes go to the change feed
+    cdef bint writing  #: the current path belongs to a write command
     cdef char *observed  #: 1 for each slot with a key that is watched or waited for
     cdef PyObject *accounting  #: of the memory of all keys, NULL where none are kept
     cdef PyObject *usage  #: when or how often each key was used, NULL where nobody asks
@@ -43,6 +45,7 @@ cdef class Keyspace(Output):
     cdef int grown(self, Request *request) except -1
     cdef int remove(self, Request *request) except -1
     cdef int changed(self, Request *request, long changes) except -1
+    cdef int feed_key(self, Request *request) except -1
     cdef int dirtied(self, long changes) except -1
     cdef int use(self, Request *request) except -1
     cdef long long expiry(self, Request *request) except? -1

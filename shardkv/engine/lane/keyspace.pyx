@@ -3,6 +3,7 @@
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.ref cimport Py_INCREF
+from libc.string cimport memcmp
 
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.prefetch cimport Seek, prefetch
@@ -130,6 +131,8 @@ cdef class Keyspace(Output):
             Py_INCREF(text)
             other.key = <PyObject *>text
             other.slot = slot_of(key.text, key.size)
+        if self.writing and self.followed:
+            self.feed_key(other)
         return self.served[other.slot] and not self.observed[other.slot] and self.find(other)
 
     # ---- changes
@@ -188,6 +191,16 @@ cdef class Keyspace(Output):
         used(self, request)
         slot_add(self.db, DIRTY, changes)
         return self.propagate(request.start, request.end - request.start)
+
+    cdef int feed_key(self, Request *request) except -1:
+        """Record a key that may have changed in the change feed, if its prefix is followed."""
+        cdef bytes key = <bytes>request.key
+        cdef bytes prefix
+        for prefix in self.followed:
+            if len(prefix) <= len(key) and memcmp(<char *>key, <char *>prefix, len(prefix)) == 0:
+                (<object>self.db).feed.add((<object>self.db).index, key)
+                break
+        return 0
 
     cdef int dirtied(self, long changes) except -1:
         """So much has changed."""

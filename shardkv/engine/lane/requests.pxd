@@ -54,6 +54,7 @@ cdef class Names:
     """The commands that go by a plain name, in any case."""
 
     cdef Name *table
+    cdef int count
 
     cdef int add(self, bytes text, object known) except -1
     cdef PyObject *find(self, Word *name) noexcept

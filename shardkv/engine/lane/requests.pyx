@@ -16,11 +16,11 @@ cdef inline uint32_t fold(const char *text, Py_ssize_t size, uint64_t *folded) n
     """A name in lower case and its length, as three numbers; their hash."""
     folded[0] = folded[1] = folded[2] = 0
     memcpy(folded, text, size)
-    folded[0] |= 0x2020202020202020ULL
+    folded[0] |= (folded[0] & 0x4040404040404040ULL) >> 1
     if size > 8:
-        folded[1] |= 0x2020202020202020ULL
-        folded[2] |= 0x2020202020202020ULL
-    (<unsigned char *>folded)[NAME_MAX] = <unsigned char>size  # a space is no letter
+        folded[1] |= (folded[1] & 0x4040404040404040ULL) >> 1
+        folded[2] |= (folded[2] & 0x4040404040404040ULL) >> 1
+    (<unsigned char *>folded)[NAME_MAX] = <unsigned char>size  # tells padding from zero bytes
     return <uint32_t>(((folded[0] ^ folded[1] * 31 ^ folded[2] * 7) * 0x9E3779B97F4A7C15ULL) >> 53)
 
 
@@ -40,7 +40,7 @@ cdef class Names:
         """A name, in lower case, under which a command goes (the caller keeps ``known`` alive)."""
         cdef uint64_t[3] folded
         cdef uint32_t place
-        if len(text) > NAME_MAX or not text.isalpha():
+        if len(text) > NAME_MAX or not text.replace(b".", b"").isalnum() or self.count >= NAMES // 2:
             return 0  # Python looks it up
         place = fold(text, len(text), folded)
         while self.table[place].known != NULL:
@@ -49,6 +49,7 @@ cdef class Names:
             place = (place + 1) % NAMES
         memcpy(self.table[place].text, folded, sizeof(folded))
         self.table[place].known = <PyObject *>known
+        self.count += 1
         return 0
 
     cdef PyObject *find(self, Word *name) noexcept:

@@ -6,7 +6,6 @@ from cpython.object cimport PyObject
 from ...commands.context.session import Session
 from ...commands.declaration.spec import TABLE
 from ...keyspace.database import Database
-from ..gates import QUEUEABLE
 from .borrowed cimport Py_None, PyByteArray_AS_STRING, slot_get, slot_offset, slot_set
 from .core cimport Known, Lane
 from .output cimport LEFT, say
@@ -59,7 +58,5 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
 
 def install(Lane lane):
     """Let the lane queue."""
-    for name in QUEUEABLE:
-        lane.known_of(TABLE[name]).queueable = True
     lane.add_path("multi", multi)
     lane.queue_up = queue_up

@@ -99,6 +99,7 @@ class Footprint:
             + scripts.function_memory
             + scripts.cache.bytes
             + scripts.registry.bytes
+            + sum(engine.services.memory().values())
         )
         if accounting is not None and accounting.complete and accounting.used > 0:
             self._tables = sum(map(_tables, opened)) / accounting.used

@@ -125,6 +125,14 @@ class MemoryLimit:
         self.footprint.learn(self.accounting)
         self.measure()
 
+    def has_room(self, size: int) -> bool:
+        """Whether ``size`` more bytes fit under the limit, after eviction if the policy allows it."""
+        accounting = self.accounting
+        if accounting is None:
+            return True
+        evicts = self._evicting.policy.order and not self.starved
+        return size + (0 if evicts else accounting.used) <= accounting.limit
+
     def _set_limit(self) -> None:
         accounting = self.accounting
         if accounting is None:

@@ -15,6 +15,8 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, Final
 
 from ...keyspace.slots import SLOT_COUNT
+from ...module import Value
+from ...module.isolation import FAULTS, log_fault
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
@@ -56,12 +58,7 @@ class NewCollections:
                 for _ in range(min(grown, PACKED)):
                     grown -= 1
                     value = database.get(newborn.popleft())
-                    if (
-                        value is not None
-                        and type(value) in _RESTFUL
-                        and value.rest()
-                        and database.accounting is not None
-                    ):
+                    if _rest(value, self._engine) and database.accounting is not None:
                         database.accounting.reweigh(value)
             more = more or bool(grown)
             self._grown[database] = grown or len(newborn)
@@ -115,7 +112,7 @@ class IdlePacking:
                         continue
                 for values in _portions(database.values[slot]):
                     for value in values:
-                        if type(value) in _RESTFUL and value.rest():
+                        if type(value) is not bytes and _rest(value, self._engine):
                             looked += PACKED
                             if database.accounting is not None:
                                 database.accounting.reweigh(value)
@@ -136,3 +133,14 @@ def _portions(slot: Slot) -> Iterator[list[Any]]:
         yield list(bucket.values())
         if not cursor:
             return
+
+
+def _rest(value: Any, engine: Engine) -> bool:
+    """Pack a value if its type can be packed. Returns whether its form has changed."""
+    if type(value) in _RESTFUL:
+        return bool(value.rest())
+    try:
+        return isinstance(value, Value) and value.rest()
+    except FAULTS as error:
+        log_fault(engine.world.log, f"{type(value).__name__}.rest", error)
+        return False

@@ -22,6 +22,7 @@ def have_gone(
     database.dirty += len(keys)
     if database.attended:
         for key in keys:
+            database.feed.changed(database.index, key)
             watched(database, key)
             engine.awaken(database, key)
             if engine.messages.tracking:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from ...cluster.in_sync import Copy
 from ...commands.declaration.spec import TABLE
 from ...replication.stream import GETACK
+from ..info.stats import Stats
 
 if TYPE_CHECKING:
     from ...commands.context.session import Session
@@ -19,9 +20,10 @@ _REPLCONF: Final = TABLE["replconf"]
 class Acknowledgements:
     """What one primary has heard of its replicas, as its clients ask for it."""
 
-    __slots__ = ("_asked", "_replication", "_waiting", "_waits")
+    __slots__ = ("_asked", "_replication", "_stats", "_waiting", "_waits")
 
-    def __init__(self, waiting: Waiting, replication: Replication) -> None:
+    def __init__(self, waiting: Waiting, replication: Replication, stats: Stats) -> None:
+        self._stats = stats
         self._waiting = waiting
         self._replication = replication
         self._asked = False  #: since something has gone out
@@ -56,7 +58,7 @@ class Acknowledgements:
             self.acknowledged(session, int(offset), int(logged))
             at += 1
         if at > start:
-            _REPLCONF.stats.calls += at - start
+            self._stats.by_command[_REPLCONF.name].calls += at - start
             session.commands += at - start
             session.last_command = _REPLCONF.name
         return at

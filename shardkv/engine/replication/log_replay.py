@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from ...commands.context.session import Session
-from ...commands.declaration.spec import TABLE, Command
+from ...commands.declaration.spec import Command
 from ...errors import ReplyError
 from ...resp.encoder import NULL2
 
@@ -122,7 +122,7 @@ class Replay:
 
     def _command(self, words: list[bytes]) -> Command:
         """The command of these words, which may have been renamed since. Raises LookupError."""
-        command = self._engine.look_up(words) or TABLE.get(words[0].decode("latin-1").lower())
+        command = self._engine.look_up(words) or self._engine.table.get(words[0].decode("latin-1").lower())
         if command is None:
             shown = words[0][:64].decode("utf-8", "backslashreplace")
             raise LookupError(f"Unknown command '{shown}'")

@@ -67,7 +67,7 @@ class Replication:
         self.link: ReplicaLink | None = None
         self.feed_in: PrimaryFeed | None = None
         self.syncs = Synchronizing(engine, self)
-        self.acks = Acknowledgements(engine.waiting, self)
+        self.acks = Acknowledgements(engine.waiting, self, engine.stats)
         self.restored = True  #: what is on disk was loaded (the node says when it was not yet)
         self.enough = True  #: ``min-replicas-to-write`` is satisfied
         self.answers = Answers()

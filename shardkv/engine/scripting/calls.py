@@ -329,6 +329,6 @@ class ScriptCalls:
         """Count what is not run."""
         self.last_refusal = refusal
         if command is not None:
-            command.stats.rejected += 1
+            self._engine.stats.by_command[command.name].rejected += 1
         self._engine.stats.error(refusal.code)
         return refusal

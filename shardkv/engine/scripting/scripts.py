@@ -259,7 +259,7 @@ class Scripts:
 
     def _count_errors(self, command: Command, codes: str) -> None:
         """A script has ended well, and answers with errors."""
-        command.stats.failed += 1
+        self._engine.stats.by_command[command.name].failed += 1
         for code in codes.split(" "):
             if code:
                 self._engine.stats.error(code)

@@ -18,7 +18,6 @@ from ...values.stream_ids import format_id
 from ...values.stream_producers import Producers
 from ...values.streams import StreamValue
 from ...values.strings import string_bytes
-from ...values.vectors import VectorSet
 from ...values.zsets import ZSetValue
 from ..rdb.packing import Packing
 from ..rdb.payload import dump_packed
@@ -117,9 +116,9 @@ def _array(key: bytes, value: ArrayValue) -> Commands:
         yield [b"ARSEEK", key, b"%d" % value.cursor]
 
 
-def _vector_set(key: bytes, value: VectorSet) -> Commands:
-    # VADD would round the vectors once more.
-    yield [b"RESTORE", key, b"0", dump_packed(value, _PACKING)]
+def restore_command(key: bytes, value: Any) -> list[bytes]:
+    """The RESTORE request that recreates a module value."""
+    return [b"RESTORE", key, b"0", dump_packed(value, _PACKING, key, whole=True)]
 
 
 _WRITERS: Final[dict[type, Callable[[bytes, Any], Commands]]] = {
@@ -132,13 +131,13 @@ _WRITERS: Final[dict[type, Callable[[bytes, Any], Commands]]] = {
     HashValue: _hash,
     StreamValue: _stream,
     ArrayValue: _array,
-    VectorSet: _vector_set,
 }
 
 
 def key_commands(key: bytes, value: Any, expires_at: int | None) -> Commands:
     """What makes one key. ``expires_at``: Unix milliseconds."""
-    yield from _WRITERS[type(value)](key, value)
+    write = _WRITERS.get(type(value))
+    yield from value.rewrite(key) if write is None else write(key, value)
     if expires_at is not None:
         yield [b"PEXPIREAT", key, b"%d" % expires_at]
 
@@ -149,13 +148,18 @@ class CommandSnapshot:
     ``libraries``: sources of functions. ``seconds``: the Unix time, if it is to be told.
     """
 
-    __slots__ = ("_databases", "_libraries", "_seconds", "keys", "total")
+    __slots__ = ("_databases", "_libraries", "_module_data", "_seconds", "keys", "total")
 
     def __init__(
-        self, databases: Sequence[Database | None], libraries: Iterable[bytes] = (), seconds: int | None = None
+        self,
+        databases: Sequence[Database | None],
+        libraries: Iterable[bytes] = (),
+        seconds: int | None = None,
+        module_data: Iterable[list[bytes]] = (),
     ) -> None:
         self._databases = [database for database in databases if database is not None and database.size]
         self._libraries = tuple(libraries)
+        self._module_data = module_data  #: requests that recreate the services of modules
         self._seconds = seconds
         self.keys = 0  #: written so far
         self.total = sum(database.size for database in self._databases)
@@ -164,6 +168,7 @@ class CommandSnapshot:
         if self._seconds is not None:
             yield timestamp(self._seconds)
         commands: list[list[bytes]] = [[b"FUNCTION", b"LOAD", code] for code in self._libraries]
+        commands += self._module_data
         for database in self._databases:
             commands.append([b"SELECT", b"%d" % database.index])
             for key, value in database.items():

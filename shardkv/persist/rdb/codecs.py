@@ -16,16 +16,15 @@ from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
 from ...values.streams import StreamValue
-from ...values.vectors import VectorSet
 from ...values.zsets import ZSetValue
 from . import (
     array_codec,
     hash_codec,
     list_codec,
+    module_codec,
     opcodes,
     set_codec,
     stream_codec,
-    vector_codec,
     ziplist,
     zipmap,
     zset_codec,
@@ -74,12 +73,18 @@ ENCODERS: Final[dict[type, Encode]] = {
     HashValue: hash_codec.encode_hash,
     StreamValue: stream_codec.encode,
     ArrayValue: array_codec.encode,
-    VectorSet: vector_codec.encode,
 }
-"""What encodes a value, by its class."""
+"""What encodes a value of a core type, by its class."""
+
+
+def encode_value(value: Any, out: list[bytes], packing: Packing, key: bytes, whole: bool) -> int:
+    """Encode a value of any type. ``key`` and ``whole`` are for modules (see their ``Writer``). Raises SaveError."""
+    encode = ENCODERS.get(type(value))
+    return module_codec.encode(value, out, packing, key, whole) if encode is None else encode(value, out, packing)
+
 
 _PREVIEW: Final = _refused("a hash with field times in the form of a preview of Redis 7.4")
-_MODULE: Final = _refused("a value of a module, and there are no modules here")
+_MODULE: Final = _refused("a module value in the form of a preview of Redis 4.0")
 
 DECODERS: Final[dict[int, Decode]] = {
     opcodes.STRING: _decode_string,
@@ -89,7 +94,7 @@ DECODERS: Final[dict[int, Decode]] = {
     opcodes.HASH: hash_codec.decode_hash,
     opcodes.ZSET_2: zset_codec.decode_zset_2,
     opcodes.MODULE: _MODULE,
-    opcodes.MODULE_2: vector_codec.decode,
+    opcodes.MODULE_2: module_codec.decode,
     opcodes.HASH_ZIPMAP: hash_codec.packed_hash(zipmap.decode),
     opcodes.LIST_ZIPLIST: list_codec.decode_list_ziplist,
     opcodes.SET_INTSET: set_codec.decode_intset,

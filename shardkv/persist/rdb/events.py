@@ -58,6 +58,16 @@ class Library:
 
 
 @dataclass(frozen=True, slots=True)
+class ModuleAux:
+    """Data of a module that belong to no key. ``blank``: all ``fields`` are zero or empty."""
+
+    name: str
+    version: int
+    fields: bytes
+    blank: bool
+
+
+@dataclass(frozen=True, slots=True)
 class Repaired:
     """The key that came last contradicted itself; what was sound of it was taken."""
 
@@ -72,4 +82,4 @@ class Ended:
     checked: bool
 
 
-Event: TypeAlias = "Key | Opened | Aux | Select | Resize | SlotSize | Library | Repaired | Ended"
+Event: TypeAlias = "Key | Opened | Aux | Select | Resize | SlotSize | Library | ModuleAux | Repaired | Ended"

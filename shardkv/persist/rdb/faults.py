@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...errors import ReplyError
+
 
 class RdbFault(Exception):
     """These bytes are no RDB, or one that cannot be read here. ``offset`` counts bytes from the beginning."""
@@ -39,3 +41,11 @@ class EmptyValue(Exception):
     def __init__(self, position: int) -> None:
         super().__init__(position)
         self.position = position
+
+
+class SaveError(ReplyError):
+    """A module failed to serialize a value."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(f"ERR {reason}")
+        self.reason = reason

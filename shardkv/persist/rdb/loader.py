@@ -14,7 +14,7 @@ from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
-from .events import Aux, Ended, Event, Library, Opened, Repaired, Select
+from .events import Aux, Ended, Event, Library, ModuleAux, Opened, Repaired, Select
 from .faults import RdbFault
 from .reader import RdbReader
 
@@ -70,6 +70,7 @@ class RdbLoader:
         self._room = remembered_max
         self.remarks: dict[bytes, bytes] = {}
         self.libraries: list[bytes] = []  #: sources of functions
+        self.module_data: list[ModuleAux] = []
         self.repairs: list[str] = []  #: what was wrong with keys and could be put right, a line for each of the first
         self.repaired = 0  #: how many these are in all
         self.opened: Opened | None = None
@@ -215,6 +216,8 @@ class RdbLoader:
                 self._filled.append(self._current)
             case Aux(name, text):
                 self.remarks[name] = text
+            case ModuleAux():
+                self.module_data.append(event)
             case Library(code):
                 self.libraries.append(code)
             case Repaired(key, reason):

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from ...values.corruption import Malformed
 from . import opcodes
-from .codecs import DECODERS, DECODERS_VALKEY, ENCODERS
+from .codecs import DECODERS, DECODERS_VALKEY, encode_value
 from .faults import EmptyValue, Mended, RdbFault, Short
 from .packing import Packing
 from .primitives import crc64
@@ -23,18 +23,18 @@ _WRITTEN: Final = _VERSION.pack(opcodes.VERSION_WRITTEN)
 _FOOTER: Final = _VERSION.size + _CRC.size
 
 
-def dump(value: Any, config: Config) -> bytes:
-    """A value as DUMP gives it, in the lowest version that holds it."""
-    return dump_packed(value, Packing.of(config))
+def dump(value: Any, config: Config, key: bytes = b"", *, whole: bool = False) -> bytes:
+    """A value as DUMP gives it, in the lowest version that holds it. ``key`` and ``whole``: see ``encode_value``."""
+    return dump_packed(value, Packing.of(config), key, whole=whole)
 
 
-def dump_packed(value: Any, packing: Packing) -> bytes:
+def dump_packed(value: Any, packing: Packing, key: bytes = b"", *, whole: bool = False) -> bytes:
     """The same, for who has many to dump."""
     if type(value) is bytes:  # the commonest by far
         body = _STRING + packing.text(value) + _WRITTEN
         return body + _CRC.pack(crc64(body))
     out = [b""]
-    out[0] = bytes((ENCODERS[type(value)](value, out, packing),))
+    out[0] = bytes((encode_value(value, out, packing, key, whole),))
     return sealed(b"".join(out), version_of(value, valkey=packing.valkey))
 
 

@@ -7,7 +7,7 @@ from struct import Struct
 from typing import TYPE_CHECKING, Final
 
 from . import opcodes
-from .codecs import ENCODERS
+from .codecs import encode_value
 from .packing import Packing
 from .primitives import COMPRESS_MIN, SHORT_HEADS
 
@@ -27,7 +27,6 @@ def write_slot(
     out: list[bytes] = []
     append = out.append
     text = packing.text
-    encoders = ENCODERS
     heads, longest = SHORT_HEADS, COMPRESS_MIN
     for key, value in held.items():
         if times is not None and key in times:
@@ -50,5 +49,5 @@ def write_slot(
             place = len(out)
             append(b"")
             append(name)
-            out[place] = _TYPES[encoders[type(value)](value, out, packing)]
+            out[place] = _TYPES[encode_value(value, out, packing, key, True)]
     return b"".join(out)

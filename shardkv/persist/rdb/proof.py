@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from .events import Aux, Library, Select
+from .events import Aux, Library, ModuleAux, Select
 from .faults import RdbFault
 from .reader import RdbReader
 
@@ -20,6 +20,7 @@ class RdbProof:
         self._databases = databases
         self._reader = RdbReader(config, size, keep=checked)
         self.libraries: list[bytes] = []  #: sources of functions
+        self.module_data: list[ModuleAux] = []
 
     @property
     def offset(self) -> int:
@@ -39,6 +40,8 @@ class RdbProof:
                     self._demand(index)
                 case Aux(b"repl-stream-db", text) if text.isdigit():
                     self._demand(int(text[:20]))
+                case ModuleAux():
+                    self.module_data.append(event)
                 case Library(code):
                     self.libraries.append(code)
 

@@ -15,6 +15,7 @@ from . import opcodes
 from .codecs import DECODERS, DECODERS_VALKEY, KEEPERS
 from .events import Aux, Ended, Event, Library, Opened, Repaired, Resize, Select, SlotSize
 from .faults import EmptyValue, Mended, RdbFault, Short
+from .module_codec import decode_aux
 from .primitives import crc64, read_fixed, read_length, read_string, read_time, read_uint64
 from .rows import Decode
 
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
 _CHECKSUM_SINCE: Final = 5
 #: A value that is larger is not tried again at every chunk.
 _LARGE: Final = 1 << 16
-_MODULE_CHARACTERS: Final = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
 
 class RdbReader:
@@ -258,11 +258,5 @@ def _other(data: bytes, at: int, kind: int) -> tuple[Event, int]:
     if kind == opcodes.FUNCTION_OLD:
         raise Malformed("functions in the form of a preview of Redis 7.0")
     if kind == opcodes.MODULE_AUX:
-        number, at = read_length(data, at)
-        raise Malformed(f"data of the module {_module_name(number)}, and there are no modules here")
+        return decode_aux(data, at)
     raise Malformed("an import of a slot that was under way")
-
-
-def _module_name(number: int) -> str:
-    """The nine characters that a module's number spells."""
-    return "".join(_MODULE_CHARACTERS[number >> shift & 63] for shift in range(58, 9, -6))

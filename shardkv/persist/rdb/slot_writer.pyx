@@ -20,7 +20,7 @@ from ...values.lists import ListValue
 from ...values.sets import SetValue
 from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
-from .codecs import ENCODERS
+from .codecs import encode_value
 from .fields cimport field_of, offset_of
 from .lzf import compress
 
@@ -718,7 +718,7 @@ cdef int put_stream(Sheet *out, Sheet *pack, object value, bint compressed) exce
     return TYPE_STREAM_2
 
 
-cdef int put_value(Sheet *out, Sheet *pack, PyObject *value, object packing, bint compressed) except -1:
+cdef int put_value(Sheet *out, Sheet *pack, PyObject *key, PyObject *value, object packing, bint compressed) except -1:
     """What stands behind the type, which is returned."""
     cdef PyObject *kind = kind_of(value)
     cdef int made = BY_PYTHON
@@ -740,7 +740,7 @@ cdef int put_value(Sheet *out, Sheet *pack, PyObject *value, object packing, bin
         made = put_stream(out, pack, <object>value, compressed)
     if made == BY_PYTHON:
         pieces = []
-        made = ENCODERS[<object>kind](<object>value, pieces, packing)
+        made = encode_value(<object>value, pieces, packing, <object>key, True)
         for piece in pieces:
             put(out, PyBytes_AS_STRING(<PyObject *>piece), len(piece))
     return made
@@ -768,7 +768,7 @@ cdef int put_key(
     put_text(out, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), key, compressed)
     if PyBytes_CheckExact(value):
         return put_text(out, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value), value, compressed)
-    kind = put_value(out, pack, value, packing, compressed)
+    kind = put_value(out, pack, key, value, packing, compressed)
     out.start[place] = <char>kind
     return 0
 

@@ -7,11 +7,13 @@ steps between requests, or slot by slot before each slot's first change. ``Snaps
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from errno import EINVAL
 from functools import partial
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 
 from . import opcodes
+from .faults import SaveError
 from .packing import Packing
 from .primitives import crc64, length_bytes, plain_string
 from .versions import version_of
@@ -115,7 +117,7 @@ class Snapshot:
     slot, for who wants to do something in between. ``valkey``: what redis-server could not read, Valkey is to.
     """
 
-    __slots__ = ("_checked", "_databases", "_head", "_writer", "keys", "total")
+    __slots__ = ("_checked", "_databases", "_head", "_module_data", "_writer", "keys", "total")
 
     def __init__(
         self,
@@ -125,6 +127,7 @@ class Snapshot:
         remarks: Iterable[tuple[bytes, bytes]] = (),
         libraries: Iterable[bytes] = (),
         *,
+        module_data: Iterable[bytes] = (),
         stepwise: bool = False,
         valkey: bool = False,
     ) -> None:
@@ -133,20 +136,25 @@ class Snapshot:
         self._writer = RdbWriter(config, now, 1 if stepwise else CHUNK, valkey=version == opcodes.VERSION_VALKEY)
         self._checked = config.rdbchecksum
         self._head = opening(version, remarks, libraries)
+        self._module_data = module_data  #: AUX records
         self.keys = 0  #: written so far
         self.total = sum(database.size for database in self._databases)
 
     def __iter__(self) -> Iterator[bytes]:
         crc = 0
         checked = self._checked
-        for chunk in self._body():
-            if checked:
-                crc = crc64(chunk, crc)
-            yield chunk
+        try:
+            for chunk in self._body():
+                if checked:
+                    crc = crc64(chunk, crc)
+                yield chunk
+        except SaveError as error:
+            raise OSError(EINVAL, error.reason) from error  # the save fails as it does on a bad disk
         yield ending(crc)
 
     def _body(self) -> Iterator[bytes]:
         yield self._head
+        yield from self._module_data
         for database in self._databases:
             for keys, chunk in self._writer.database_chunks(database):
                 self.keys += keys

@@ -4,30 +4,29 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...commands.declaration.flags import Flags
+from ...commands.declaration.grammar import flag, integer, maybe, value
 from ...errors import ReplyError
+from ...module import Context
 from ...resp.numbers import parse_int_or
 from ...resp.replies import NO_REPLY, NullArray, Simple
-from ...values.vector_codes import Coding, single
-from ...values.vectors import VectorSet
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, integer, maybe, value
-from ..declaration.spec import command
-from ..server.digest import ZERO, digests, mix, xor
+from .codes import Coding, single
+from .declaration import module
 from .given import KEY
+from .value import VectorSet
 
-_FAST: Final = Flags.READONLY | Flags.FAST | Flags.MODULE
-_SLOW: Final = Flags.READONLY | Flags.MODULE
+_FAST: Final = Flags.READONLY | Flags.FAST
+_SLOW: Final = Flags.READONLY
 
 
-@command("VCARD", KEY, flags=_FAST, group="module", since="8.0.0")
+@module.command("VCARD", grammar=[KEY], flags=_FAST, since="8.0.0")
 def vcard(ctx: Context, name: bytes) -> int:
     """Returns how many elements a vector set has."""
     held = ctx.read(name, VectorSet)
     return 0 if held is None else len(held)
 
 
-@command("VDIM", KEY, flags=_FAST, group="module", since="8.0.0")
+@module.command("VDIM", grammar=[KEY], flags=_FAST, since="8.0.0")
 def vdim(ctx: Context, name: bytes) -> int:
     """Returns the dimension of the vectors in a vector set."""
     held = ctx.read(name, VectorSet)
@@ -36,13 +35,10 @@ def vdim(ctx: Context, name: bytes) -> int:
     return held.dimension
 
 
-@command(
+@module.command(
     "VEMB",
-    KEY,
-    value("element"),
-    maybe(flag("RAW")),
+    grammar=[KEY, value("element"), maybe(flag("RAW"))],
     flags=_FAST,
-    group="module",
     since="8.0.0",
     raw=True,  # an option of its own error
 )
@@ -60,13 +56,10 @@ def vemb(ctx: Context, words: list[bytes]) -> list[Any] | None:
     return [*shown, code.scale] if held.coding is Coding.BYTES else shown
 
 
-@command(
+@module.command(
     "VLINKS",
-    KEY,
-    value("element"),
-    maybe(flag("WITHSCORES")),
+    grammar=[KEY, value("element"), maybe(flag("WITHSCORES"))],
     flags=_FAST,
-    group="module",
     since="8.0.0",
     raw=True,  # another option counts as a word too many
 )
@@ -83,21 +76,21 @@ def vlinks(ctx: Context, words: list[bytes]) -> list[Any] | None:
     return [[name for _, name in layer] for layer in layers]
 
 
-@command("VGETATTR", KEY, value("element"), flags=_FAST, group="module", since="8.0.0")
+@module.command("VGETATTR", grammar=[KEY, value("element")], flags=_FAST, since="8.0.0")
 def vgetattr(ctx: Context, name: bytes, element: bytes) -> bytes | None:
     """Returns the JSON attributes of an element; null if it has none."""
     held = ctx.read(name, VectorSet)
     return None if held is None else held.attributes.get(element)
 
 
-@command("VISMEMBER", KEY, value("element"), flags=_SLOW, group="module", since="8.2.0")
+@module.command("VISMEMBER", grammar=[KEY, value("element")], flags=_SLOW, since="8.2.0")
 def vismember(ctx: Context, name: bytes, element: bytes) -> bool:
     """Returns whether an element is in a vector set."""
     held = ctx.read(name, VectorSet)
     return held is not None and element in held
 
 
-@command("VINFO", KEY, flags=_FAST, group="module", since="8.0.0")
+@module.command("VINFO", grammar=[KEY], flags=_FAST, since="8.0.0")
 def vinfo(ctx: Context, name: bytes) -> Any:
     """Returns how a vector set holds its vectors, and figures of its graph."""
     held = ctx.read(name, VectorSet)
@@ -116,12 +109,10 @@ def vinfo(ctx: Context, name: bytes) -> Any:
     }
 
 
-@command(
+@module.command(
     "VRANDMEMBER",
-    KEY,
-    maybe(integer("count")),
+    grammar=[KEY, maybe(integer("count"))],
     flags=_SLOW,
-    group="module",
     since="8.0.0",
     complexity="O(N) where N is the absolute value of the count argument.",
     raw=True,  # an error of its own for the count
@@ -131,7 +122,7 @@ def vrandmember(ctx: Context, words: list[bytes]) -> Any:
     negative."""
     if len(words) > 3:
         raise ctx.command.miscounted()
-    rng = ctx.host.rng
+    rng = ctx.rng
     if len(words) == 2:
         held = ctx.read(words[1], VectorSet)
         return None if held is None else held.pick(rng)
@@ -144,14 +135,10 @@ def vrandmember(ctx: Context, words: list[bytes]) -> Any:
     return held.sample(rng, count)
 
 
-@command(
+@module.command(
     "VRANGE",
-    KEY,
-    value("start"),
-    value("end"),
-    maybe(integer("count")),
+    grammar=[KEY, value("start"), value("end"), maybe(integer("count"))],
     flags=_SLOW,
-    group="module",
     since="8.4.0",
     complexity="O(log(K)+M) where K is the number of elements in the start prefix, and M is the number of elements "
     "returned.",
@@ -179,13 +166,3 @@ def _bound(word: bytes, which: str) -> bytes:
     if word not in (b"-", b"+") and (len(word) < 2 or word[:1] not in (b"[", b"(")):
         raise ReplyError(f"ERR invalid {which} range format")
     return word
-
-
-@digests(VectorSet, 5)
-def _digest(digest: bytes, held: VectorSet) -> bytes:
-    total = xor(ZERO, mix(mix(ZERO, b"%d" % len(held)), b"%d" % held.dimension))
-    for place, name in enumerate(held):
-        element = mix(mix(ZERO, held.graph.points[place].data), name)
-        attributes = held.attributes.get(name)
-        total = xor(total, element if attributes is None else mix(element, attributes))
-    return xor(digest, total)

@@ -101,7 +101,7 @@ def encode(vector: Singles, coding: int) -> tuple[bytes, float, float]:
 if not TYPE_CHECKING:
     with suppress(ImportError):
         # The same, compiled.
-        from .vector_kernels import encode as encode
+        from .kernels import encode as encode
 
 
 def decode(code: Code, coding: Coding, dimension: int) -> Singles:

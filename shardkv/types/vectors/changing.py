@@ -5,16 +5,16 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from ...commands.declaration.flags import Flags
+from ...commands.declaration.grammar import flag, integer, maybe, one_of, value
 from ...errors import ReplyError
+from ...module import Context
 from ...resp.numbers import parse_int_or
-from ...values.projection import WEIGHTS_MOST, Projection
-from ...values.vector_codes import Coding
-from ...values.vectors import VectorSet
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, integer, maybe, one_of, value
-from ..declaration.spec import command
+from .codes import Coding
+from .declaration import module
 from .given import KEY, BadVector, Given, read_vector
+from .projection import WEIGHTS_MOST, Projection
+from .value import VectorSet
 
 _WIDTH: Final = 200
 _WIDTH_MOST: Final = 1_000_000
@@ -87,20 +87,21 @@ def _check_fit(held: VectorSet, given: Given, options: _Options) -> None:
         )
 
 
-@command(
+@module.command(
     "VADD",
-    KEY,
-    maybe(integer("dim", token="REDUCE")),
-    one_of("format", flag("FP32"), flag("VALUES")),
-    value("vector"),
-    value("element"),
-    maybe(flag("CAS")),
-    maybe(one_of("quant_type", flag("NOQUANT"), flag("BIN"), flag("Q8"))),
-    maybe(integer("build-exploration-factor", token="EF")),
-    maybe(value("attributes", token="SETATTR")),
-    maybe(integer("numlinks", token="M")),
-    flags=Flags.WRITE | Flags.DENYOOM | Flags.MODULE,
-    group="module",
+    grammar=[
+        KEY,
+        maybe(integer("dim", token="REDUCE")),
+        one_of("format", flag("FP32"), flag("VALUES")),
+        value("vector"),
+        value("element"),
+        maybe(flag("CAS")),
+        maybe(one_of("quant_type", flag("NOQUANT"), flag("BIN"), flag("Q8"))),
+        maybe(integer("build-exploration-factor", token="EF")),
+        maybe(value("attributes", token="SETATTR")),
+        maybe(integer("numlinks", token="M")),
+    ],
+    flags=Flags.WRITE | Flags.DENYOOM,
     since="8.0.0",
     complexity="O(log(N)) for each element added, where N is the number of elements in the vector set.",
     raw=True,  # a vector is as many words as it says
@@ -112,55 +113,50 @@ def vadd(ctx: Context, words: list[bytes]) -> bool:
         raise ctx.command.miscounted()
     name, element = words[1], words[given.end]
     options = _options(words, given.end + 1)
-    held = ctx.find(name, VectorSet)
+    held = ctx.edit(name, VectorSet)
     if held is None:
         held = _begun(given, options)
-        ctx.create(name, held)
+        ctx.store(name, held)
     else:
         _check_fit(held, given, options)
     vector = given.vector if held.projection is None else held.projection(given.vector)
-    is_new = held.add(element, vector, options.width, ctx.host.rng)
+    is_new = held.add(element, vector, options.width, ctx.rng)
     if options.attributes is not None:
         held.describe(element, options.attributes)
-    ctx.touch(name, "vadd")
+    ctx.touch(name, None)
     return is_new
 
 
-@command(
+@module.command(
     "VREM",
-    KEY,
-    value("element"),
-    flags=Flags.WRITE | Flags.MODULE,
-    group="module",
+    grammar=[KEY, value("element")],
+    flags=Flags.WRITE,
     since="8.0.0",
     complexity="O(log(N)) where N is the number of elements in the vector set.",
 )
 def vrem(ctx: Context, name: bytes, element: bytes) -> bool:
     """Removes an element from a vector set. Returns whether there was one."""
-    held = ctx.find(name, VectorSet)
+    held = ctx.edit(name, VectorSet)
     if held is None or not held.remove(element):
         return False
     if not len(held):
         ctx.delete(name, None)
-    ctx.touch(name, "vrem")
+    ctx.touch(name, None)
     return True
 
 
-@command(
+@module.command(
     "VSETATTR",
-    KEY,
-    value("element"),
-    value("json"),
-    flags=Flags.WRITE | Flags.FAST | Flags.MODULE,
-    group="module",
+    grammar=[KEY, value("element"), value("json")],
+    flags=Flags.WRITE | Flags.FAST,
     since="8.0.0",
 )
 def vsetattr(ctx: Context, name: bytes, element: bytes, attributes: bytes) -> bool:
     """Sets the JSON attributes of an element, or removes them if they are empty. Returns whether there is such an
     element."""
-    held = ctx.find(name, VectorSet)
+    held = ctx.edit(name, VectorSet)
     if held is None or element not in held:
         return False
     held.describe(element, attributes)
-    ctx.touch(name, "vsetattr")
+    ctx.touch(name, None)
     return True

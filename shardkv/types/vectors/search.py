@@ -14,7 +14,7 @@ from itertools import chain
 from operator import mul
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from .vector_codes import TOP, Code, Coding, groups, rounded_sum, single, singles
+from .codes import TOP, Code, Coding, groups, rounded_sum, single, singles
 
 if TYPE_CHECKING:
     Places: TypeAlias = array[int]
@@ -158,7 +158,7 @@ def sound(links: Links) -> bool:
 if not TYPE_CHECKING:
     with suppress(ImportError):
         # The same, compiled.
-        from .vector_kernels import choose as choose
-        from .vector_kernels import distances as distances
-        from .vector_kernels import search as search
-        from .vector_kernels import sound as sound
+        from .kernels import choose as choose
+        from .kernels import distances as distances
+        from .kernels import search as search
+        from .kernels import sound as sound

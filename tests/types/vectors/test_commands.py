@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from shardkv.persist.aof.rewriting import key_commands
-from shardkv.values.vectors import VectorSet
+from shardkv.types.vectors.value import VectorSet
 from tests.support.engine_client import EngineClient, refused
 
 

@@ -14,10 +14,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.values import projection, vector_codes, vector_search
-from shardkv.values.projection import Projection
-from shardkv.values.vector_codes import Code, Coding, singles
-from shardkv.values.vector_graph import Graph
+from shardkv.types.vectors import codes as vector_codes
+from shardkv.types.vectors import projection
+from shardkv.types.vectors import search as vector_search
+from shardkv.types.vectors.codes import Code, Coding, singles
+from shardkv.types.vectors.graph import Graph
+from shardkv.types.vectors.projection import Projection
 
 
 def plain(module: ModuleType) -> Any:
@@ -25,7 +27,7 @@ def plain(module: ModuleType) -> Any:
     spec = find_spec(module.__name__)
     assert spec is not None
     assert spec.loader is not None
-    with patch.dict(sys.modules, {"shardkv.values.vector_kernels": None}):
+    with patch.dict(sys.modules, {"shardkv.types.vectors.kernels": None}):
         made = module_from_spec(spec)
         spec.loader.exec_module(made)
     return made
@@ -40,7 +42,7 @@ SEED = st.integers(0, 2**32)
 def test_the_compiled_functions_are_in_use() -> None:
     search = vector_search
     used = (vector_codes.encode, projection.project, search.search, search.choose, search.distances, search.sound)
-    assert {function.__module__ for function in used} == {"shardkv.values.vector_kernels"}
+    assert {function.__module__ for function in used} == {"shardkv.types.vectors.kernels"}
     for module, name in ((CODES, "encode"), (PROJECTION, "project"), (SEARCH, "search")):
         assert getattr(module, name).__module__ == module.__name__
 

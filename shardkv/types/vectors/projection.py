@@ -11,10 +11,10 @@ from math import sqrt
 from operator import mul
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from .vector_codes import rounded_sum, single, singles
+from .codes import rounded_sum, single, singles
 
 if TYPE_CHECKING:
-    from .vector_codes import Singles
+    from .codes import Singles
 
 #: More weights than this are refused: a small request would take a gigabyte.
 WEIGHTS_MOST: Final = 1 << 26
@@ -30,7 +30,7 @@ def project(weights: bytes, vector: Singles) -> Singles:
 if not TYPE_CHECKING:
     with suppress(ImportError):
         # The same, compiled.
-        from .vector_kernels import project as project
+        from .kernels import project as project
 
 
 class Projection(NamedTuple):

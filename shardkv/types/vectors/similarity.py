@@ -5,19 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
+from ...commands.declaration.flags import Flags
+from ...commands.declaration.grammar import double, flag, integer, maybe, one_of, value
 from ...errors import NotAFloat, ReplyError
+from ...module import Context
 from ...resp.numbers import INT64_MAX, parse_float, parse_int_or
-from ...values.vector_codes import single
-from ...values.vector_filters import BadFilter, Filter
-from ...values.vectors import VectorSet
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import double, flag, integer, maybe, one_of, value
-from ..declaration.spec import command
+from .codes import single
+from .declaration import module
+from .filters import BadFilter, Filter
 from .given import KEY, read_vector
+from .value import VectorSet
 
 if TYPE_CHECKING:
-    from ...values.vector_codes import Singles
+    from .codes import Singles
 
 _COUNT: Final = 10
 _WIDTH: Final = 100
@@ -112,22 +112,23 @@ def _query(held: VectorSet, words: list[bytes]) -> tuple[Singles, int]:
     return vector, end
 
 
-@command(
+@module.command(
     "VSIM",
-    KEY,
-    one_of("format", flag("ELE"), flag("FP32"), flag("VALUES")),
-    value("vector_or_element"),
-    maybe(flag("WITHSCORES")),
-    maybe(flag("WITHATTRIBS")),
-    maybe(integer("count", token="COUNT")),
-    maybe(double("max_distance", token="EPSILON")),
-    maybe(integer("search-exploration-factor", token="EF")),
-    maybe(value("expression", token="FILTER")),
-    maybe(integer("max-filtering-effort", token="FILTER-EF")),
-    maybe(flag("TRUTH")),
-    maybe(flag("NOTHREAD")),
-    flags=Flags.READONLY | Flags.MODULE,
-    group="module",
+    grammar=[
+        KEY,
+        one_of("format", flag("ELE"), flag("FP32"), flag("VALUES")),
+        value("vector_or_element"),
+        maybe(flag("WITHSCORES")),
+        maybe(flag("WITHATTRIBS")),
+        maybe(integer("count", token="COUNT")),
+        maybe(double("max_distance", token="EPSILON")),
+        maybe(integer("search-exploration-factor", token="EF")),
+        maybe(value("expression", token="FILTER")),
+        maybe(integer("max-filtering-effort", token="FILTER-EF")),
+        maybe(flag("TRUTH")),
+        maybe(flag("NOTHREAD")),
+    ],
+    flags=Flags.READONLY,
     since="8.0.0",
     complexity="O(log(N)) where N is the number of elements in the vector set; O(N) with TRUTH.",
     raw=True,  # a vector is as many words as it says

@@ -6,20 +6,22 @@ from collections.abc import Callable, Iterator
 from heapq import nsmallest
 from itertools import count, islice
 from sys import getsizeof
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Self
 
 from sortedcontainers import SortedList
 
-from .memory_account import Accounted
-from .vector_codes import Code, Coding, decode, encode
-from .vector_graph import TOP_LEVEL, Graph
-from .vector_search import distances, search, sound
+from ...module import Malformed, Reader, Value, Writer
+from ...persist.rdb.faults import EmptyValue
+from . import rdb
+from .codes import Code, Coding, decode, encode
+from .graph import TOP_LEVEL, Graph
+from .projection import Projection
+from .search import distances, search, sound
 
 if TYPE_CHECKING:
     from random import Random
 
-    from .projection import Projection
-    from .vector_codes import Singles
+    from .codes import Singles
 
 #: Of so many vectors on a layer one is on the next as well.
 _THINNING: Final = 4
@@ -30,17 +32,20 @@ _ELEMENT: Final = 220
 #: Elements that are freed in one go.
 _PORTION: Final = 256
 
+#: Flags in RDB.
+_PROJECTED: Final = 1
+_DESCRIBED: Final = 2
+_USUAL_DEGREE: Final = 16
+
 _numbers: Final = count(1)
 
 
-class VectorSet(Accounted):
+class VectorSet(Value, name="vectorset"):
     """A vector set. ``degree``: the links of an element (M of VADD)."""
 
     __slots__ = ("_names", "_number", "_sorted", "added", "attributes", "graph", "places", "projection")
 
-    type_name: Final = "vectorset"
-    encoding: Final = "raw"
-    rests: Final = True
+    weighed_each_write = False
 
     def __init__(self, dimension: int, coding: Coding, degree: int, projection: Projection | None = None) -> None:
         self.graph = Graph(dimension, coding, degree)
@@ -120,7 +125,7 @@ class VectorSet(Accounted):
         else:
             self.attributes.pop(name, None)
 
-    def load(self, name: bytes, code: Code) -> None:
+    def _append(self, name: bytes, code: Code) -> None:
         """Add an element whose links are still to come, for a loader."""
         self.places[name] = len(self._names)
         self._names.append(name)
@@ -240,10 +245,6 @@ class VectorSet(Accounted):
             total += (sum(map(getsizeof, some)) // len(some) + 90) * described
         return total
 
-    def rest(self) -> bool:
-        """There is only one form."""
-        return False
-
     def check(self) -> None:
         """Assert the invariants."""
         size = len(self._names)
@@ -253,3 +254,59 @@ class VectorSet(Accounted):
         assert self._sorted is None or list(self._sorted) == sorted(self._names)
         assert sound(self.graph.links)
         assert size <= self.added
+
+    # ---- persistence
+
+    def save(self, out: Writer) -> None:
+        """Write the set in the layout of Redis."""
+        projection, attributes = self.projection, self.attributes
+        flags = (_PROJECTED if projection else 0) | (_DESCRIBED if attributes else 0)
+        out.numbers((self.dimension, len(self), self.coding | self.graph.degree << 8, flags))
+        if projection:
+            out.number(projection.dimension)
+            out.text(projection.weights)
+        for place, name in enumerate(self):
+            out.text(name)
+            if attributes:
+                out.text(attributes.get(name, b""))
+            rdb.save_node(out, self.graph, place)
+
+    @classmethod
+    def load(cls, source: Reader, version: int) -> Self:
+        """Read a set that shardkv or Redis has saved."""
+        dimension, size, form, flags = source.numbers(4)
+        coding, degree = form & 0xFF, form >> 8 & 0xFFFF
+        if version or not dimension or coding not in set(Coding):
+            raise Malformed("vectors of no dimension, or in an unknown form")
+        projection = None
+        if flags & _PROJECTED:
+            before, weights = source.number(), source.text()
+            if before < dimension or len(weights) != 4 * dimension * before:
+                raise Malformed("a projection that does not fit the vectors")
+            projection = Projection(before, weights)
+        if not size:
+            raise EmptyValue(source.end())
+        made = cls(dimension, Coding(coding), degree or _USUAL_DEGREE, projection)
+        made._load_elements(source, size, described=bool(flags & _DESCRIBED))
+        return made
+
+    def _load_elements(self, source: Reader, size: int, *, described: bool) -> None:
+        ids: dict[int, int] = {}
+        linked: list[list[list[int]]] = []
+        for place in range(size):
+            name = source.text()
+            if described:
+                self.describe(name, source.text())
+            number, code, layers = rdb.load_node(source, self.graph)
+            if name in self or ids.setdefault(number, place) != place:
+                raise Malformed("an element of a vector set whose name or id is there twice")
+            self._append(name, code)
+            linked.append(layers)
+        rdb.link(self.graph, ids, linked)
+        self.added = max(len(ids), *ids)
+
+    def digest_items(self) -> Iterator[tuple[bytes, ...]]:
+        yield b"%d" % len(self), b"%d" % self.dimension
+        for place, name in enumerate(self):
+            attributes = self.attributes.get(name)
+            yield self.graph.points[place].data, name, *(() if attributes is None else (attributes,))

@@ -9,11 +9,11 @@ from __future__ import annotations
 from array import array
 from typing import TYPE_CHECKING, Final
 
-from .vector_codes import Code, Coding
-from .vector_search import Found, Points, choose, distances, search
+from .codes import Code, Coding
+from .search import Found, Points, choose, distances, search
 
 if TYPE_CHECKING:
-    from .vector_search import Links
+    from .search import Links
 
 #: The highest level.
 TOP_LEVEL: Final = 16

@@ -13,8 +13,8 @@ from math import copysign, fmod, inf, nan
 from math import pow as power
 from typing import Any, Final
 
-from ..errors import NotAFloat
-from ..resp.numbers import parse_float
+from ...errors import NotAFloat
+from ...resp.numbers import parse_float
 from .json_fields import Value, field, past_space
 
 _NUMBER: Final = re.compile(rb"-?[0-9.eE]*")

@@ -1,8 +1,8 @@
 from array import array
 from collections.abc import Callable, Iterable, Sequence
 
-from .vector_codes import Code
-from .vector_search import Links, Points
+from .codes import Code
+from .search import Links, Points
 
 def encode(vector: array[float], coding: int) -> tuple[bytes, float, float]: ...
 def project(weights: bytes, vector: array[float]) -> array[float]: ...

@@ -7,14 +7,14 @@ from math import isinf
 from sys import byteorder
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from ...commands.declaration.flags import CHANGE
+from ...commands.declaration.grammar import key
 from ...errors import NotAFloat, ReplyError
 from ...resp.numbers import parse_float, parse_int_or
-from ...values.vector_codes import singles
-from ..declaration.flags import CHANGE
-from ..declaration.grammar import key
+from .codes import singles
 
 if TYPE_CHECKING:
-    from ...values.vector_codes import Singles
+    from .codes import Singles
 
 #: Redis knows no more of how its modules use keys.
 KEY: Final = key("key", CHANGE)

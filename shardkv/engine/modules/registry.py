@@ -1,0 +1,89 @@
+"""The modules that one engine has loaded."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from ...commands.declaration.table import CommandTable
+from ...config import Config
+from ...config.quoting import to_bytes
+from ...errors import ReplyError
+from ...module import Module
+from ...values.stored import CORE_TYPES
+from .resolver import ModuleError, anchored, built_in, forget, resolve
+from .tables import parse_arguments, tables_with
+
+
+class Modules:
+    """``use`` is called with the command table before it replaces the current one, and may raise ModuleError."""
+
+    __slots__ = ("_config", "_paths", "_use", "tables")
+
+    def __init__(self, config: Config, use: Callable[[CommandTable], None]) -> None:
+        self._config = config
+        self._use = use
+        #: the modules that are not built in, with the names that they were loaded by
+        self._paths = {module: name for name, *_ in config.loadmodule if (module := resolve(name)) not in built_in()}
+        self.tables = tables_with(*self._paths)
+        config.become(self.tables.config)
+
+    def listing(self) -> list[dict[bytes, Any]]:
+        """The modules as MODULE LIST and HELLO show them."""
+        return [
+            {
+                b"name": name.encode(),
+                b"ver": module.version_number,
+                b"path": to_bytes(self._paths.get(module, "")),
+                b"args": [],
+            }
+            for name, module in self.tables.modules.items()
+        ]
+
+    def has_type(self, name: str) -> bool:
+        """Whether TYPE can reply with this name, given in lower case."""
+        return name in CORE_TYPES or name in map(str.lower, self.tables.types)
+
+    def load(self, name: str, arguments: Sequence[str]) -> str:
+        """MODULE LOAD. Returns the module's name. Raises ReplyError, and then nothing has changed."""
+        path = anchored(name)
+        try:
+            module = resolve(path)
+            self.add(module, path, arguments)
+        except ModuleError as error:
+            if path not in self._paths.values():
+                forget(path)
+            raise ReplyError(f"ERR Error loading the extension. '{name}': {error}") from None
+        return module.name
+
+    def add(self, module: Module, path: str = "", arguments: Sequence[str] = ()) -> None:
+        """Load a module that is imported already. Raises ModuleError."""
+        if module.name in self.tables.modules:
+            raise ModuleError(f"a module named '{module.name}' is loaded already")
+        options = parse_arguments(module, arguments)
+        self._switch(self._paths | {module: path})
+        for option, value in options.items():
+            self._config.assign(option, value)
+
+    def unload(self, name: str) -> None:
+        """MODULE UNLOAD. Raises ReplyError."""
+        module = self.tables.modules.get(name)
+        try:
+            if module is None:
+                raise ModuleError("no such module with that name")
+            if module.types or module.services:
+                raise ModuleError("the module exports one or more module-side data types, can't unload")
+            if module not in self._paths:
+                raise ModuleError("the module is built in")
+            path = self._paths[module]
+            self._switch({other: path for other, path in self._paths.items() if other is not module})
+        except ModuleError as error:
+            raise ReplyError(f"ERR Error unloading module: {error}") from None
+        forget(path)
+
+    def _switch(self, paths: dict[Module, str]) -> None:
+        tables = tables_with(*paths)
+        self._use(tables.commands)
+        self._paths, self.tables = paths, tables
+        self._config.become(tables.config)
+        self._config.assign(Config.loadmodule, tuple((path,) for path in paths.values() if path))

@@ -1,0 +1,93 @@
+"""What a set of modules adds to an engine: commands, types, services and options."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+from typing import Any
+
+from ...commands.declaration.spec import TABLE, Command
+from ...commands.declaration.table import CommandTable
+from ...config import Config, ConfigFault
+from ...config.kinds import BadValue
+from ...config.schema import Line, Option
+from ...module import Module, Service, Value
+from .resolver import ModuleError, anchored, built_in, resolve
+from .shards import SHARD
+
+
+class Tables:
+    """The tables for these modules. Raises ModuleError if two of them use the same name for anything."""
+
+    def __init__(self, modules: tuple[Module, ...]) -> None:
+        self.modules: dict[str, Module] = {}
+        self.types: dict[str, type[Value]] = {}
+        self.services: dict[str, type[Service]] = {}
+        commands: dict[str, Command] = {**TABLE, SHARD.name: SHARD}
+        options = dict(Config.names)
+        for module in modules:
+            _add(self.modules, "module", [(module.name, module)])
+            _add(commands, "command", module.commands.items())
+            _add(self.types, "type", ((kind.type_name, kind) for kind in module.types))
+            _add(self.services, "service", ((kind.type_name, kind) for kind in module.services))
+            _add(options, "option", module.options.names.items() if module.options else ())
+        self.commands = CommandTable(commands)
+        bases = dict.fromkeys(module.options for module in modules if module.options)
+        self.config: type[Config] = type(
+            "Config", (Config, *bases), {"module_types": self.types, "opaque_types": False}
+        )
+
+
+def _add(table: dict[str, Any], what: str, entries: Iterable[tuple[str, Any]]) -> None:
+    for name, entry in entries:
+        if table.setdefault(name, entry) is not entry:
+            raise ModuleError(f"a {what} named '{name}' exists already")
+
+
+@lru_cache(maxsize=32)
+def tables_with(*modules: Module) -> Tables:
+    """The tables for the built-in modules and these. Raises ModuleError."""
+    return Tables((*built_in(), *modules))
+
+
+def tables_of(config: Config) -> Tables:
+    """The tables for the modules that a configuration names. Raises ModuleError."""
+    return tables_with(*(resolve(name) for name, *_ in config.loadmodule))
+
+
+def load_config(lines: Sequence[Line] = ()) -> Config:
+    """The configuration of a node: the modules that ``lines`` name are imported first, since they bring options.
+    Raises ConfigFault."""
+    modules: list[Module] = []
+    arguments: dict[Option[Any], Any] = {}
+    for line in lines:
+        if line.words[0].lower() == "loadmodule" and len(line.words) > 1:
+            try:
+                modules.append(resolve(anchored(line.words[1])))
+                tables_with(*modules)
+                arguments |= parse_arguments(modules[-1], line.words[2:])
+            except ModuleError as error:
+                raise ConfigFault(line.source, line.number, line.text, f"cannot load the module: {error}") from None
+    config = tables_with(*modules).config()
+    for option, value in arguments.items():
+        config.assign(option, value)
+    config.load(lines)
+    config.assign(Config.loadmodule, tuple((anchored(name),) for name, *_ in config.loadmodule))
+    return config
+
+
+def parse_arguments(module: Module, words: Sequence[str]) -> dict[Option[Any], Any]:
+    """The arguments of a module are pairs of one of its options and a value. Raises ModuleError."""
+    known = module.options.names if module.options else {}
+    parsed: dict[Option[Any], Any] = {}
+    for at in range(0, len(words), 2):
+        option = known.get(words[at].lower())
+        if option is None:
+            raise ModuleError(f"it has no option '{words[at]}'")
+        if at + 1 == len(words):
+            raise ModuleError(f"its option '{option.name}' needs a value")
+        try:
+            parsed[option] = option.parse(words[at + 1].split(" ") if option.kind.many else [words[at + 1]])
+        except BadValue as bad:
+            raise ModuleError(f"its option '{option.name}' is invalid: {bad.reason}") from None
+    return parsed

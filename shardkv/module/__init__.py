@@ -1,0 +1,45 @@
+"""Commands and data types in Python: everything that a module imports. The manual is docs/modules.md.
+
+The names in ``__all__`` keep their meaning within a major version of shardkv.
+"""
+
+from ..commands.context.context import Context
+from ..commands.declaration.flags import Flags
+from ..config.kinds import Flag, Integer, Text
+from ..config.schema import Option, Table
+from ..errors import ReplyError, WrongType
+from ..persist.rdb.module_codec import Reader, Writer
+from ..resp.replies import OK, Simple
+from ..values.corruption import Malformed
+from .declaration import Module
+from .keyspace import Keyspace
+from .service import Service
+from .signature import Between, Changes, Reads
+from .steps import AskShards, Steps
+from .value import Value
+
+__all__ = [
+    "OK",
+    "AskShards",
+    "Between",
+    "Changes",
+    "Context",
+    "Flag",
+    "Flags",
+    "Integer",
+    "Keyspace",
+    "Malformed",
+    "Module",
+    "Option",
+    "Reader",
+    "Reads",
+    "ReplyError",
+    "Service",
+    "Simple",
+    "Steps",
+    "Table",
+    "Text",
+    "Value",
+    "Writer",
+    "WrongType",
+]

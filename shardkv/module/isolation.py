@@ -1,0 +1,141 @@
+"""Keeps a fault in a module's command from reaching other clients, the AOF and replicas.
+
+A command that raises may have changed values halfway, and running it again on a replica need not fail at the same
+point. So the request is not propagated: each key that it could have changed is sent as it is now.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from traceback import format_exception
+from typing import Any, Final, TypeAlias
+
+from ..commands.context.context import Context
+from ..commands.declaration.flags import KeyUse
+from ..errors import ReplyError
+from ..persist.rdb.payload import dump
+from ..resp.encoder import encode
+from ..resp.numbers import INT64_MAX, INT64_MIN
+from ..resp.replies import NO_REPLY, BigNumber, SetReply, Simple
+from .value import Value
+
+Run: TypeAlias = Callable[[Context, list[bytes]], Any]
+
+#: What a module's code may raise without ending the node.
+FAULTS: Final = (Exception, SystemExit)
+_READY: Final = frozenset({bytes, bool, float, type(None), Simple})
+
+
+def isolated(run: Run) -> Run:
+    """``run`` with Python errors turned into error replies. Built-in types, which the laws cover, need no more."""
+
+    def call(ctx: Context, words: list[bytes]) -> Any:
+        try:
+            return run(ctx, words)
+        except ReplyError:
+            raise
+        except FAULTS as error:
+            raise _failed(ctx, error, ()) from None
+
+    return call
+
+
+def supervised(run: Run) -> Run:
+    """The same for third-party code, whose reply, stored values and propagation are checked as well."""
+
+    def call(ctx: Context, words: list[bytes]) -> Any:
+        opened: dict[bytes, bool] = {}
+        outer, ctx.opened = ctx.opened, opened
+        try:
+            reply = _checked_reply(run(ctx, words))
+        except ReplyError:
+            _settle(ctx, opened, failed=True)
+            raise
+        except FAULTS as error:
+            raise _failed(ctx, error, opened) from None
+        else:
+            _settle(ctx, opened, failed=isinstance(reply, ReplyError))
+        finally:
+            ctx.opened = outer
+        if reply is NO_REPLY and (blocked := ctx.session.blocked) is not None and blocked.keys:
+            attempt = blocked.attempt
+            retry = supervised(lambda ctx, words: attempt(ctx))
+            blocked.attempt = lambda ctx: retry(ctx, words)
+        return reply
+
+    return call
+
+
+def log_fault(log: Callable[[str, str], None], what: str, error: BaseException) -> None:
+    """Write the traceback of a module's error to the log."""
+    log("warning", f"{what} failed:")
+    for line in "".join(format_exception(error)).splitlines():
+        log("warning", line)
+
+
+def _failed(ctx: Context, error: BaseException, opened: Iterable[bytes]) -> ReplyError:
+    command, words = ctx.command, ctx.words
+    log_fault(ctx.log, f"The command '{command.name}' of the module '{command.module}'", error)
+    if command.is_write:
+        declared = (words[at] for at, use in command.keys_with_use(words) if KeyUse.RO not in use)
+        _propagate_values(ctx, (*declared, *opened))
+    return ReplyError(f"ERR '{command.name}' failed with {type(error).__name__}: {error} (see the server log)")
+
+
+def _settle(ctx: Context, opened: dict[bytes, bool], *, failed: bool) -> None:
+    """Propagate what the command changed but did not announce with ``touch``, or cannot be replayed."""
+    if not opened:
+        return
+    for key, untouched in opened.items():
+        if untouched:
+            ctx.touch(key, None)
+    # Once a nested call has been propagated the request itself is not, although it changed keys directly.
+    if ctx.dirty and (failed or ctx.effects == []):
+        _propagate_values(ctx, opened)
+
+
+def _propagate_values(ctx: Context, keys: Iterable[bytes]) -> None:
+    """Propagate the current values of these keys instead of the request."""
+    ctx.opened = None
+    ctx.effects = ctx.effects or []
+    for key in dict.fromkeys(keys):
+        payload = _payload(ctx, key)
+        if payload is None:
+            ctx.replicate(b"DEL", key)
+        else:
+            ctx.replicate(b"RESTORE", key, b"%d" % (ctx.db.expiry(key) or 0), payload, b"REPLACE", b"ABSTTL")
+        ctx.touch(key, None)
+
+
+def _payload(ctx: Context, key: bytes) -> bytes | None:
+    """The serialized value of a key. One that cannot be saved and loaded any more would spoil every snapshot, and is
+    deleted."""
+    value = ctx.peek(key)
+    if value is None:
+        return None
+    try:
+        if isinstance(value, Value):
+            Value.copy(value)
+        return dump(value, ctx.host.config, key, whole=True)
+    except FAULTS as error:
+        ctx.log("warning", f"The key {key[:64]!r} is deleted: the failed command left it unusable ({error!r})")
+        ctx.delete(key)
+        return None
+
+
+def _checked_reply(reply: Any) -> Any:
+    """A reply in the types that the encoder takes. Raises TypeError for what cannot be sent."""
+    if type(reply) in _READY:
+        return reply
+    if isinstance(reply, int):
+        return int(reply) if INT64_MIN <= reply <= INT64_MAX else BigNumber(b"%d" % reply)
+    if isinstance(reply, str):
+        return reply.encode("utf-8", "surrogateescape")
+    if isinstance(reply, list | tuple | Iterator):
+        return list(map(_checked_reply, reply))
+    if isinstance(reply, Mapping):
+        return {_checked_reply(name): _checked_reply(value) for name, value in reply.items()}
+    if isinstance(reply, Set):
+        return SetReply(list(map(_checked_reply, reply)))
+    encode(reply, resp3=True)
+    return reply

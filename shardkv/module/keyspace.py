@@ -1,0 +1,112 @@
+"""A service's access to the node."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from typing import Any, Final, TypeVar, cast
+
+from ..commands.context.host import Host
+from ..config.schema import Table
+from ..keyspace.slots import key_slot
+
+T = TypeVar("T", bound=Table)
+
+#: ``scan`` returns about this many keys at a time.
+_SCAN_COUNT: Final = 32
+
+
+class Keyspace:
+    """Lets one service read keys without side effects, follow their changes and work in the background."""
+
+    __slots__ = ("_host", "jobs", "prefixes", "types")
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self.prefixes: tuple[bytes, ...] = ()
+        self.types: frozenset[type] = frozenset()
+        self.jobs: deque[Iterator[object]] = deque()
+
+    # ---- following changes
+
+    def follow(self, prefixes: Iterable[bytes]) -> None:
+        """Report every change of keys with one of these prefixes to ``Service.changed``. Replaces earlier prefixes."""
+        self.prefixes = tuple(dict.fromkeys(prefixes))
+        self._host.services.configure_feed()
+
+    def follow_type(self, kind: type) -> None:
+        """Report the keys at which a value of this type is stored. Changes in place and deletions are not reported."""
+        self.types |= {kind}
+        self._host.services.configure_feed()
+
+    # ---- reading
+
+    def databases(self) -> list[int]:
+        """The numbers of the databases that hold keys."""
+        return [database.index for database in self._host.databases if database is not None and database.size]
+
+    def get(self, db: int, key: bytes) -> Any:
+        """The stored value, even if it has expired, or None."""
+        database = self._host.databases[db]
+        return None if database is None else database.values[key_slot(key)].get(key)
+
+    def visible(self, db: int, key: bytes) -> bool:
+        """Whether clients can see a stored key: it has not expired, and its slot is not another shard's."""
+        database, slot = self._host.databases[db], key_slot(key)
+        return database is not None and slot not in database.hidden and not database.expired(key, slot)
+
+    def all_visible(self, db: int) -> bool:
+        """Whether ``visible`` is certain to hold for every stored key."""
+        database = self._host.databases[db]
+        return database is None or not (database.hidden or database.expiring)
+
+    def size(self, db: int) -> int:
+        """The number of stored keys."""
+        database = self._host.databases[db]
+        return 0 if database is None else database.size
+
+    def scan(self, db: int) -> Iterator[list[bytes]]:
+        """All stored keys in small batches, with the guarantees of SCAN if keys change in between."""
+        database, cursor = self._host.databases[db], 0
+        while database is not None:
+            cursor, keys = database.scan(cursor, _SCAN_COUNT, with_hidden=True)
+            yield keys
+            if not cursor:
+                return
+
+    # ---- the node
+
+    def run_in_background(self, job: Iterator[object]) -> None:
+        """Run a generator between requests. It has to yield about twice a millisecond, and to end."""
+        self.jobs.append(job)
+        self._host.services.wake()
+
+    def call(self, words: list[bytes], db: int = 0) -> Any:
+        """Run a request as the node itself, from ``Service.tick``; writes are propagated. Returns the reply. On a
+        replica, or while writes are paused, nothing is run and None is returned."""
+        host = self._host
+        if host.expiring.suspended:
+            return None
+        return host.apart(host.databases.open(db), words, lambda ctx: host.run_inside(words))
+
+    @property
+    def now(self) -> int:
+        """The time in Unix milliseconds."""
+        return self._host.now
+
+    def stopwatch(self) -> float:
+        """Seconds on a monotonic clock."""
+        return self._host.stopwatch()
+
+    @property
+    def memory_is_short(self) -> bool:
+        """Whether ``maxmemory`` is reached and nothing can be evicted."""
+        return not self._host.memory.has_room(0)
+
+    def options(self, table: type[T]) -> T:
+        """The current values of a module's options."""
+        return cast("T", self._host.config)
+
+    def log(self, level: str, text: str) -> None:
+        """Write a line to the log; ``level`` is debug, verbose, notice or warning."""
+        self._host.world.log(level, text)

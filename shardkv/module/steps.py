@@ -1,0 +1,20 @@
+"""Commands that take long or need other shards are generators, run by ``Context.run_steps``."""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Sequence
+from typing import Any, TypeAlias
+
+
+class AskShards:
+    """Yield this to send a request to the primary of every shard; the ``yield`` returns the list of replies. An error
+    of any shard is raised there. A node that holds all slots runs the request itself."""
+
+    __slots__ = ("words",)
+
+    def __init__(self, words: Sequence[bytes]) -> None:
+        self.words = list(words)
+
+
+#: A bare ``yield`` lets other clients be served. The generator returns the reply.
+Steps: TypeAlias = Generator[AskShards | None, Any, Any]

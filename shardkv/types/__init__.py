@@ -1,0 +1,7 @@
+"""The built-in modules. Each is a folder here that is written against ``shardkv.module``, and one line below."""
+
+from typing import Final
+
+BUILT_IN: Final[tuple[str, ...]] = (
+    "vectors",  # V*
+)
