@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from importlib import import_module
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final
+
+from ...types import BUILT_IN
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -39,6 +42,10 @@ def make_lane(engine: Engine, host: Any, stopwatch: Callable[[], float] | None =
     lane = Lane(engine, host, stopwatch)
     for name in PATHS:
         import_module(f".{name}", __package__).install(lane)
+    for name in BUILT_IN:
+        paths = f"...types.{name}.lane"  # a built-in module may bring paths of its own
+        if find_spec(paths, __package__) is not None:
+            import_module(paths, __package__).install(lane)
     engine.lane = lane
     return lane
 
