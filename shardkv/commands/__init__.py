@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from .arrays import aggregating, searching, writing
+from .arrays import reading as array_reading
 from .clients import client, client_abilities, connection, listing, monitor, pubsub, tracking, transactions
 from .cluster import cluster, cluster_scan, slot_migration, slot_stats
 from .hashes import expiry as hash_expiry
-from .hashes import extended, hashes
+from .hashes import extended, hashes, importing
 from .keys import dump, keys, migrate, object, scan, sort
 from .keys import expiry as key_expiry
+from .lists import batch_moves, lists, moves
 from .lists import blocking as list_blocking
-from .lists import lists, moves
 from .scripting import functions, scripts
 from .server import (
     acl,
@@ -28,7 +30,7 @@ from .server import (
     snapshots,
 )
 from .sets import algebra as set_algebra
-from .sets import sets
+from .sets import counting, sets
 from .streams import claims, deleting, groups, idempotence, info, pending, reading, releasing, streams
 from .strings import bitfields, bitmaps, bounded_counters, conditional, counters, hyperloglog, lcs, strings
 from .zsets import algebra as zset_algebra

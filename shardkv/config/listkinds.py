@@ -137,22 +137,21 @@ class PrimaryAddress(Kind[Endpoint | None]):
 
 
 class EventClasses(Kind[str]):
-    """Letters of keyspace event classes, kept in Redis's order; ``A`` stands for all but key misses and new keys."""
+    """Letters of keyspace event classes, kept in Redis's order; ``A`` stands for all classes but m, n, o and c."""
 
-    label = "letters of Ag$lshzxeKEtmdn"
+    _LETTERS = "Ag$lshzxeKEtmdnocaSTIV"
+    _ALL = "g$lshzxetda"
 
-    _ALL = "g$lshzxetd"
+    label = f"letters of {_LETTERS}"
 
     def parse(self, words: Sequence[str]) -> str:
-        given = words[0].replace("A", self._ALL)
-        if not set(given) <= set("g$lshzxeKEtmdn"):
-            raise BadValue("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
-        kept = "".join(letter for letter in self._ALL + "nKEm" if letter in given)
-        if kept.startswith(self._ALL):
-            # Redis forgets the n of new keys here, and so loses it at CONFIG REWRITE; it goes behind the others.
-            rest = kept.removeprefix(self._ALL)
-            return "A" + rest.removeprefix("n") + ("n" if rest.startswith("n") else "")
-        return kept
+        given = set(words[0].replace("A", self._ALL))
+        if not given <= set(self._LETTERS):
+            raise BadValue(f"Invalid event class character. Use '{self._LETTERS}'.")
+        if given >= set(self._ALL):
+            # Redis omits n, o and c here, and so loses them at CONFIG REWRITE; they go behind the others.
+            return "A" + "".join(letter for letter in "KEmSTIVnoc" if letter in given)
+        return "".join(letter for letter in self._ALL + "nocKEmSTIV" if letter in given)
 
     def render(self, value: str) -> str:
         return value

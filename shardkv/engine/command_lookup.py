@@ -68,6 +68,8 @@ class Names:
         container = self.commands.get(words[0].lower())
         if container is not None:
             return ReplyError(f"ERR unknown subcommand '{_shown(words[1])}'. Try {container.name.upper()} HELP.")
+        if len(words) == 1:
+            return ReplyError(f"ERR unknown command '{_shown(words[0])}'")
         told = ""
         for word in words[1:]:
             if len(told) >= TOLD_MAX:

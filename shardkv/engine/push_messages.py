@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 from ..commands.context.session import NAME_BYTES, Session
 from ..commands.declaration.flags import Flags
 from ..pubsub.channels import Channels, Way
+from ..pubsub.field_events import field_messages
 from ..pubsub.notify import Wanted, event_channel, key_channel, wanted
 from ..pubsub.tracking import InvalidationTable
 from ..resp.encoder import encode
@@ -111,6 +112,12 @@ class Messages:
             self.publish(key_channel(database, key), event.encode())
         if asked.by_event:
             self.publish(event_channel(database, event), key)
+
+    def notice_fields(self, database: int, key: bytes, event: str, fields: Sequence[bytes]) -> None:
+        """Publish which fields of a hash an event was about, if that is asked for."""
+        if self.wanted is not None and event in self.wanted.events and self.channels:
+            for message in field_messages(self._config.notify_keyspace_events, database, key, event.encode(), fields):
+                self.publish(*message)
 
     # ---- caches
 

@@ -1,8 +1,9 @@
 """Keyspace events: to which class each belongs, and which of them ``notify-keyspace-events`` asks for.
 
 A class is a letter, as in the option: ``g`` generic, ``$`` strings, ``l`` lists, ``s`` sets, ``h`` hashes, ``z`` sorted
-sets, ``t`` streams, ``x`` expired, ``e`` evicted, ``d`` modules, ``m`` misses, ``n`` new keys. ``A`` is all of them but
-the last two. ``K`` publishes by key, ``E`` by event.
+sets, ``t`` streams, ``a`` arrays, ``x`` expired, ``e`` evicted, ``d`` modules, ``m`` misses, ``n`` new keys, ``o``
+overwritten keys, ``c`` changed types. ``A`` is all of them but the last four. ``K`` publishes by key, ``E`` by event;
+for ``S``, ``T``, ``I`` and ``V`` see ``field_events``.
 """
 
 from __future__ import annotations
@@ -28,6 +29,8 @@ _EVENTS: Final = {
     "e": "evicted",
     "m": "keymiss",
     "n": "new",
+    "o": "overwritten",
+    "c": "type_changed",
 }
 
 CLASS_OF: Final[dict[str, str]] = {event: letter for letter, events in _EVENTS.items() for event in events.split()}
@@ -53,7 +56,7 @@ def wanted(letters: str) -> Wanted | None:
     by_key, by_event = "K" in letters, "E" in letters
     classes = letters.replace("A", ALL)
     events = frozenset(event for event, letter in CLASS_OF.items() if letter in classes)
-    if not (events or "d" in classes) or not (by_key or by_event):
+    if not (events or "d" in classes) or not any(letter in letters for letter in "KESTIV"):
         return None
     return Wanted(events, by_key, by_event, "d" in classes)
 

@@ -98,6 +98,10 @@ CHANGED.update(
             ("request_policy:all_nodes,response_policy:all_succeeded", _TIPS),
         ),
         ("latency|reset", "tips"): ("request_policy:all_nodes,response_policy:agg_sum", _TIPS),
+        **{
+            (name, "syntax"): (ROWS[name]["syntax"].replace("MAX]", "MAX|COUNT]"), "8.8 counts")
+            for name in ("zunion", "zinter", "zunionstore", "zinterstore")
+        },
         ("msetnx", "tips"): ("", _TIPS),
         ("randomkey", "tips"): ("request_policy:all_shards,response_policy:special,nondeterministic_output", _TIPS),
         ("scan", "tips"): ("nondeterministic_output,request_policy:special,response_policy:special", _TIPS),
@@ -188,6 +192,7 @@ def test_a_command_that_came_later_is_declared_as_there(name: str) -> None:
 def test_commands_that_redis_7_0_has_not_came_with_a_later_version() -> None:
     assert SERVER_COMMANDS.keys() - ROWS.keys() - LATER.keys() == {
         "commandlog",  # there are rows for its parts only
+        "himport|help",  # every container has one here
     }
 
 

@@ -27,7 +27,7 @@ CHANGES = [
     "client-output-buffer-limit=master 0 0 0", "client-output-buffer-limit=replica 1mb 2 a",
     "client-output-buffer-limit=replica 1mb x 3", "client-output-buffer-limit=replica 1mb 2k -3",
     "client-output-buffer-limit=replica 1mb 2k 3 Normal 0 0 1", "client-output-buffer-limit=normal -1 2 3",
-    "notify-keyspace-events=q", "notify-keyspace-events=KEA", "notify-keyspace-events=Kg$lshzxetdm",
+    "notify-keyspace-events=KEA", "notify-keyspace-events=Kg$lshzxetm",  # what 8.8 changed: test_redis88_recording.py
     "notify-keyspace-events=Ed", "notify-keyspace-events=nKmd", "notify-keyspace-events=",
     "oom-score-adj-values=1 2", "oom-score-adj-values=1 2 a", "oom-score-adj-values=1 2 3000",
     "oom-score-adj-values=0 5 2", "latency-tracking-info-percentiles=50 a", "latency-tracking-info-percentiles=50 101",

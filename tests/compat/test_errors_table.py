@@ -57,6 +57,12 @@ ELSEWHERE: Final[dict[str, str]] = {
 WORDS: Final[dict[str, list[str]]] = {"CLIENT SETNAME a b": ["CLIENT", "SETNAME", "a b"]}
 #: Rows that a later version or we ourselves answer differently, with why.
 CHANGED: Final[dict[str, tuple[str, str]]] = {
+    "nosuchcmd": ("ERR unknown command 'nosuchcmd'", "8.8 mentions no arguments where there are none"),
+    "CONFIG SET notify-keyspace-events Q": (
+        "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class "
+        "character. Use 'Ag$lshzxeKEtmdnocaSTIV'.",
+        "8.8 has more letters",
+    ),
     "LOLWUT abc": ("no error: b", "art of our own"),
     "COMMAND GETKEYS get": ("ERR Invalid number of arguments specified for command", "8.0 looks at the command"),
     "COMMAND GETKEYS ping": ("ERR The command has no key arguments", "8.0 looks at the command"),

@@ -21,6 +21,7 @@ from .machine.newer import NEWER
 from .machine.older import OLDER
 from .machine.pools import MOMENT
 from .machine.replies import leaves
+from .machine.since_8_8 import SINCE_8_8
 from .machine.valkey import FIELD_TIMES
 
 
@@ -95,6 +96,7 @@ CHANGES: Final[Mapping[Version, tuple[Difference, ...]]] = {
         ),
         Difference("DUMP", "the version of the format is later", _dumped),
     ),
+    (8, 8): SINCE_8_8,
 }
 BEFORE: Final[Mapping[Version, tuple[Difference, ...]]] = {(8, 0): OLDER, (8, 8): BEFORE_8_8}
 

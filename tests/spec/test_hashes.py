@@ -236,7 +236,7 @@ def test_hpersist_takes_the_time_away(kv: EngineClient) -> None:
         (("HSETEX", "h", "EX", 1, "KEEPTTL", "FIELDS", 1, "a", 1),
          "Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified"),
         (("HSETEX", "h", "FXX", "FNX", "FIELDS", 1, "a", 1), "Only one of FXX or FNX arguments can be specified"),
-        (("HSETEX", "h", "FIELDS", 2, "a", 1), "wrong number of arguments for 'hsetex' command"),
+        (("HSETEX", "h", "FIELDS", 2, "a", 1), "wrong number of arguments"),
         (("HSETEX", "h", "WHAT", "FIELDS", 1, "a", 1), "unknown argument: WHAT"),
     ],
 )  # fmt: skip

@@ -254,7 +254,7 @@ def test_an_onlooker_sees_each_request_as_it_is_carried_out(kv: EngineClient) ->
     kv("SET", "a", 'say "x"\n\xff')
     kv("MULTI")
     kv("GET", "a")
-    with refused("ERR unknown command 'NOSUCH', with args beginning with: "):
+    with refused("ERR unknown command 'NOSUCH'"):
         kv("NOSUCH")
     kv("CONFIG", "GET", "port")
     with refused("EXECABORT Transaction discarded because of previous errors."):

@@ -43,10 +43,10 @@ def test_every_event_in_the_source_has_a_class() -> None:
 
 def test_a_stands_for_all_classes_but_misses_and_new_keys() -> None:
     every = set(CLASS_OF.values())
-    assert every - set(ALL) == {"m", "n"}
+    assert every - set(ALL) == set("mnoc")
     asked = wanted("AE")
     assert asked is not None
-    assert asked.events == {event for event, letter in CLASS_OF.items() if letter not in "mn"}
+    assert asked.events == {event for event, letter in CLASS_OF.items() if letter not in "mnoc"}
 
 
 def test_what_could_reach_nobody_is_not_wanted() -> None:

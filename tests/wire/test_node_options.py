@@ -107,7 +107,7 @@ def test_rewrite_keeps_what_people_wrote(tmp_path: Path) -> None:
         "rename-command OBJECT THING\n"
     )
     with FileNode(port=port, dir=str(tmp_path)) as node, node.client() as client:
-        assert client("FLUSHALL") == Refusal("ERR unknown command 'FLUSHALL', with args beginning with: ")
+        assert client("FLUSHALL") == Refusal("ERR unknown command 'FLUSHALL'")
         assert client("THING", "ENCODING", "none") is None
         client.must("CONFIG", "SET", "maxclients", 88, "save", "", "hz", 20)
         client.must("CONFIG", "REWRITE")

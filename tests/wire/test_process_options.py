@@ -183,7 +183,7 @@ def test_renamed_commands_are_known_by_their_new_names_only(tmp_path: Path) -> N
         for words in (("CONFIG", "GET", "*"), ("GET", "a"), ("ACL", "WHOAMI")):
             refused = client(*words)
             assert isinstance(refused, Refusal)
-            assert refused.text.startswith(f"ERR unknown command '{words[0]}', with args beginning with: ")
+            assert refused.text.startswith(f"ERR unknown command '{words[0]}'")
         client.must("SET", "a", 1)
         assert client("FETCH", "a") == client("fetch", "a") == b"1"
         assert client("DOOR", "WHOAMI") == b"default"

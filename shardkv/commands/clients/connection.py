@@ -207,6 +207,7 @@ def reset(ctx: Context) -> Simple:
         raise ReplyError("ERR can only reset normal client connections")
     ctx.host.transactions.end(session)
     session.db = ctx.db = ctx.database(0)
+    session.fieldsets, session.fieldsets_bytes = {}, 0
     ctx.host.forget_messages(session)
     ctx.host.hide_requests(session)
     _forget(session)

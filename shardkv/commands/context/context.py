@@ -18,6 +18,7 @@ from ...keyspace.slots import key_slot
 from ...resp.numbers import INT64_MAX, INT64_MIN
 from ...resp.replies import NO_REPLY
 from ...values.hashes import HashValue
+from ...values.stored import type_name
 from ..declaration.flags import Flags
 from ..declaration.spec import Command
 from .host import Host
@@ -202,7 +203,17 @@ class Context:
                 self.host.expiring.expire(db, key)  # what has expired goes as expired, not as overwritten
             if not keep_ttl:
                 db.expire_at(key, None)
+        if self.host.attentive:
+            self.overwritten(key, db.values[slot].get(key), value)
         self._put(slot, key, value)
+
+    def overwritten(self, key: bytes, old: Value | None, new: Value) -> None:
+        """Publish the events ``overwritten`` and ``type_changed``, if there was an old value."""
+        letters = self.host.config.notify_keyspace_events
+        if old is not None and ("o" in letters or "c" in letters):
+            self.host.notice(self.db, key, "overwritten")
+            if type(old) is not type(new) and type_name(old) != type_name(new):
+                self.host.notice(self.db, key, "type_changed")
 
     def supersede(self, key: bytes, value: Value, event: str, changes: int = 1) -> None:
         """Store a value in place of whatever is there, and touch the key. Who waits for one that held something of

@@ -289,6 +289,9 @@ class MessagePort(Protocol):
     def publish(self, channel: bytes, payload: bytes, *, sharded: bool = False) -> int:
         """Send a message to the subscribers on this node; how many there were."""
 
+    def notice_fields(self, database: int, key: bytes, event: str, fields: Sequence[bytes]) -> None:
+        """Publish which fields of a hash an event was about, if that is asked for."""
+
     def bound_tracking(self) -> None:
         """Forget the keys that are remembered for caches beyond the limit."""
 

@@ -120,6 +120,9 @@ class Session:
     last_command: str = "NULL"
     commands: int = 0
     query_pending: int = 0
+    # ---- HIMPORT
+    fieldsets: dict[bytes, tuple[bytes, ...]] = field(default_factory=dict)
+    fieldsets_bytes: int = 0
 
     @property
     def subscribed(self) -> int:
@@ -129,7 +132,7 @@ class Session:
     @property
     def names_bytes(self) -> int:
         """The memory for the names that it watches, listens to or has invalidations for; 0 for a few."""
-        size = self.watched_bytes + self.subscribed_bytes
+        size = self.watched_bytes + self.subscribed_bytes + self.fieldsets_bytes
         tracking = self.tracking
         if tracking is not None:
             size += NAME_BYTES * len(tracking.prefixes) + tracking.prefixes_bytes

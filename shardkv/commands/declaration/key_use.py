@@ -18,7 +18,13 @@ def _of_set(words: list[bytes]) -> KeyUse:
     """SET reads the key only with GET."""
     if any(word.upper() == b"GET" for word in words[3:]):
         return CHANGE
-    return KeyUse.OW | KeyUse.UPDATE
+    compares = any(word.upper() in (b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE") for word in words[3:])
+    return (KeyUse.RW if compares else KeyUse.OW) | KeyUse.UPDATE
+
+
+def _of_delex(words: list[bytes]) -> KeyUse:
+    """DELEX looks at the value only with a condition."""
+    return (KeyUse.RW if len(words) > 2 else KeyUse.RM) | KeyUse.DELETE
 
 
 def _of_bitfield(words: list[bytes]) -> KeyUse:
@@ -35,7 +41,7 @@ def _of_bitfield(words: list[bytes]) -> KeyUse:
     return READ
 
 
-_NARROW: Final[dict[str, Narrow]] = {"set": _of_set, "bitfield": _of_bitfield}
+_NARROW: Final[dict[str, Narrow]] = {"set": _of_set, "delex": _of_delex, "bitfield": _of_bitfield}
 
 
 def depends_on_options(command: Command) -> bool:

@@ -96,6 +96,7 @@ def announce(host: Host, db: Database, name: bytes, held: HashValue, gone: Seque
     host.expiring.count_fields(len(gone))
     if host.attentive:
         host.attend(db, name, "hexpired")
+        host.messages.notice_fields(db.index, name, "hexpired", gone)
         if emptied:
             host.attend(db, name, "del")
     host.propagation.add(db, [b"HDEL", name, *gone])
@@ -145,3 +146,10 @@ def forget_if_empty(ctx: Context, name: bytes, held: HashValue) -> None:
     if not len(held):
         ctx.db.remove(name)
         ctx.touch(name, "del", 0)
+
+
+def touch_fields(ctx: Context, name: bytes, event: str, fields: Sequence[bytes]) -> None:
+    """Touch a hash of which these fields have changed."""
+    ctx.touch(name, event, len(fields))
+    if ctx.host.attentive:
+        ctx.host.messages.notice_fields(ctx.db.index, name, event, fields)

@@ -6,7 +6,7 @@ already.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from ...errors import ReplyError
@@ -16,7 +16,8 @@ from ..context.context import Context
 from ..declaration.flags import READ, Flags, KeyUse
 from ..declaration.grammar import Arg, block, flag, integer, key, maybe, one_of, unix_time, value
 from ..declaration.spec import command
-from .expired_fields import find_hash, forget_if_empty, note_expiry, without_expired
+from .expired_fields import find_hash, forget_if_empty, note_expiry, touch_fields, without_expired
+from .field_options import read_fields
 
 #: The latest time a field can have, in Unix milliseconds.
 LATEST: Final = (1 << 46) - 1
@@ -55,7 +56,7 @@ def field_time(ctx: Context, word: bytes, *, seconds: bool, relative: bool) -> i
     return base + number
 
 
-def field_names(words: list[bytes], at: int, *, not_positive: str = _NOT_POSITIVE) -> list[bytes]:
+def field_names(words: list[bytes], at: int) -> list[bytes]:
     """The names in ``FIELDS numfields field [field ...]``, from ``at`` to the end of the request. Raises ReplyError."""
     if at >= len(words) or words[at].upper() != b"FIELDS":
         raise ReplyError("ERR Mandatory argument FIELDS is missing or not at the right position")
@@ -64,7 +65,7 @@ def field_names(words: list[bytes], at: int, *, not_positive: str = _NOT_POSITIV
     except ReplyError:
         count = 0
     if count < 1:
-        raise ReplyError(not_positive)
+        raise ReplyError(_NOT_POSITIVE)
     names = words[at + 2 :]
     if count != len(names):
         raise ReplyError("ERR The `numfields` parameter must match the number of arguments")
@@ -147,13 +148,23 @@ def _expire(ctx: Context, words: list[bytes], *, seconds: bool, relative: bool) 
     # The type is judged first; whether a field has expired, when all words are known to be right.
     ctx.find(name, HashValue)
     at = field_time(ctx, words[2], seconds=seconds, relative=relative)
-    condition = words[3].upper()
-    given = condition in _CONDITIONS
-    fields = field_names(words, 4 if given else 3, not_positive=_EXPIRE_NOT_POSITIVE)
+    conditions: set[bytes] = set()
+
+    def take_condition(token: bytes, rest: Iterator[bytes]) -> bool:
+        conditions.add(token)
+        return token in _CONDITIONS
+
+    fields = read_fields(words[3:], take_condition, too_short=_no_field, bad_count=_EXPIRE_NOT_POSITIVE)
+    if len(conditions) > 1:
+        raise ReplyError("ERR Multiple condition flags specified")
     held = find_hash(ctx, name, fields)
     if held is None:
         return [_NO_FIELD] * len(fields)
-    return set_times(ctx, name, held, fields, at, condition if given else b"")
+    return set_times(ctx, name, held, fields, at, *conditions)
+
+
+def _no_field() -> ReplyError:
+    return ReplyError("ERR FIELDS requires at least numfields and one field argument")
 
 
 def set_times(
@@ -182,10 +193,10 @@ def set_times(
     gone = [field for field, answer in zip(fields, answers, strict=True) if answer == _GONE]
     if timed:
         note_expiry(ctx.db, name, held)
-        ctx.touch(name, "hexpire", len(timed))
+        touch_fields(ctx, name, "hexpire", timed)
         ctx.replicate(b"HPEXPIREAT", name, b"%d" % at, b"FIELDS", b"%d" % len(timed), *timed)
     if gone:
-        ctx.touch(name, "hdel", len(gone))
+        touch_fields(ctx, name, "hdel", gone)
         ctx.replicate(b"HDEL", name, *gone)
         forget_if_empty(ctx, name, held)
     return answers
@@ -218,9 +229,9 @@ def hpersist(ctx: Context, words: list[bytes]) -> list[int]:
             answers.append(_NO_FIELD)
         else:
             answers.append(_DONE if held.persist(field) else _NO_TIME)
-    changed = answers.count(_DONE)
+    changed = [field for field, answer in zip(fields, answers, strict=True) if answer == _DONE]
     if changed:
-        ctx.touch(name, "hpersist", changed)
+        touch_fields(ctx, name, "hpersist", changed)
     return answers
 
 

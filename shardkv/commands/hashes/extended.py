@@ -2,27 +2,68 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from ...errors import ReplyError
-from ...resp.numbers import parse_int_or
 from ...values.hashes import HashValue
 from ..context.context import Context
 from ..declaration.flags import Flags, KeyUse
 from ..declaration.grammar import block, flag, integer, key, maybe, one_of, value
 from ..declaration.spec import command
 from ..strings.options import TIMES
-from .expired_fields import find_hash, forget_if_empty, note_expiry
+from .expired_fields import find_hash, forget_if_empty, note_expiry, touch_fields
 from .expiry import FIELDS, field_names, field_time, set_times
+from .field_options import read_fields
 
 _SECONDS: Final = frozenset({b"EX", b"EXAT"})
 _RELATIVE: Final = frozenset({b"EX", b"PX"})
 _WITH_NUMBER: Final = frozenset({b"EX", b"PX", b"EXAT", b"PXAT"})
-_INT_MAX: Final = 2**31 - 1
 
 
-def _time(ctx: Context, token: bytes, word: bytes) -> int:
-    return field_time(ctx, word, seconds=token in _SECONDS, relative=token in _RELATIVE)
+class _Options:
+    """The words of HSETEX (``sets``) or HGETEX, parsed. Raises ReplyError."""
+
+    __slots__ = ("_ctx", "_sets", "at", "expiry", "field_condition", "key_condition", "words")
+
+    def __init__(self, ctx: Context, words: list[bytes], *, sets: bool) -> None:
+        self._ctx = ctx
+        self._sets = sets
+        self.key_condition = b""  #: NX or XX
+        self.field_condition = b""  #: FNX or FXX
+        self.expiry = b""  #: EX, PX, EXAT, PXAT, KEEPTTL or PERSIST
+        self.at: int | None = None
+        #: the fields; for HSETEX each with its value
+        self.words = read_fields(
+            words[2:],
+            self._take,
+            too_short=ctx.command.miscounted,
+            bad_count="ERR invalid number of fields",
+            width=2 if sets else 1,
+        )
+
+    def _take(self, token: bytes, rest: Iterator[bytes]) -> bool:
+        bare = "KEEPTTL" if self._sets else "PERSIST"
+        if token in _WITH_NUMBER or token == bare.encode():
+            self.expiry = _only(self.expiry, token, f"EX, PX, EXAT, PXAT or {bare}")
+        elif self._sets and token in (b"FNX", b"FXX"):
+            self.field_condition = _only(self.field_condition, token, "FXX or FNX")
+        elif self._sets and token in (b"NX", b"XX"):
+            self.key_condition = _only(self.key_condition, token, "XX or NX")
+        else:
+            return False
+        if token in _WITH_NUMBER:
+            word = next(rest, None)
+            if word is None:
+                raise ReplyError("ERR missing expire time")
+            self.at = field_time(self._ctx, word, seconds=token in _SECONDS, relative=token in _RELATIVE)
+        return True
+
+
+def _only(before: bytes, token: bytes, choices: str) -> bytes:
+    if before:
+        raise ReplyError(f"ERR Only one of {choices} arguments can be specified")
+    return token
 
 
 @command(
@@ -52,7 +93,7 @@ def hgetdel(ctx: Context, words: list[bytes]) -> list[bytes | None]:
             deleted.append(field)
         answers.append(text)
     if deleted:
-        ctx.touch(name, "hdel", len(deleted))
+        touch_fields(ctx, name, "hdel", deleted)
         ctx.replicate(b"HDEL", name, *deleted)
         forget_if_empty(ctx, name, held)
     return answers
@@ -73,15 +114,8 @@ def hgetex(ctx: Context, words: list[bytes]) -> list[bytes | None]:
     """Returns the values of fields of a hash and sets or clears their expiry times."""
     name = words[1]
     ctx.find(name, HashValue)
-    token = words[2].upper()
-    at: int | None = None
-    first = 2
-    if token in _WITH_NUMBER:
-        at = _time(ctx, token, words[3])
-        first = 4
-    elif token == b"PERSIST":
-        first = 3
-    fields = field_names(words, first)
+    options = _Options(ctx, words, sets=False)
+    fields, at = options.words, options.at
     held = find_hash(ctx, name, fields)
     if held is None:
         return [None] * len(fields)
@@ -94,70 +128,13 @@ def hgetex(ctx: Context, words: list[bytes]) -> list[bytes | None]:
                 for place, (field, answer) in enumerate(zip(fields, answers, strict=True))
             ]
         set_times(ctx, name, held, list(dict.fromkeys(fields)), at)
-    elif token == b"PERSIST":
+    elif options.expiry == b"PERSIST":
         held.make_room_for_times()
         cleared = [field for field in fields if held.persist(field)]
         if cleared:
-            ctx.touch(name, "hpersist", len(cleared))
+            touch_fields(ctx, name, "hpersist", cleared)
             ctx.replicate(b"HPERSIST", name, b"FIELDS", b"%d" % len(cleared), *cleared)
     return answers
-
-
-class _SetOptions:
-    """What the words of HSETEX said."""
-
-    __slots__ = ("at", "fields", "keep", "key_condition", "pairs")
-
-    def __init__(self) -> None:
-        self.key_condition = b""  #: NX or XX: about the key
-        self.fields = b""  #: FNX or FXX: about all fields
-        self.at: int | None = None
-        self.keep = False
-        self.pairs: list[bytes] = []
-
-
-def _read_options(ctx: Context, words: list[bytes]) -> _SetOptions:
-    options = _SetOptions()
-    at, end = 2, len(words)
-    while at < end:
-        token = words[at].upper()
-        if token == b"FIELDS":
-            options.pairs = _pairs(ctx, words, at)
-            return options
-        if token in _WITH_NUMBER or token == b"KEEPTTL":
-            if options.keep or options.at is not None:
-                raise ReplyError("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
-            if token == b"KEEPTTL":
-                options.keep = True
-            else:
-                at += 1
-                if at == end:
-                    raise ReplyError("ERR missing expire time")
-                options.at = _time(ctx, token, words[at])
-        elif token in (b"FNX", b"FXX"):
-            if options.fields:
-                raise ReplyError("ERR Only one of FXX or FNX arguments can be specified")
-            options.fields = token
-        elif token in (b"NX", b"XX"):
-            if options.key_condition:
-                raise ReplyError("ERR Only one of XX or NX arguments can be specified")
-            options.key_condition = token
-        else:
-            raise ReplyError(f"ERR unknown argument: {words[at].decode('utf-8', 'surrogateescape')}")
-        at += 1
-    raise ReplyError("ERR Mandatory argument FIELDS is missing or not at the right position")
-
-
-def _pairs(ctx: Context, words: list[bytes], at: int) -> list[bytes]:
-    """Field, value, field, value ... behind the FIELDS that stands at ``at``."""
-    miscounted = ctx.command.miscounted()
-    if at >= len(words) - 3:
-        raise miscounted
-    count = parse_int_or(words[at + 1], "ERR invalid number of fields", 1, _INT_MAX)
-    pairs = words[at + 2 :]
-    if len(pairs) != 2 * count:
-        raise miscounted
-    return pairs
 
 
 @command(
@@ -178,8 +155,8 @@ def hsetex(ctx: Context, words: list[bytes]) -> int:
     Beside the conditions on the fields, NX and XX on the key are taken, as valkey has them.
     """
     name = words[1]
-    options = _read_options(ctx, words)
-    pairs = options.pairs
+    options = _Options(ctx, words, sets=True)
+    pairs, keep = options.words, options.expiry == b"KEEPTTL"
     fields = list(dict.fromkeys(pairs[::2]))
     held = find_hash(ctx, name, fields)
     if not _may_set(options, held, fields):
@@ -189,22 +166,22 @@ def hsetex(ctx: Context, words: list[bytes]) -> int:
         held = HashValue.of(pairs, config)
         ctx.create(name, held)
     else:
-        held.update(pairs, config, keep_times=options.keep)
-    ctx.touch(name, "hset", len(pairs) >> 1)
+        held.update(pairs, config, keep_times=keep)
+    touch_fields(ctx, name, "hset", pairs[::2])
     ctx.replicate(b"HSET", name, *pairs)
     if options.at is not None:
         set_times(ctx, name, held, fields, options.at)
-    elif options.keep:
+    elif keep:
         _repeat_times(ctx, name, held, fields)
     return 1
 
 
-def _may_set(options: _SetOptions, held: HashValue | None, fields: list[bytes]) -> bool:
+def _may_set(options: _Options, held: HashValue | None, fields: list[bytes]) -> bool:
     if options.key_condition and (held is None) != (options.key_condition == b"NX"):
         return False
-    if options.fields == b"FNX":
+    if options.field_condition == b"FNX":
         return held is None or not any(field in held for field in fields)
-    if options.fields == b"FXX":
+    if options.field_condition == b"FXX":
         return held is not None and all(field in held for field in fields)
     return True
 

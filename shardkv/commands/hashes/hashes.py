@@ -16,7 +16,7 @@ from ..declaration.spec import command
 from ..keys.element_scan import scan_options
 from ..keys.scan import parse_cursor
 from ..server.digest import ZERO, digests, mix, xor
-from .expired_fields import find_hash, forget_if_empty, is_due, peek_hash, read_hash, without_expired
+from .expired_fields import find_hash, forget_if_empty, is_due, peek_hash, read_hash, touch_fields, without_expired
 
 _ADDS: Final = Flags.WRITE | Flags.DENYOOM | Flags.FAST
 _READS: Final = Flags.READONLY | Flags.FAST
@@ -46,7 +46,7 @@ def _set(ctx: Context, name: bytes, pairs: tuple[bytes, ...]) -> int:
         if held.rests:
             ctx.db.newborn.append(name)  # so that it is packed again
         created = held.update(pairs, ctx.host.config)
-    ctx.touch(name, "hset", len(pairs) >> 1)
+    touch_fields(ctx, name, "hset", pairs[::2])
     return created
 
 
@@ -101,7 +101,7 @@ def hsetnx(ctx: Context, name: bytes, field: bytes, text: bytes) -> int:
         return 0
     else:
         held.update((field, text), ctx.host.config)
-    ctx.touch(name, "hset")
+    touch_fields(ctx, name, "hset", (field,))
     return 1
 
 
@@ -120,11 +120,11 @@ def hdel(ctx: Context, name: bytes, *fields: bytes) -> int:
     held = find_hash(ctx, name, fields)
     if held is None:
         return 0
-    deleted = sum(map(held.delete, fields))
+    deleted = list(filter(held.delete, fields))
     if deleted:
-        ctx.touch(name, "hdel", deleted)
+        touch_fields(ctx, name, "hdel", deleted)
         forget_if_empty(ctx, name, held)
-    return deleted
+    return len(deleted)
 
 
 def _put(ctx: Context, name: bytes, held: HashValue | None, field: bytes, text: bytes) -> None:
@@ -160,7 +160,7 @@ def hincrby(ctx: Context, words: list[bytes]) -> int:
     if not INT64_MIN <= total <= INT64_MAX:
         raise ReplyError("ERR increment or decrement would overflow")
     _put(ctx, name, held, field, b"%d" % total)
-    ctx.touch(name, "hincrby")
+    touch_fields(ctx, name, "hincrby", (field,))
     return total
 
 
@@ -186,7 +186,7 @@ def hincrbyfloat(ctx: Context, words: list[bytes]) -> bytes:
     except NotAFloat:
         raise ReplyError("ERR hash value is not a float") from None
     _put(ctx, name, held, field, total)
-    ctx.touch(name, "hincrbyfloat")
+    touch_fields(ctx, name, "hincrbyfloat", (field,))
     # What the sum is depends on the arithmetic, so the result is what travels; HSET clears the field's time, so that
     # follows.
     ctx.replicate(b"HSET", name, field, total)

@@ -104,6 +104,7 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
         expires_at += ctx.now
         if expires_at > INT64_MAX:
             expires_at -= _INT64  # where Redis's sum ends up: long ago
+    old = ctx.db.get(name) if there else None
     if there:
         ctx.delete(name, None)
     if expires_at and ctx.passed(expires_at):
@@ -120,6 +121,7 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
         note_expiry(ctx.db, name, held)
     ctx.db.mark(name, ctx.now // 1000, idle, freq)
     ctx.touch(name, "restore")
+    ctx.overwritten(name, old, held)
     return OK
 
 

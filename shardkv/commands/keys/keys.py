@@ -197,7 +197,7 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
         raise ReplyError("ERR no such key")
     if name == new:
         return False
-    if ctx.peek(new) is not None:
+    if (old := ctx.peek(new)) is not None:
         if not replace:
             return False
         ctx.db.discard(new)
@@ -205,6 +205,7 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
     ctx.db.remove(name)
     ctx.touch(name, "rename_from")
     ctx.touch(new, "rename_to", changes=0)
+    ctx.overwritten(new, old, held)
     if (renamed := getattr(held, "renamed", None)) is not None:  # values of modules may refer to keys
         renamed(ctx, name, new)
     return True
@@ -241,12 +242,13 @@ def copy(ctx: Context, words: list[bytes]) -> int:
         return 0
     expires_at = here.expiry(source)
     with Elsewhere(ctx, target):
-        if ctx.peek(destination) is not None:
+        if (old := ctx.peek(destination)) is not None:
             if not replace:
                 return 0
             target.discard(destination)
         _settle(ctx, destination, copied(held), expires_at)
         ctx.touch(destination, "copy_to")
+        ctx.overwritten(destination, old, held)
     return 1
 
 

@@ -1,18 +1,16 @@
-"""Sets combined: intersection, union, difference, as a reply, as a count, or stored under a key."""
+"""Sets combined: intersection, union, difference, as a reply or stored under a key."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import Final
 
-from ...errors import ReplyError, SyntaxFault
-from ...resp.numbers import parse_int
 from ...resp.replies import SetReply
 from ...values.intset import holds
 from ...values.sets import SetValue
 from ..context.context import Context
 from ..declaration.flags import READ, Flags, KeyUse
-from ..declaration.grammar import integer, key, maybe
+from ..declaration.grammar import key
 from ..declaration.spec import command
 
 _KEYS: Final = key("key", READ, many=True)
@@ -109,42 +107,6 @@ def sunion(ctx: Context, *names: bytes) -> SetReply:
 def sdiff(ctx: Context, *names: bytes) -> SetReply:
     """Returns the difference of sets: the members of the first that no other has."""
     return SetReply(difference(_operands(ctx, names)))
-
-
-@command(
-    "SINTERCARD",
-    integer("numkeys"),
-    _KEYS,
-    maybe(integer("limit", token="LIMIT")),
-    flags=Flags.READONLY,
-    group="set",
-    since="7.0.0",
-    complexity=_MEETS,
-    raw=True,  # how many keys there are is judged before the words behind them
-)
-def sintercard(ctx: Context, words: list[bytes]) -> int:
-    """Returns the size of the intersection of sets, counting no further than a limit."""
-    count = _number(words[1], 1, "ERR numkeys should be greater than 0")
-    if count > len(words) - 2:
-        raise ReplyError("ERR Number of keys can't be greater than number of args")
-    limit = 0
-    at, end = 2 + count, len(words)
-    while at < end:
-        if words[at].upper() != b"LIMIT" or at + 1 == end:
-            raise SyntaxFault
-        limit = _number(words[at + 1], 0, "ERR LIMIT can't be negative")
-        at += 2
-    return len(intersection(_operands(ctx, words[2 : 2 + count]), limit))
-
-
-def _number(word: bytes, least: int, otherwise: str) -> int:
-    try:
-        number = parse_int(word)
-    except ReplyError:
-        raise ReplyError(otherwise) from None
-    if number < least:
-        raise ReplyError(otherwise)
-    return number
 
 
 # ---- stored

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from typing import Final
 
 from xxhash import xxh3_64_hexdigest
@@ -20,7 +19,7 @@ COMPARISONS: Final[tuple[Arg, ...]] = (
 )
 TOKENS: Final = frozenset({b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE"})
 _NEGATIVE: Final = frozenset({b"IFNE", b"IFDNE"})
-_DIGEST: Final = re.compile(rb"[0-9a-fA-F]{16}")
+_DIGEST_LENGTH: Final = 16
 
 
 def digest(held: StringValue) -> bytes:
@@ -31,9 +30,9 @@ def digest(held: StringValue) -> bytes:
 def agrees(held: StringValue | None, token: bytes, word: bytes) -> bool:
     """Whether what a key holds passes a comparison; nothing is unequal to everything. Raises ReplyError for what is no
     digest."""
-    if token.startswith(b"IFD") and _DIGEST.fullmatch(word) is None:
-        raise ReplyError(f"ERR {token.decode()} digest must be exactly 16 hexadecimal characters")
     if held is None:
         return token in _NEGATIVE
+    if token.startswith(b"IFD") and len(word) != _DIGEST_LENGTH:
+        raise ReplyError("ERR must be exactly 16 hexadecimal characters")
     equal = digest(held) == word.lower() if token.startswith(b"IFD") else string_bytes(held) == word
     return equal != (token in _NEGATIVE)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from ...errors import SyntaxFault
+from ...errors import ReplyError
 from ...resp.numbers import parse_int_or
-from ..context.context import Context
+from ..context.context import STRING_TYPES, Context
 from ..declaration.flags import READ, AtIndex, Flags, KeyNum, KeySpec, KeyUse
 from ..declaration.grammar import block, flag, integer, key, maybe, one_of, value
 from ..declaration.spec import command
@@ -39,17 +39,23 @@ def digest_(ctx: Context, name: bytes) -> bytes | None:
 def delex(ctx: Context, words: list[bytes]) -> int:
     """Deletes a key, with a condition only if it holds a string that passes it. Returns whether it did."""
     name = words[1]
-    if len(words) > 2:
-        token = words[2].upper()
-        if token not in TOKENS or len(words) != 4:
-            raise SyntaxFault
-        held = ctx.find_string(name)
-        if not agrees(held, token, words[3]) or held is None:
-            return 0
-    if not ctx.delete(name):
+    if len(words) not in (2, 4):
+        raise ctx.command.miscounted()
+    if (len(words) == 4 and not _passes(ctx, name, words[2].upper(), words[3])) or not ctx.delete(name):
         return 0
     ctx.replicate(b"DEL", name)
     return 1
+
+
+def _passes(ctx: Context, name: bytes, token: bytes, word: bytes) -> bool:
+    held = ctx.look(name)
+    if held is None:
+        return False
+    if type(held) not in STRING_TYPES:
+        raise ReplyError("ERR Key should be of string type if conditions are specified")
+    if token not in TOKENS:
+        raise ReplyError("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
+    return agrees(held, token, word)
 
 
 @command(
@@ -69,10 +75,10 @@ def delex(ctx: Context, words: list[bytes]) -> int:
 def msetex(ctx: Context, words: list[bytes]) -> int:
     """Sets several keys to strings, all with the same expiry, or none if the condition does not hold for all. Returns
     whether it did."""
-    count = parse_int_or(words[1], "ERR invalid numkeys value or out of range", 1, _NUMKEYS_MAX)
+    count = parse_int_or(words[1], "ERR invalid numkeys value", 1, _NUMKEYS_MAX)
     end = 2 + 2 * count
     if end > len(words):
-        raise SyntaxFault
+        raise ReplyError("ERR wrong number of key-value pairs")
     options = read_options(words, end, MSETEX_OPTIONS)
     at = options.expires_at(ctx)
     names = words[2:end:2]
@@ -84,10 +90,10 @@ def msetex(ctx: Context, words: list[bytes]) -> int:
     expiry = () if options.expiry is None else (b"KEEPTTL",) if at is None else (b"PXAT", b"%d" % at)
     for name, text in zip(names, words[3:end:2], strict=True):
         ctx.store(name, text, keep_ttl=options.expiry is not None)
-        ctx.touch(name, "set")
         if at is not None:
             ctx.expire_at(name, at)
             ctx.touch(name, "expire", changes=0)
+        ctx.touch(name, "set")
         if expiry:
             ctx.replicate(b"SET", name, text, *expiry)
     if not expiry:

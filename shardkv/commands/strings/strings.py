@@ -18,6 +18,7 @@ from .options import (
     SET_OPTIONS,
     TIMES,
     StringOptions,
+    delete_expired,
     expiry_time,
     read_options,
 )
@@ -143,6 +144,9 @@ def set_(ctx: Context, words: list[bytes]) -> Any:
     before = ctx.read_string(name) if options.get else None
     if not _condition_holds(ctx, name, options):
         return before
+    if at is not None and ctx.passed(at):
+        delete_expired(ctx, name)
+        return before if options.get else OK
     ctx.store(name, text, keep_ttl=options.expiry is not None)
     ctx.touch(name, "set")
     if at is not None:
@@ -406,8 +410,7 @@ def getex(ctx: Context, words: list[bytes]) -> bytes | None:
     at = options.expires_at(ctx)
     if at is not None:
         if options.absolute and ctx.passed(at):
-            ctx.delete(name)
-            ctx.replicate(b"DEL", name)
+            delete_expired(ctx, name)
         else:
             ctx.expire_at(name, at)
             ctx.touch(name, "expire")

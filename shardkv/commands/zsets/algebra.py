@@ -26,12 +26,12 @@ def _sum(one: float, other: float) -> float:
     return total if total == total else 0.0  # the sum of both infinities
 
 
-_AGGREGATES: Final[dict[bytes, Combine]] = {b"SUM": _sum, b"MIN": min, b"MAX": max}
+_AGGREGATES: Final[dict[bytes, Combine]] = {b"SUM": _sum, b"MIN": min, b"MAX": max, b"COUNT": _sum}
 
 _KEYS: Final = (integer("numkeys"), key("key", READ, many=True))
 _DESTINATION: Final = key("destination", KeyUse.OW | KeyUse.UPDATE)
 _WEIGHTS: Final = maybe(integer("weight", many=True, token="WEIGHTS"))
-_AGGREGATE: Final = maybe(one_of("aggregate", flag("SUM"), flag("MIN"), flag("MAX"), token="AGGREGATE"))
+_AGGREGATE: Final = maybe(one_of("aggregate", flag("SUM"), flag("MIN"), flag("MAX"), flag("COUNT"), token="AGGREGATE"))
 _WITHSCORES: Final = maybe(flag("WITHSCORES"))
 
 
@@ -41,6 +41,7 @@ class Source:
 
     held: ZSetValue | SetValue | None
     weight: float = 1.0
+    counted: bool = False  #: AGGREGATE COUNT: every member has a score of 1
 
     def __len__(self) -> int:
         return 0 if self.held is None else len(self.held)
@@ -52,6 +53,8 @@ class Source:
             return ()
         if isinstance(held, SetValue):
             return [(member, weight) for member in held]
+        if self.counted:
+            return [(member, weight) for member, _ in held.items()]
         if weight == 1.0:
             return held.items()
         return [(member, _weighed(score, weight)) for member, score in held.items()]
@@ -64,7 +67,7 @@ class Source:
         if isinstance(held, SetValue):
             return self.weight if member in held else None
         score = held.score(member)
-        return None if score is None else score * self.weight
+        return None if score is None else self.weight if self.counted else score * self.weight
 
 
 def _weighed(score: float, weight: float) -> float:
@@ -112,6 +115,8 @@ def _read(ctx: Context, words: list[bytes], at: int, *, weights: bool, scores: b
             if combine is None:
                 raise SyntaxFault
             request.combine = combine
+            for source in sources:
+                source.counted = words[place].upper() == b"COUNT"
         elif scores and token == b"WITHSCORES":
             request.with_scores = True
         elif limit and token == b"LIMIT" and end - place > 1:

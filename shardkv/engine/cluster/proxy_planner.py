@@ -17,6 +17,7 @@ from ...cluster.proxy.waiting import POPS, Timeout, at_the_owner, first_of
 from ...commands.context.session import Session
 from ...commands.declaration.flags import Flags
 from ...commands.declaration.spec import Command
+from ...commands.hashes.importing import as_restore
 from ...commands.keys.blocking import deadline_of
 from ...commands.keys.scan import options_of, parse_cursor
 from ...errors import SyntaxFault
@@ -67,6 +68,8 @@ class Planner:
         slot = slots.pop()
         if name == "watch":
             return watch(keys, self.view, watched)
+        if name == "himport|set":
+            words = as_restore(session, words, self._engine.config)
         repeatable = bool(command.flags & Flags.READONLY) and not command.runs_script
         if command.flags & Flags.BLOCKING:
             timeout = Timeout(name, words, self._engine.stopwatch)

@@ -131,6 +131,8 @@ class Proxying:
         splits = self._engine.config.cluster_proxy_cross_slot and divide(command.name, words) is not None
         if command.name in STAYS or (len(slots) != 1 and not splits):
             return _CROSS_SLOT
+        if command.name == "himport|set":
+            return ReplyError("ERR cluster-proxy cannot forward HIMPORT SET inside MULTI")
         return queued(self._engine, session, command, words)
 
     def take_run(self, session: Session, requests: list[list[bytes]], at: int) -> int:
@@ -269,7 +271,7 @@ class Proxying:
 def _repeatable(command: Command) -> bool | None:
     """Whether a command can be sent twice. None unless it is answered at once, for any client."""
     special = command.flags & (Flags.BLOCKING | Flags.NO_MULTI | Flags.PROTECTED) or command.runs_script
-    if special or not command.keys or command.name in STAYS | {"watch"}:
+    if special or not command.keys or command.name in STAYS | {"watch", "himport|set"}:
         return None
     return bool(command.flags & Flags.READONLY)
 

@@ -10,9 +10,9 @@ from functools import partial
 from random import SystemRandom
 
 from .play import contest, play
-from .profiles import redis_profiles, valkey_profile
+from .profiles import redis88_profile, redis_profiles, valkey_profile
 
-PROFILES = {profile.name: profile for profile in (*redis_profiles(), valkey_profile())}
+PROFILES = {profile.name: profile for profile in (*redis_profiles(), redis88_profile(), valkey_profile())}
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

@@ -164,6 +164,7 @@ _BY_NAME: Final[Mapping[str, tuple[bytes, ...]]] = {
     "last-id": NEW_IDS,
     "stream-id": IDS,
     "pid": CONSUMERS,
+    "fieldset-name": (b"f",),
     "iid": SHORT[:3],
     "idmp-duration": (b"100", b"5000", b"0"),
     "lowerbound": NUMBERS,

@@ -9,7 +9,7 @@ from typing import Final
 import shardkv.commands  # noqa: F401  (fills the table)
 from shardkv.commands.declaration.spec import TABLE, Command
 from tests.compat.versions import VECTOR_SETS, changes
-from tests.support.oracle import Redis, Valkey, Version, redis_servers
+from tests.support.oracle import Redis, Redis88, Valkey, Version, redis_servers
 from tests.support.processes import Server
 
 from .before_8_8 import BEFORE_8_8
@@ -78,6 +78,7 @@ LEFT_OUT: Final[Mapping[str, str]] = {
     "failover": "another mode",
     "clusterscan": "another mode",
     **dict.fromkeys(VECTOR_SETS, "graphs are drawn by lot; tests/compat/test_vector_sets_oracle.py"),
+    "himport|help": "help texts are in our own words",
     "role": "each server's own numbers",
     "replconf": "another protocol",
     "module": "there are none",
@@ -117,6 +118,7 @@ class Profile:
     commands: tuple[Command, ...]
     differences: tuple[Difference, ...]
     without: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    more_events: str = ""  #: letters of ``notify-keyspace-events`` that not every server has
 
 
 def drawn() -> list[Command]:
@@ -149,7 +151,7 @@ def redis_profile(kind: type[Redis] = Redis) -> Profile:
     without = _options_after(version)
     followed = REDIS if version < (7, 4) else ()
     name = "redis" if kind is Redis else "redis-" + ".".join(map(str, version))
-    return Profile(name, kind, commands, (*followed, *changes(version), *OURS), without)
+    return Profile(name, kind, commands, (*followed, *changes(version), *OURS), without, "ocSTIV" * (version >= (8, 8)))
 
 
 def valkey_profile() -> Profile:
@@ -161,6 +163,11 @@ def valkey_profile() -> Profile:
     )
     without = _options_after((8, 0)) | {"set": frozenset({"IFNE", "IFDEQ", "IFDNE"})}
     return Profile("valkey", Valkey, commands, (*VALKEY, *BEFORE_8_8, *OURS), without)
+
+
+def redis88_profile() -> Profile:
+    """Redis 8.8, the newest that can be run."""
+    return redis_profile(Redis88)
 
 
 def redis_profiles() -> list[Profile]:

@@ -81,6 +81,8 @@ def draw(profile: Profile, seed: str, length: int) -> Drawn:
     """The sequence of this seed."""
     rng = Random(seed)
     options = {"notify-keyspace-events": rng.choice(EVENTS[:1] * 4 + EVENTS), **DEFAULTS, **rng.choice(OPTIONS)}
+    if options["notify-keyspace-events"] == EVENTS[0]:
+        options["notify-keyspace-events"] += profile.more_events
     return Drawn(seed, Setup(options, rng.random() < 0.5), tuple(_steps(rng, profile, length)))
 
 

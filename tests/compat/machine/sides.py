@@ -17,7 +17,7 @@ from tests.support.wire import Client, request
 WORKERS: Final = (0, 1)
 LISTENER: Final = 2
 INSPECTOR: Final = 3
-EVENTS: Final = b"__key*__:*"
+EVENTS: Final = b"__*key*__:*"
 #: Redis 8 frees the keys in the background, and answers when that is done.
 FLUSHES: Final = (b"FLUSHALL", b"FLUSHDB")
 #: So long after the last word of it at most.

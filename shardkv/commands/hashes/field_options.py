@@ -1,0 +1,46 @@
+"""Requests in which ``FIELDS numfields ...`` stands anywhere among the options: HEXPIRE and its kin, HGETEX, HSETEX."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from itertools import islice
+from operator import length_hint
+from typing import Final
+
+from ...errors import ReplyError
+from ...resp.numbers import parse_int_or
+
+_INT_MAX: Final = 2**31 - 1
+
+
+def read_fields(
+    words: list[bytes],
+    take_option: Callable[[bytes, Iterator[bytes]], bool],
+    *,
+    too_short: Callable[[], ReplyError],
+    bad_count: str,
+    width: int = 1,
+) -> list[bytes]:
+    """The words of the FIELDS block, ``width`` for each field. Raises ReplyError.
+
+    ``take_option(token, rest)`` gets every other word in upper case, and returns whether it is an option.
+    """
+    fields: list[bytes] = []
+    rest = iter(words)
+    for word in rest:
+        token = word.upper()
+        if token != b"FIELDS":
+            if not take_option(token, rest):
+                raise ReplyError(f"ERR unknown argument: {word.decode('utf-8', 'surrogateescape')}")
+            continue
+        if fields:
+            raise ReplyError("ERR FIELDS keyword specified multiple times")
+        if length_hint(rest) < 2:
+            raise too_short()
+        count = width * parse_int_or(next(rest), bad_count, 1, _INT_MAX)
+        fields = list(islice(rest, count))
+        if len(fields) < count:
+            raise ReplyError("ERR wrong number of arguments")
+    if not fields:
+        raise ReplyError("ERR missing FIELDS argument")
+    return fields

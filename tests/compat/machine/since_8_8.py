@@ -1,0 +1,28 @@
+"""Where Redis 8.8 differs from shardkv on purpose, each case with its reason."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from .cases import Case, Difference
+
+
+def _negative_index(case: Case) -> bool:
+    wraps = {b"-9223372036854775809", b"-0"} & set(case.words)
+    return case.our_refusal == "ERR invalid array index" and bool(wraps)
+
+
+def _two_replies(case: Case) -> bool:
+    return case.name == "SET" and b"GET" in map(bytes.upper, case.words) and "16 hexadecimal" in case.our_refusal
+
+
+def _two_conditions(case: Case) -> bool:
+    tokens = [word for word in map(bytes.upper, case.words[3:]) if word in (b"NX", b"XX") or word.startswith(b"IF")]
+    return case.name == "SET" and len(tokens) > 1 and case.our_refusal == "ERR syntax error"
+
+
+SINCE_8_8: Final = (
+    Difference("negative indexes", "C's strtoull turns some into positive ones", _negative_index, parts=True),
+    Difference("SET GET with a bad digest", "8.8 sends the old value and the error", _two_replies, parts=True),
+    Difference("SET with two conditions", "8.8 accepts some pairs", _two_conditions, parts=True),
+)
