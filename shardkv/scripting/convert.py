@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable
+from io import BytesIO
 from typing import Any, Final, TypeAlias
 
 from hiredis import Reader
@@ -171,7 +172,26 @@ def _nil(reply: Any) -> None:
 
 def decoded(data: bytes) -> Any:
     """A reply in its final bytes, taken apart again (arrays, strings, integers), without attributes before it."""
+    if data.startswith((b"*", b"%")) and b"\r\n+" in data:
+        return _with_simple_strings(BytesIO(data))
     reader = Reader(replyError=ReplyError)
     reader.feed(data)
     reply = reader.gets()
     return reader.gets() if data.startswith(b"|") else reply
+
+
+def _with_simple_strings(source: BytesIO) -> Any:
+    """The next reply. hiredis returns simple strings like bulk strings, but Lua sees them as ``{ok=...}``."""
+    line = source.readline()
+    kind, text = line[:1], line[1:-2]
+    if kind == b"+":
+        return Simple(text.decode("utf-8", "surrogateescape"))
+    if kind == b":":
+        return int(text)
+    if kind not in b"*%~$=" or text == b"-1":
+        return decoded(line)
+    if kind in b"$=":
+        return decoded(line + source.read(int(text) + 2))
+    if kind == b"%":
+        return {_with_simple_strings(source): _with_simple_strings(source) for _ in range(int(text))}
+    return [_with_simple_strings(source) for _ in range(int(text))]

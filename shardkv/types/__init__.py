@@ -4,4 +4,5 @@ from typing import Final
 
 BUILT_IN: Final[tuple[str, ...]] = (
     "vectors",  # V*
+    "timeseries",  # TS.*
 )

@@ -1,0 +1,12 @@
+"""The declaration of the module."""
+
+from __future__ import annotations
+
+from ...module import Module
+from .index import LabelIndex
+from .options import SeriesOptions
+from .series import Series
+
+module = Module(
+    "timeseries", version="8.2.0", category="timeseries", types=[Series], options=SeriesOptions, services=[LabelIndex]
+)

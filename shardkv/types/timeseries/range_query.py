@@ -1,0 +1,105 @@
+"""The arguments of range queries."""
+
+from __future__ import annotations
+
+from itertools import takewhile
+
+from .aggregation import KINDS
+from .arguments import Arguments, refusal, to_float, to_integer
+from .samples import MAX_TIME
+
+
+def parse_interval(start: bytes, end: bytes) -> tuple[int, int]:
+    return (
+        0 if start == b"-" else to_integer(start, "wrong fromTimestamp", 0),
+        MAX_TIME if end == b"+" else to_integer(end, "wrong toTimestamp", 0),
+    )
+
+
+def parse_aggregation(given: Arguments, at: int) -> tuple[int, int]:
+    """The kind of aggregation and the bucket duration at a position."""
+    duration = given.integer(at + 1, "Couldn't parse AGGREGATION")
+    kind = KINDS.get(given.upper[at])
+    if kind is None:
+        raise refusal("Unknown aggregation type")
+    if duration <= 0:
+        raise refusal("bucketDuration must be greater than zero")
+    return kind, duration
+
+
+class RangeQuery:
+    """What TS.RANGE and its relatives ask of each series."""
+
+    count = 0  #: 0: no limit
+    latest = False
+    times: list[int] | None = None  #: FILTER_BY_TS, ascending
+    values: tuple[float, float] | None = None  #: FILTER_BY_VALUE
+    kind = 0  #: of the aggregation; 0: none
+    duration = 1
+    alignment = 0
+    shift = 0  #: from the start of a bucket to the timestamp that is reported for it
+    empty = False
+    empty_buckets = 0  #: how many the request has produced so far
+
+    def __init__(self, words: list[bytes], at: int, reverse: bool) -> None:
+        """``at`` is the position of ``fromTimestamp``. Raises ReplyError."""
+        self.start, self.end = parse_interval(words[at], words[at + 1])
+        self.reverse = reverse
+        if len(words) == at + 2:
+            return
+        given = Arguments(words, at + 2)
+        present = set(given.upper)
+        self.latest = b"LATEST" in present
+        if b"COUNT" in present:
+            self._read_count(given)
+        if b"AGGREGATION" in present:
+            self._read_aggregation(given, given.find(b"AGGREGATION"))
+        if b"ALIGN" in present:
+            self._read_alignment(given.word(given.find(b"ALIGN")).lower(), words[at], words[at + 1])
+        if b"FILTER_BY_VALUE" in present:
+            self._read_values(given, given.find(b"FILTER_BY_VALUE"))
+        if b"FILTER_BY_TS" in present:
+            self._read_times(words[given.find(b"FILTER_BY_TS") :])
+
+    def _read_count(self, given: Arguments) -> None:
+        for at, word in enumerate(given.upper):
+            if word == b"COUNT" and given.upper[at - 1] not in (b"AGGREGATION", b"REDUCE", b"GROUPBY"):
+                self.count = to_integer(given.word(at + 1, "COUNT argument is missing"), "Couldn't parse COUNT")
+                if self.count < 1:
+                    raise refusal("Invalid COUNT value")
+                return
+
+    def _read_aggregation(self, given: Arguments, at: int) -> None:
+        self.kind, self.duration = parse_aggregation(given, at)
+        if empty_at := given.find(b"EMPTY"):
+            if empty_at - at not in (3, 5):
+                raise refusal("EMPTY flag should be the 3rd or 5th flag after AGGREGATION flag")
+            self.empty = True
+        if stamp_at := given.find(b"BUCKETTIMESTAMP"):
+            if stamp_at - at not in (3, 4):
+                raise refusal("BUCKETTIMESTAMP flag should be the 3rd or 4th flag after AGGREGATION flag")
+            halves = {b"-": 0, b"start": 0, b"~": 1, b"mid": 1, b"+": 2, b"end": 2}
+            if (word := given.word(stamp_at).lower()) not in halves:
+                raise refusal("unknown BUCKETTIMESTAMP parameter")
+            self.shift = self.duration * halves[word] // 2
+
+    def _read_alignment(self, word: bytes, start: bytes, end: bytes) -> None:
+        if word in (b"start", b"-"):
+            self.alignment, unbounded = self.start, "start" if start == b"-" else ""
+        elif word in (b"end", b"+"):
+            self.alignment, unbounded = self.end, "end" if end == b"+" else ""
+        else:
+            self.alignment, unbounded = to_integer(word, "unknown ALIGN parameter", 0), ""
+        if not self.kind:
+            raise refusal("ALIGN parameter can only be used with AGGREGATION")
+        if unbounded:
+            raise refusal(f"{unbounded} alignment can only be used with explicit {unbounded} timestamp")
+
+    def _read_values(self, given: Arguments, at: int) -> None:
+        most = given.word(at + 1, "FILTER_BY_VALUE one or more arguments are missing")
+        self.values = to_float(given.words[at], "Couldn't parse MIN"), to_float(most, "Couldn't parse MAX")
+
+    def _read_times(self, words: list[bytes]) -> None:
+        self.times = sorted({to_integer(word, "invalid timestamp") for word in takewhile(bytes.isdigit, words)})
+        if not self.times:
+            raise refusal("FILTER_BY_TS one or more arguments are missing")

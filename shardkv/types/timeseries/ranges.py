@@ -1,0 +1,182 @@
+"""Evaluates a range query on one series, as a pipeline of runs of samples: read, filter, aggregate, fill, limit.
+
+A run is a bounded amount of work and may be empty. Callers let other clients in between runs.
+"""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left, bisect_right
+from collections.abc import Generator, Iterable, Iterator
+from functools import partial
+from itertools import repeat
+from typing import Any, Final
+
+from .aggregation import COUNT, LAST, NEVER, SUM, TWA, Aggregator, interpolate
+from .arguments import refusal
+from .chunks import Chunk
+from .range_query import RangeQuery
+from .samples import MAX_TIME, SAMPLE, WIDTH, Sample, offset_of, pack, render, reverse, sample_at, unpack, with_values
+from .timeline import Timeline
+
+#: Two samples and a tiny bucket are enough to ask for a reply of any size.
+MOST_EMPTY_BUCKETS: Final = 5_000_000
+_FILLED_AT_ONCE: Final = 1000
+_SHORT_BYTES: Final = 32 * 1024
+
+
+def is_short(query: RangeQuery, timeline: Timeline) -> bool:
+    """Whether the query is cheap enough to run without a break."""
+    return timeline.size <= _SHORT_BYTES and not query.empty
+
+
+def evaluate(query: RangeQuery, timeline: Timeline, latest: Sample | None) -> Iterable[bytes]:
+    """The result of a query. ``latest`` is the open bucket of a compaction."""
+    tail = timeline.tail
+    start = max(query.start, timeline.horizon) if timeline.retention else query.start
+    # The last chunk is read at once, because it is the only one that can change while the query is in progress.
+    newest = tail.between(start, query.end)
+    if latest and start <= latest[0] <= query.end and (latest[0] > tail.last_time or not tail.count):
+        newest += SAMPLE.pack(*latest)
+    runs: Iterable[bytes] = (newest,)
+    if start < tail.first_time and len(timeline.chunks) > 1:
+        runs = _read(query, timeline.overlapping(start, min(query.end, tail.first_time - 1)), start, newest)
+    if query.times or query.values:
+        runs = map(partial(_filtered, query), runs)
+    if query.reverse:
+        runs = map(reverse, runs)
+    if query.kind:
+        runs = _aggregated(query, timeline, runs)
+    if query.empty:
+        runs = _Gaps(query, timeline).filled(runs)
+    return limited(runs, query.count) if query.count else runs
+
+
+def as_array(runs: Iterable[bytes], resp3: bool, shift: int) -> bytes:
+    """The samples as an array reply."""
+    run = b"".join(runs)
+    return b"*%d\r\n%b" % (len(run) // WIDTH, render(run, resp3, shift))
+
+
+def as_array_in_steps(runs: Iterable[bytes], resp3: bool, shift: int) -> Generator[None, Any, bytes]:
+    """The same, with a break after each run."""
+    parts, count = [], 0
+    for run in runs:
+        count += len(run) // WIDTH
+        parts.append(render(run, resp3, shift))
+        yield
+    return b"".join([b"*%d\r\n" % count, *parts])
+
+
+def limited(runs: Iterable[bytes], count: int) -> Iterator[bytes]:
+    """The first ``count`` samples."""
+    room = count * WIDTH
+    for run in runs:
+        yield run[:room]
+        room -= len(run)
+        if room <= 0:
+            return
+
+
+def _read(query: RangeQuery, chunks: list[Chunk], start: int, newest: bytes) -> Iterator[bytes]:
+    if query.reverse:
+        yield newest
+    for chunk in reversed(chunks) if query.reverse else chunks:
+        if query.times is None or _among(query.times, chunk.first_time, chunk.last_time):
+            yield chunk.between(start, query.end)
+    if not query.reverse:
+        yield newest
+
+
+def _among(times: list[int], start: int, end: int) -> list[int]:
+    return times[bisect_left(times, start) : bisect_right(times, end)]
+
+
+def _filtered(query: RangeQuery, run: bytes) -> bytes:
+    if query.times and run:
+        wanted = _among(query.times, sample_at(run, 0)[0], sample_at(run, -WIDTH)[0])
+        run = b"".join([run[offset_of(run, time) : offset_of(run, time + 1)] for time in wanted])
+    return with_values(run, *query.values) if query.values else run
+
+
+def _aggregated(query: RangeQuery, timeline: Timeline, runs: Iterable[bytes]) -> Iterator[bytes]:
+    aggregator = Aggregator(query.kind, query.duration, query.alignment, query.start, query.end)
+    weighted = query.kind == TWA
+    for run in runs:
+        if weighted and run and aggregator.start == NEVER:
+            aggregator.open(sample_at(run, 0)[0])
+            aggregator.previous_time, aggregator.previous_value = _neighbor(timeline, aggregator, later=query.reverse)
+        yield aggregator.feed(run)
+    if aggregator.start != NEVER:
+        following = _neighbor(timeline, aggregator, later=not query.reverse) if weighted else ()
+        yield SAMPLE.pack(aggregator.start, aggregator.result(*following))
+
+
+def _neighbor(timeline: Timeline, bucket: Aggregator, *, later: bool) -> Sample:
+    """The nearest sample on one side of that part of the open bucket which is within the range."""
+    found = timeline.after(min(bucket.end, bucket.high)) if later else timeline.before(max(bucket.start, bucket.low))
+    return found or (NEVER, 0.0)
+
+
+class _Gaps:
+    """EMPTY: adds the buckets without samples. Buckets are identified by their number here."""
+
+    def __init__(self, query: RangeQuery, timeline: Timeline) -> None:
+        self._query, self._timeline = query, timeline
+        self._step = -1 if query.reverse else 1
+
+    def filled(self, runs: Iterable[bytes]) -> Iterator[bytes]:
+        """Gaps lie between two buckets with samples; for TWA those may be outside of the range."""
+        query, step = self._query, self._step
+        expected, final = self._outer_buckets()[::step]
+        previous = math.nan
+        for run in runs:
+            done = 0
+            for index, (time, value) in enumerate(unpack(run)):
+                number = self._number(time)
+                if expected is not None and number != expected:
+                    yield run[done : index * WIDTH]
+                    yield from self._gap(expected, number, previous)
+                    done = index * WIDTH
+                expected, previous = number + step, value
+            yield run[done:]
+        if expected is not None and final is not None and query.start <= query.end:
+            yield from self._gap(expected, final + step, previous)
+
+    def _number(self, time: int) -> int:
+        return (time - self._query.alignment) // self._query.duration
+
+    def _start(self, number: int) -> int:
+        return max(number * self._query.duration + self._query.alignment, 0)
+
+    def _outer_buckets(self) -> list[int | None]:
+        """The buckets at the two ends of the range, where their values can be interpolated."""
+        query, timeline = self._query, self._timeline
+        return [
+            self._number(query.start) if query.kind == TWA and timeline.before(query.start) else None,
+            self._number(query.end) if query.kind == TWA and timeline.after(query.end) else None,
+        ]
+
+    def _gap(self, first: int, stop: int, previous: float) -> Iterator[bytes]:
+        query = self._query
+        numbers = range(first, stop, self._step)[: min(query.count or MAX_TIME, MOST_EMPTY_BUCKETS + 1)]
+        query.empty_buckets += len(numbers)
+        if query.empty_buckets > MOST_EMPTY_BUCKETS:
+            raise refusal(
+                f"EMPTY would add more than {MOST_EMPTY_BUCKETS} buckets: use COUNT or a longer bucketDuration"
+            )
+        value = 0.0 if query.kind in (SUM, COUNT) else previous if query.kind == LAST else math.nan
+        for at in range(0, len(numbers), _FILLED_AT_ONCE):
+            some = numbers[at : at + _FILLED_AT_ONCE]
+            yield pack(self._interpolated(some) if query.kind == TWA else zip(map(self._start, some), repeat(value)))
+
+    def _interpolated(self, numbers: range) -> Iterator[Sample]:
+        query = self._query
+        inside = max(self._start(numbers[0]), query.start)
+        early, late = self._timeline.before(inside), self._timeline.after(inside - 1)
+        for number in numbers:
+            start, value = self._start(number), math.nan
+            if early and late:
+                left, right = max(start, query.start), min(self._start(number + 1), query.end)
+                value = (interpolate(left, early, late) + interpolate(right, early, late)) / 2
+            yield start, value

@@ -1,0 +1,21 @@
+"""Requests written as text."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from tests.support.engine_client import EngineClient
+
+
+def ask(client: EngineClient, requests: str) -> Any:
+    """Sends requests that are separated by ``; `` and returns the last reply."""
+    return [client(*request.split()) for request in requests.split("; ")][-1]
+
+
+def samples(client: EngineClient, requests: str) -> dict[int, float]:
+    return {time: float(value) for time, value in ask(client, requests)}
+
+
+def info(client: EngineClient, key: str) -> dict[str, Any]:
+    reply = client("TS.INFO", key)
+    return dict(zip(reply[::2], reply[1::2], strict=True))

@@ -1,0 +1,71 @@
+"""DUMP payloads of Redis Stack, and damaged ones."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from shardkv.persist.rdb.payload import dump, sealed
+from shardkv.types.timeseries.aggregation import NAMES
+from tests.support.engine_client import EngineClient
+from tests.support.recordings import Scenario, load, to_bytes
+from tests.types.timeseries.asking import ask
+
+PAYLOADS = load(Path(__file__).with_name("payloads.jsonl.gz"))
+
+
+def with_rules(client: EngineClient, key: bytes) -> bytes:
+    """The payload that MIGRATE would send."""
+    return dump(client.engine.context.peek(key), client.engine.config, key, whole=True)
+
+
+def with_every_rule() -> EngineClient:
+    client = EngineClient()
+    ask(client, "CONFIG SET rdbcompression no; TS.CREATE s CHUNK_SIZE 48 DUPLICATE_POLICY last LABELS a b")
+    for name in map(bytes.decode, NAMES.values()):
+        ask(client, f"TS.CREATE {name} LABELS a b; TS.CREATERULE s {name} AGGREGATION {name} 10 3")
+    for time in range(1, 40, 2):
+        client("TS.ADD", "s", time, time % 11 / 3)
+    return client
+
+
+@pytest.mark.parametrize("sample", PAYLOADS, ids=lambda sample: sample["name"])
+def test_a_payload_of_redis_is_restored_and_written_alike(sample: Scenario) -> None:
+    restored, built, payload = EngineClient(), EngineClient(), bytes.fromhex(sample["dump"])
+    restored("RESTORE", sample["key"], 0, payload)
+    for words in to_bytes(sample["cmds"]):
+        built(*words)
+    written = built("DUMP", sample["key"])
+    assert restored("DUMP", sample["key"]) == written
+    if not sample["name"].startswith("uncompressed"):  # there, Redis leaves uninitialized memory behind the samples
+        assert written[:-10] == payload[:-10]  # the rest is the RDB version and the checksum
+    assert [restored.raw(*words) for words in to_bytes(sample["reads"])] == to_bytes(sample["replies"])
+
+
+def test_open_buckets_of_every_aggregation_survive_a_payload() -> None:
+    kept, moved = with_every_rule(), with_every_rule()
+    moved("RESTORE", "s", 0, with_rules(moved, b"s"), "REPLACE")
+    requests = "TS.MADD s 41 2.5 s 50 1; TS.MRANGE - + LATEST FILTER a=b"
+    assert ask(moved, requests) == ask(kept, requests)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_damaged_payload_is_refused_or_gives_a_usable_series(seed: int) -> None:
+    random, client, refusals = Random(seed), with_every_rule(), 0
+    ask(client, "TS.ADD u 1 1 UNCOMPRESSED CHUNK_SIZE 48; TS.ADD u 5 2")
+    originals = [with_rules(client, b"s"), client("DUMP", "s"), client("DUMP", "u")]
+    for _ in range(200):
+        payload = bytearray(random.choice(originals))
+        at = random.randrange(9, len(payload) - 10)
+        huge = b"\x81" + random.choice((2**63 - 1, 2**63, 2**64 - 1, 2**32)).to_bytes(8)
+        payload[at : at + 1] = random.choice((b"", b"\0", b"\1", random.randbytes(1), huge))
+        if (reply := client.raw("RESTORE", "s", 0, sealed(bytes(payload[:-10])), "REPLACE")) != b"+OK\r\n":
+            assert reply.startswith(b"-ERR Bad data format")
+            refusals += 1
+            continue
+        for request in ("TS.ADD s 60 1", "TS.ADD s 4 1", "TS.DEL s 9 70", "TS.INFO s DEBUG", "TS.RANGE s - +"):
+            assert b"failed with" not in client.raw(*request.split())
+        client("RESTORE", "s", 0, with_rules(client, b"s"), "REPLACE")
+    assert 0 < refusals < 200
