@@ -1,0 +1,29 @@
+"""What search indexes use of JSON documents."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from .access import plain, text_of
+from .codec import dumps
+from .document import Document
+from .paths import Path, path_of
+
+__all__ = ["Document", "Path", "compile_path", "dumps", "select", "select_texts"]
+
+
+def compile_path(text: bytes) -> Path:
+    """A JSONPath or legacy path. Raises ReplyError if it is invalid."""
+    path = path_of(text)
+    _ = path.query
+    return path
+
+
+def select(document: Document, path: Path) -> list[Any]:
+    """The matches as plain Python values. Raises ReplyError if the path takes too many steps."""
+    return [plain(match[1]) for match in path.matches(document.root) if match]
+
+
+def select_texts(document: Document, path: Path) -> list[bytes]:
+    """The matches as compact JSON texts."""
+    return [text_of(match[1]) for match in path.matches(document.root) if match]

@@ -1,0 +1,107 @@
+"""Applies a command to the matches of its path, and stores the result."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from types import GeneratorType
+from typing import Final, TypeAlias
+
+from ...module import Context, ReplyError
+from ...resp.replies import Reply
+from .access import depth_of, find
+from .arguments import NO_KEY, root_at
+from .document import Document
+from .editing import replaced
+from .nodes import MAX_DEPTH, MAX_SIZE, MAX_VALUE_DEPTH, Location, Node, Steps, T, finish, size_of
+from .paths import Path
+from .replies import Elements
+from .results import Results
+
+#: How often a long write starts again after another client changed its document, before it stops pausing.
+_ATTEMPTS: Final = 3
+
+#: Gives the new value of a match (None: unchanged) and the reply for it.
+Change: TypeAlias = Callable[[Location, Node], tuple[Node | None, Reply]]
+
+
+def for_each(ctx: Context, root: Node, path: Path, answer: Callable[[Node], Reply]) -> Steps[Reply]:
+    """An array with the answer for each match. An answer that takes long is given as steps."""
+    elements = Elements(ctx.resp3)
+    for match in path.matches(root):
+        if match is None:
+            yield
+        elif isinstance(reply := answer(match[1]), GeneratorType):
+            if elements.add((yield from reply), size_of(match[1])):
+                yield
+        else:
+            elements.add(reply)
+    return (yield from elements.result())
+
+
+def on_current(ctx: Context, keys: Sequence[bytes], work: Callable[..., Steps[T]]) -> Steps[T]:
+    """The result of ``work(*roots)`` for the documents as they are when this returns."""
+    roots = [root_at(ctx, key, writing=True) for key in keys]
+    for _ in range(_ATTEMPTS):
+        steps = work(*roots)
+        try:
+            next(steps)
+        except StopIteration as end:  # without a pause nothing can have changed
+            result: T = end.value
+            return result
+        result = yield from steps
+        before, roots = roots, [root_at(ctx, key, writing=True) for key in keys]
+        if all(old is new for old, new in zip(before, roots, strict=True)):
+            return result
+    return finish(work(*roots))
+
+
+def check_depth(level: int, value: Node) -> None:
+    """Refuses an argument that would be nested too deeply inside of ``level`` containers."""
+    if level + MAX_VALUE_DEPTH >= MAX_DEPTH and level + depth_of(value) > MAX_DEPTH:
+        raise ReplyError(f"ERR the document would have more than {MAX_DEPTH} levels of nesting")
+
+
+def checked(root: Node) -> Node:
+    """The root, unless it is too large."""
+    if size_of(root) > MAX_SIZE:
+        raise ReplyError("ERR the document would be larger than 2 GB")
+    return root
+
+
+def store(ctx: Context, key: bytes, root: Node, event: str, *, whole: bool = False) -> None:
+    """Makes a root the current version. After a ``whole`` replacement a large old one is freed in the background."""
+    document = None if whole else ctx.peek(key)
+    if document is None:
+        ctx.store(key, Document(root), keep_ttl=True)
+    else:
+        document.root = root
+    ctx.touch(key, event)
+
+
+def update(
+    ctx: Context, key: bytes, path: Path, kinds: bytes, change: Change, collector: Callable[[], Results]
+) -> Steps[Reply]:
+    """Changes each match of one of these kinds. A match that an earlier change has removed counts as of another."""
+
+    def work(original: Node | None) -> Steps[tuple[Node | None, Reply]]:
+        if original is None:
+            raise ReplyError(NO_KEY)
+        root, results = None, collector()
+        for match in path.matches(original, limited=not ctx.obeying):
+            if match is None:
+                yield
+                continue
+            node = match[1] if root is None or match[1][0] not in kinds else find(root, match[0])
+            if node is None or node[0] not in kinds:
+                results.skip()
+                continue
+            new, reply = change(match[0], node)
+            results.add((yield from reply) if isinstance(reply, GeneratorType) else reply)
+            if new is not None:
+                root = checked(replaced(root or original, match[0], new))
+        return root, (yield from results.reply())
+
+    root, reply = yield from on_current(ctx, (key,), work)
+    if root is not None:
+        store(ctx, key, root, ctx.command.name)
+    return reply

@@ -1,0 +1,174 @@
+"""Commands that search and change arrays."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from ...commands.declaration.grammar import block, integer, maybe, value
+from ...module import Context, Flags, ReplyError
+from ...resp.replies import Reply
+from . import access
+from .applying import check_depth, for_each, update
+from .arguments import (
+    FORMAT_NEEDS_RESP3,
+    WRONG_FORMAT,
+    integer_value,
+    json_value,
+    no_path,
+    optional_path,
+    root_at,
+    wrong_value,
+)
+from .building import Builder
+from .declaration import CHANGES, PATH, PER_BYTE, READS, VALUE, command, wrong_arity
+from .editing import extended, spliced
+from .nodes import ARRAY, Location, Node, Steps, type_name
+from .parsing import parse
+from .paths import path_of
+from .reading import first_match
+from .replies import in_format
+from .results import usual
+
+_ARRAYS: Final = b"["
+_NO_ARRAY: Final = "not an array"
+_VALUES: Final = value("value", many=True)
+
+
+def _clamped(index: int, length: int) -> int:
+    """The nearest position in an array that is not empty."""
+    return max(0, length + index) if index < 0 else min(index, length - 1)
+
+
+def _trimmed(node: Node, start: int, stop: int) -> Node:
+    if start >= stop:
+        return b"[]"
+    return spliced(spliced(node, stop, access.length(node), []), 0, start, [])
+
+
+def _insert(ctx: Context, words: list[bytes], index: int | None, texts: list[bytes]) -> Steps[Reply]:
+    path, builder = path_of(words[2]), Builder(ARRAY)
+    for later, text in enumerate(texts):
+        builder.add((yield from json_value(ctx, text)))
+        if later:
+            yield
+    elements = yield from builder.result()
+
+    def change(location: Location, node: Node) -> tuple[Node, Reply]:
+        length = access.length(node)
+        position = length if index is None else index if index >= 0 else length + index
+        if not 0 <= position <= length:
+            raise ReplyError("ERR index out of bounds")
+        check_depth(len(location), elements)
+        return extended(node, position, elements), length + len(texts)
+
+    collector = usual(ctx, path, _NO_ARRAY, path.original if index is None else path.text)
+    return (yield from update(ctx, words[1], path, _ARRAYS, change, collector))
+
+
+@command("JSON.ARRAPPEND", CHANGES, PATH, _VALUES, complexity=PER_BYTE)
+def arrappend(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Appends values to the arrays at a path."""
+    return _insert(ctx, words, None, words[3:])
+
+
+@command("JSON.ARRINSERT", CHANGES, PATH, integer("index"), _VALUES, complexity=PER_BYTE)
+def arrinsert(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Inserts values before an index of the arrays at a path."""
+    return _insert(ctx, words, integer_value(words[3]), words[4:])
+
+
+def _pop_format(ctx: Context, words: list[bytes]) -> tuple[bytes, list[bytes]]:
+    """The FORMAT of JSON.ARRPOP, and the arguments after it."""
+    if len(words) < 4 or words[2].upper() != b"FORMAT":
+        return b"STRINGS", words[2:]
+    if words[3] not in (b"STRINGS", b"EXPAND", b"EXPAND1"):
+        raise ReplyError(WRONG_FORMAT)
+    if not ctx.resp3 and not ctx.obeying:
+        raise ReplyError(FORMAT_NEEDS_RESP3)
+    return words[3], words[4:]
+
+
+@command(
+    "JSON.ARRPOP",
+    CHANGES,
+    maybe(value("format", token="FORMAT")),
+    maybe(block("path", PATH, maybe(integer("index")))),
+    complexity=PER_BYTE,
+    flags=Flags.WRITE,
+)
+def arrpop(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Removes and returns an element of the arrays at a path, by default the last."""
+    form, rest = _pop_format(ctx, words)
+    path = optional_path(rest, 0)
+    if path.legacy and form != b"STRINGS":
+        raise ReplyError("Legacy paths are supported only with FORMAT STRINGS")
+    try:
+        index = integer_value(rest[1])
+    except (IndexError, ReplyError):  # Redis takes the last element for an invalid index, too
+        index = -1
+
+    def change(location: Location, node: Node) -> tuple[Node | None, Reply]:
+        if node == b"[]":
+            return None, None
+        position = _clamped(index, access.length(node))
+        return spliced(node, position, position + 1, []), in_format(access.value_at(node, position), form)
+
+    return update(ctx, words[1], path, _ARRAYS, change, usual(ctx, path, _NO_ARRAY))
+
+
+@command("JSON.ARRTRIM", CHANGES, PATH, integer("start"), integer("stop"), flags=Flags.WRITE)
+def arrtrim(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Keeps only the elements from start to stop, inclusive, of the arrays at a path."""
+    path, start, stop = path_of(words[2]), integer_value(words[3]), integer_value(words[4])
+
+    def change(location: Location, node: Node) -> tuple[Node, Reply]:
+        if length := access.length(node):
+            node = _trimmed(node, max(start, _clamped(start, length)), _clamped(stop, length) + 1)
+        return node, access.length(node)
+
+    return update(ctx, words[1], path, _ARRAYS, change, usual(ctx, path, _NO_ARRAY))
+
+
+def _index_of(node: Node, sought: Node, start: int = 0, stop: int = 0) -> Steps[int | None]:
+    if node[0] != ARRAY:
+        return None
+    length = access.length(node)
+    if not length:
+        return -1
+    start, stop = _clamped(start, length), min(stop, length) if stop > 0 else length + stop
+    # Most scalars have only one text, and are compared by it.
+    by_text = isinstance(sought, bytes) and sought[0] not in b"[{" and sought not in (b"0.0", b"-0.0")
+    for position, element in enumerate(access.values(_trimmed(node, start, stop)), start):
+        if by_text and isinstance(element, bytes):
+            if element == sought:
+                return position
+        elif (yield from access.equal(element, sought, strict=True)):
+            return position
+        if position % 32 == 31:
+            yield
+    return -1
+
+
+@command(
+    "JSON.ARRINDEX",
+    READS,
+    PATH,
+    VALUE,
+    maybe(block("range", integer("start"), maybe(integer("stop")))),
+    complexity="O(N) in the size of the arrays",
+)
+def arrindex(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Returns the index of the first occurrence of a value in the arrays at a path, or -1."""
+    path, bounds = path_of(words[2]), list(map(integer_value, words[4:6]))
+    if len(words) > 6:
+        raise wrong_arity(ctx)
+    root = root_at(ctx, words[1])
+    sought = yield from parse(words[3], prefix="ERR ")
+    if root is None:
+        raise no_path(path.original)
+    if not path.legacy:
+        return (yield from for_each(ctx, root, path, lambda node: _index_of(node, sought, *bounds)))
+    node = yield from first_match(root, path)
+    if node[0] != ARRAY:
+        raise wrong_value("array", type_name(node))
+    return (yield from _index_of(node, sought, *bounds))

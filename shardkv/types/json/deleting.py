@@ -1,0 +1,105 @@
+"""Commands that remove values: JSON.DEL, JSON.FORGET and JSON.CLEAR."""
+
+from __future__ import annotations
+
+from typing import Final, TypeAlias
+
+from ...module import Context, Flags
+from ...resp.replies import Reply
+from . import access
+from .applying import on_current, store, update
+from .arguments import optional_path
+from .building import Builder
+from .declaration import CHANGES, OPTIONAL_PATH, command
+from .editing import replaced, without_member
+from .nodes import ARRAY, CONTAINERS, NUMBERS, OBJECT, Key, Location, Node, Steps
+from .results import Count
+
+#: Members to be removed (None), and those with something to be removed further down.
+_Marks: TypeAlias = "dict[Key, _Marks | None]"
+#: Removing one element costs about as much as copying this many into a new array.
+_REBUILD: Final = 64
+#: Redis removes members in the order of their names, which decides the order of the rest. More take too long to sort.
+_SORTED: Final = 20_000
+_CLEARED: Final = {ARRAY: b"[]", OBJECT: b"{}"}
+
+
+def _mark(marks: _Marks, location: Location) -> None:
+    for key in location[:-1]:
+        below = marks.setdefault(key, {})
+        if below is None:
+            return
+        marks = below
+    marks[location[-1]] = None
+
+
+def _without(node: Node, keys: list[Key], marks: _Marks) -> Steps[Node]:
+    is_array = node[0] == ARRAY
+    if is_array and len(keys) > 1 + access.length(node) // _REBUILD:
+        builder = Builder(ARRAY)
+        for position, element in enumerate(access.values(node)):
+            if marks.pop(position, True) is not None:
+                builder.add(element)
+            if not position % _REBUILD:
+                yield
+        return (yield from builder.result())
+    if is_array or len(keys) <= _SORTED:
+        keys.sort(reverse=is_array)
+    for key in keys:
+        node = without_member(node, key)
+        del marks[key]
+        yield
+    return node
+
+
+def _pruned(node: Node, marks: _Marks) -> Steps[tuple[Node, int]]:
+    """A value without what is marked, and the number of values removed."""
+    keys, count = [], 0
+    for key, below in marks.items():
+        if below is None:
+            keys.append(key)
+        elif child := access.find(node, (key,)):
+            child, removed = yield from _pruned(child, below)
+            node, count = replaced(node, (key,), child), count + removed
+            below.clear()
+        yield
+    return (yield from _without(node, keys, marks)), count + len(keys)
+
+
+@command("JSON.FORGET", CHANGES, OPTIONAL_PATH, flags=Flags.WRITE)
+@command("JSON.DEL", CHANGES, OPTIONAL_PATH, flags=Flags.WRITE)
+def delete(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Deletes the values at a path, or the key for the root. Returns their number."""
+    key, path = words[1], optional_path(words)
+
+    def work(original: Node | None) -> Steps[tuple[Node | None, int]]:
+        if original is None:
+            return None, 0
+        marks: _Marks = {}
+        for match in path.matches(original, limited=not ctx.obeying):
+            if match is None:
+                yield
+            elif match[0]:
+                _mark(marks, match[0])
+            else:
+                return None, 1
+        return (yield from _pruned(original, marks))
+
+    root, count = yield from on_current(ctx, (key,), work)
+    if count and root is None:
+        ctx.delete(key, "json.del")
+    elif count and root:
+        store(ctx, key, root, "json.del")
+    return count
+
+
+def _clear(location: Location, node: Node) -> tuple[Node | None, bool]:
+    if node in (b"[]", b"{}", b"0", b"0.0", b"-0.0"):
+        return None, False
+    return _CLEARED.get(node[0], b"0"), True
+
+
+@command("JSON.CLEAR", CHANGES, OPTIONAL_PATH, since="2.0.0", flags=Flags.WRITE)
+def clear(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Empties the arrays and objects at a path and sets its numbers to 0. Returns the number of values changed."""
+    return update(ctx, words[1], optional_path(words), CONTAINERS + NUMBERS, _clear, Count)

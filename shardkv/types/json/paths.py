@@ -1,0 +1,73 @@
+"""Paths as commands receive them: JSONPath (``$.a``) and legacy paths (``.a``, ``a``)."""
+
+from __future__ import annotations
+
+from functools import cached_property, lru_cache
+from typing import TYPE_CHECKING, Final
+
+from ...errors import ReplyError
+from . import access
+from .nodes import Node, Steps
+from .parsing import utf8
+from .selectors import Search
+
+if TYPE_CHECKING:
+    from .selectors import Matches, Query
+
+#: Longer paths are not cached.
+_CACHED_LENGTH: Final = 256
+
+
+class Path:
+    """A path. As in Redis, its syntax is not checked before it is applied to a document."""
+
+    def __init__(self, word: bytes) -> None:
+        self.original = text = utf8(word)
+        self.legacy = text != "$" and not text.startswith(("$.", "$["))
+        if self.legacy:
+            text = "$" if text == "." else "$." + text.removeprefix(".")
+        self.text = text  #: as JSONPath
+        self.is_root = text == "$"
+
+    @cached_property
+    def query(self) -> Query:
+        """The compiled form. Raises ReplyError."""
+        from .path_parser import parse_path  # not needed to start a node
+
+        return parse_path(self.text.encode())
+
+    @property
+    def is_valid(self) -> bool:
+        """Whether it compiles."""
+        try:
+            return self.query is not None
+        except ReplyError:
+            return False
+
+    @property
+    def is_single(self) -> bool:
+        """Whether it can match at most one value."""
+        return self.query.location is not None
+
+    def matches(self, root: Node, *, limited: bool = True) -> Matches:
+        """Its matches in a document. For ``limited`` see ``Budget``."""
+        location = self.query.location
+        if location is None:
+            return self.query.walk(root, Search(root, limited=limited))
+        node = access.find(root, location)
+        return () if node is None else ((location, node),)
+
+    def first(self, root: Node) -> Steps[Node | None]:
+        """The value of its first match."""
+        for match in self.matches(root):
+            if match is not None:
+                return match[1]
+            yield
+        return None
+
+
+_cached: Final = lru_cache(maxsize=1024)(Path)
+
+
+def path_of(word: bytes) -> Path:
+    return _cached(word) if len(word) <= _CACHED_LENGTH else Path(word)

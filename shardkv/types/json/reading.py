@@ -1,0 +1,129 @@
+"""Commands that return values: JSON.GET, JSON.MGET and JSON.RESP."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Final
+
+from ...commands.declaration.flags import READ
+from ...commands.declaration.grammar import key, maybe, value
+from ...module import Context, ReplyError
+from ...resp.replies import Reply
+from .applying import for_each
+from .arguments import FORMAT_NEEDS_RESP3, WRONG_FORMAT, no_path, optional_path, root_at
+from .building import Builder
+from .codec import dumps
+from .declaration import OPTIONAL_PATH, PATH, PER_BYTE, READS, command, wrong_arity
+from .document import Document
+from .nodes import ARRAY, OBJECT, Node, Steps
+from .parsing import utf8
+from .paths import Path, path_of
+from .replies import as_resp, as_text, in_format
+
+_LAYOUT: Final = (b"INDENT", b"NEWLINE", b"SPACE")
+
+
+def first_match(root: Node, path: Path, shown: str = "") -> Steps[Node]:
+    """What a legacy path stands for."""
+    node = yield from path.first(root)
+    if node is None:
+        raise no_path(shown or path.text)
+    return node
+
+
+def _all_matches(root: Node, path: Path) -> Steps[Node]:
+    matches = path.matches(root)
+    if isinstance(matches, tuple) and matches and isinstance(text := matches[0][1], bytes):
+        return b"[%b]" % text
+    builder = Builder(ARRAY)
+    for match in matches:
+        if match is None:
+            yield
+        else:
+            builder.add(match[1])
+    return (yield from builder.result())
+
+
+def _selected(root: Node, path: Path) -> Steps[Node]:
+    return first_match(root, path) if path.legacy else _all_matches(root, path)
+
+
+def _by_path(root: Node, paths: list[Path]) -> Steps[Node]:
+    """An object with the result of each path. As in Redis, invalid paths are left out."""
+    builder, legacy = Builder(OBJECT), all(path.legacy for path in paths)
+    for path in paths:
+        if path.is_valid:
+            found = yield from (first_match(root, path, path.original) if legacy else _all_matches(root, path))
+            builder.add(found, dumps(path.original))
+        yield
+    return (yield from builder.result())
+
+
+def _get_arguments(ctx: Context, words: list[bytes]) -> tuple[list[Path], dict[bytes, bytes]]:
+    paths: list[Path] = []
+    options = {}
+    rest = iter(words[2:])
+    for word in rest:
+        name = word.upper()
+        if name in _LAYOUT or name == b"FORMAT":
+            if name == b"FORMAT" and not ctx.resp3 and not paths:
+                raise ReplyError(FORMAT_NEEDS_RESP3)
+            if (option := next(rest, None)) is None:
+                raise wrong_arity(ctx)
+            if utf8(option) not in ("STRING", "EXPAND", "EXPAND1") and name == b"FORMAT":
+                raise ReplyError(WRONG_FORMAT)
+            options[name] = option
+        elif name != b"NOESCAPE":
+            paths.append(path_of(word))
+    return paths or [path_of(b".")], options
+
+
+@command(
+    "JSON.GET",
+    READS,
+    *(maybe(value(name, token=name.upper())) for name in ("indent", "newline", "space", "format")),
+    maybe(value("path", many=True)),
+    complexity=PER_BYTE,
+)
+def get(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Returns the values at one or more paths as JSON text."""
+    paths, options = _get_arguments(ctx, words)
+    root = root_at(ctx, words[1])
+    if root is None:
+        return None
+    if ctx.resp3 and (form := options.get(b"FORMAT", b"STRING")) != b"STRING":
+        replies = []
+        for path in paths:
+            replies.append(
+                (yield from for_each(ctx, root, path, partial(in_format, form=form))) if path.is_valid else []
+            )
+        return replies
+    node = yield from (_selected(root, paths[0]) if len(paths) == 1 else _by_path(root, paths))
+    layout = [options.get(name, b"") for name in _LAYOUT] if options else ()
+    return (yield from as_text(node, *layout))
+
+
+@command("JSON.MGET", key("key", READ, many=True), PATH, complexity=PER_BYTE)
+def mget(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Returns the values at one path in several documents."""
+    path = path_of(words[-1])
+    roots = [held.root if isinstance(held, Document) else None for held in map(ctx.look, words[1:-1])]
+    if not path.is_valid:
+        return [None] * len(roots)
+    replies = []
+    for root in roots:
+        node = root and (yield from (path.first(root) if path.legacy else _all_matches(root, path)))
+        replies.append(node and (yield from as_text(node)))
+    return replies
+
+
+@command("JSON.RESP", READS, OPTIONAL_PATH, complexity=PER_BYTE)
+def resp(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Returns the values at a path as nested RESP arrays."""
+    path, root = optional_path(words), root_at(ctx, words[1])
+    if root is None:
+        return None
+    convert = partial(as_resp, resp3=ctx.resp3, native=False)
+    if path.legacy:
+        return (yield from convert((yield from first_match(root, path))))
+    return (yield from for_each(ctx, root, path, convert))

@@ -1,0 +1,111 @@
+"""Commands that change numbers, booleans and strings."""
+
+from __future__ import annotations
+
+import math
+import operator
+from collections.abc import Callable
+from functools import partial
+
+from ...module import Context, Flags, ReplyError
+from ...resp.replies import Reply
+from . import access
+from .applying import update
+from .arguments import wrong_value
+from .codec import INT64, dumps, number
+from .declaration import CHANGES, OPTIONAL_PATH, PATH, PER_BYTE, VALUE, command
+from .editing import extended
+from .nodes import BOOLEANS, NUMBERS, STRING, Location, Node, Steps, type_name
+from .parsing import parse
+from .paths import path_of
+from .results import Each, JsonArray, Results, usual
+
+
+def _operand(word: bytes) -> Steps[Node | str]:
+    """A value, or the text of its error: as in Redis, that is raised only if the path has a match to apply it to."""
+    try:
+        return (yield from parse(word, prefix="ERR "))
+    except ReplyError as error:
+        return error.text
+
+
+def _power(base: float, exponent: float) -> float:
+    if isinstance(base, int) and isinstance(exponent, int):
+        return pow(base, exponent % (1 << 32), 2 * INT64)  # Redis takes the exponent as an unsigned 32-bit number
+    try:
+        return math.pow(base, exponent)
+    except (ValueError, OverflowError):
+        return math.nan
+
+
+def _calculate(ctx: Context, words: list[bytes], operation: Callable[[float, float], float]) -> Steps[Reply]:
+    path, resp3 = path_of(words[2]), ctx.resp3
+    operand = yield from _operand(words[3])
+
+    def change(location: Location, node: Node) -> tuple[Node, Reply]:
+        if isinstance(operand, str):
+            raise ReplyError(operand)
+        if operand[0] not in NUMBERS:
+            raise ReplyError("bad input number")
+        result = operation(number(node), number(operand))
+        if isinstance(result, int):
+            result = (result + INT64) % (2 * INT64) - INT64  # integers wrap around, as in Redis
+        elif not math.isfinite(result):
+            raise ReplyError("ERR result is not a number")
+        text = dumps(result)
+        return text, result if resp3 else text
+
+    collector: Callable[[], Results] = JsonArray
+    if resp3:
+        collector = partial(Each, resp3)
+    elif path.legacy:
+        collector = usual(ctx, path, "does not contains a number")
+    return (yield from update(ctx, words[1], path, NUMBERS, change, collector))
+
+
+@command("JSON.NUMINCRBY", CHANGES, PATH, VALUE, flags=Flags.WRITE)
+def numincrby(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Adds to the numbers at a path."""
+    return _calculate(ctx, words, operator.add)
+
+
+@command("JSON.NUMMULTBY", CHANGES, PATH, VALUE, flags=Flags.WRITE)
+def nummultby(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Multiplies the numbers at a path."""
+    return _calculate(ctx, words, operator.mul)
+
+
+@command("JSON.NUMPOWBY", CHANGES, PATH, VALUE, flags=Flags.WRITE)
+def numpowby(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Raises the numbers at a path to a power."""
+    return _calculate(ctx, words, _power)
+
+
+@command("JSON.TOGGLE", CHANGES, PATH, since="2.0.0")
+def toggle(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Negates the booleans at a path."""
+    path = path_of(words[2])
+
+    def change(location: Location, node: Node) -> tuple[Node, Reply]:
+        new = b"false" if node == b"true" else b"true"
+        return new, new if path.legacy else int(new == b"true")
+
+    return update(ctx, words[1], path, BOOLEANS, change, usual(ctx, path, "not a bool"))
+
+
+@command("JSON.STRAPPEND", CHANGES, OPTIONAL_PATH, VALUE, complexity=PER_BYTE)
+def strappend(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Appends a JSON string to the strings at a path."""
+    word, text = words[2:4] if len(words) > 3 else (b".", words[2])
+    path = path_of(word)
+    suffix = yield from _operand(text)
+
+    def change(location: Location, node: Node) -> tuple[Node, Reply]:
+        if isinstance(suffix, str):
+            raise ReplyError(suffix)
+        if suffix[0] != STRING:
+            raise wrong_value("string", suffix if isinstance(suffix, bytes) else type_name(suffix))
+        node = extended(node, access.length(node), suffix)
+        return node, access.length(node)
+
+    return (yield from update(ctx, words[1], path, b'"', change, usual(ctx, path, "not a string")))

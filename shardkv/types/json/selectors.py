@@ -1,0 +1,141 @@
+"""The parts of a compiled path, and the search for its matches."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator, Sequence
+from typing import TypeAlias
+
+from . import access
+from .budget import Budget
+from .nodes import ARRAY, CONTAINERS, Key, Location, Node, size_of
+
+Match: TypeAlias = tuple[Location, Node]
+#: Matches in order, with None wherever the search may pause.
+Matches: TypeAlias = Iterable[Match | None]
+
+
+class Search(Budget):
+    """One evaluation of a path."""
+
+    __slots__ = ("constants", "root")
+
+    def __init__(self, root: Node, *, limited: bool) -> None:
+        super().__init__(size_of(root) if limited else None)
+        self.root = root
+        self.constants: dict[Query, Node | None] = {}  #: results of the queries in filters that start at the root
+
+
+class Selector(ABC):
+    """One step of a path."""
+
+    __slots__ = ()
+
+    @abstractmethod
+    def select(self, location: Location, node: Node, search: Search) -> Matches:
+        """What this step leads to from one value."""
+
+
+class Keys(Selector):
+    """``.name``, ``['a','b']`` or ``[0,2]``."""
+
+    __slots__ = ("keys",)
+
+    def __init__(self, keys: Sequence[Key]) -> None:
+        self.keys = keys
+
+    def select(self, location: Location, node: Node, search: Search) -> Matches:
+        for key in self.keys:
+            child = access.find(node, (key,))
+            if child is not None:
+                if isinstance(key, int) and key < 0:
+                    key = max(0, key + access.length(node))
+                yield (*location, key), child
+            elif search.spend():
+                yield None
+
+
+class Wildcard(Selector):
+    """``*``."""
+
+    __slots__ = ()
+
+    def select(self, location: Location, node: Node, search: Search) -> Matches:
+        return (((*location, key), child) for key, child in access.children(node))
+
+
+class Slice(Selector):
+    """``[start:stop:step]``."""
+
+    __slots__ = ("_bounds",)
+
+    def __init__(self, bounds: slice) -> None:
+        self._bounds = bounds
+
+    def select(self, location: Location, node: Node, search: Search) -> Matches:
+        if node[0] != ARRAY:
+            return ()
+        return Keys(range(access.length(node))[self._bounds]).select(location, node, search)
+
+
+class Descendants(Selector):
+    """``..``: a value and all below it, except those in which the following selector cannot match."""
+
+    __slots__ = ("_needle", "_scalars")
+
+    def __init__(self, following: Selector) -> None:
+        key = only_key(following)
+        self._needle = key + b":" if isinstance(key, bytes) else b""
+        self._scalars = not isinstance(following, Keys | Wildcard | Slice)
+
+    def select(self, location: Location, node: Node, search: Search) -> Matches:
+        yield location, node
+        stack = [(location, iter(access.children(node)))]
+        while stack:
+            above, members = stack[-1]
+            for key, child in members:
+                if search.spend():
+                    yield None
+                if child[0] in CONTAINERS and (not isinstance(child, bytes) or self._needle in child):
+                    yield (*above, key), child
+                    stack.append(((*above, key), iter(access.children(child))))
+                    break
+                if self._scalars:
+                    yield (*above, key), child
+            else:
+                stack.pop()
+
+
+def only_key(selector: Selector) -> Key | None:
+    """The name or index of a selector that has just one."""
+    return selector.keys[0] if isinstance(selector, Keys) and len(selector.keys) == 1 else None
+
+
+class Query:
+    """Selectors that are applied one after the other."""
+
+    __slots__ = ("_selectors", "location")
+
+    def __init__(self, selectors: Sequence[Selector]) -> None:
+        self._selectors = selectors
+        keys = tuple(key for key in map(only_key, selectors) if key is not None)
+        #: Where the only possible match is; None if there can be several.
+        self.location: Location | None = keys if len(keys) == len(selectors) else None
+
+    def walk(self, start: Node, search: Search) -> Matches:
+        """The matches below a value, depth first."""
+        selectors = self._selectors
+        stack: list[Iterator[Match | None]] = [iter([((), start)])]
+        while stack:
+            for match in stack[-1]:
+                if match is None or search.spend():
+                    yield None
+                if match is None:
+                    continue
+                if len(stack) > len(selectors):
+                    yield match
+                else:
+                    stack.append(iter(selectors[len(stack) - 1].select(*match, search)))
+                    break
+            else:
+                stack.pop()

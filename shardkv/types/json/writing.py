@@ -1,0 +1,132 @@
+"""Commands that store values: JSON.SET, JSON.MSET and JSON.MERGE."""
+
+from __future__ import annotations
+
+from itertools import zip_longest
+from typing import Final
+
+from ...commands.declaration.grammar import block, flag, maybe, one_of
+from ...errors import SyntaxFault
+from ...module import OK, Context, ReplyError
+from ...resp.replies import Reply
+from .access import children, find
+from .applying import check_depth, checked, on_current, store
+from .arguments import json_value, root_at
+from .declaration import CHANGES, PATH, PER_BYTE, VALUE, command, wrong_arity
+from .editing import replaced, with_member, without_member
+from .nodes import OBJECT, Node, Steps
+from .parsing import utf8
+from .paths import Path, path_of
+
+_ONLY_AT_ROOT: Final = "ERR new objects must be created at the root"
+
+
+def _merged(target: Node | None, patch: Node) -> Steps[Node]:
+    """JSON Merge Patch (RFC 7396)."""
+    if patch[0] != OBJECT:
+        return patch
+    if target is None or target[0] != OBJECT:
+        target = b"{}"
+    for name, value in children(patch):
+        if value == b"null":
+            target = without_member(target, name)
+        else:
+            target = with_member(target, name, (yield from _merged(find(target, (name,)), value)))
+        yield
+    return target
+
+
+def _added(root: Node, path: Path, value: Node) -> Node | None:
+    """The root with a new member; None if it exists, or the object for it does not."""
+    location = path.query.location
+    if location is None:
+        raise ReplyError("Err wrong static path")
+    if find(root, location) is not None:
+        return None
+    if isinstance(location[-1], int):
+        raise ReplyError("ERR array index out of range")
+    parent = find(root, location[:-1])
+    if parent is None or parent[0] != OBJECT:
+        return None
+    check_depth(len(location), value)
+    return checked(replaced(root, location[:-1], with_member(parent, location[-1], value)))
+
+
+def _assigned(ctx: Context, original: Node | None, path: Path, value: Node, mode: str) -> Steps[Node | None]:
+    """The root with a value at a path, or None if nothing is stored. ``mode`` is NX, XX, MERGE or empty."""
+    if original is None:
+        if mode != "XX" and not path.is_root:
+            raise ReplyError(_ONLY_AT_ROOT)
+        return None if mode == "XX" else value
+    root = None
+    for match in () if mode == "NX" else path.matches(original, limited=not ctx.obeying):
+        if match is None:
+            yield
+        elif old := match[1] if root is None else find(root, match[0]):
+            check_depth(len(match[0]), value)
+            new = (yield from _merged(old, value)) if mode == "MERGE" else value
+            root = checked(replaced(root or original, match[0], new))
+    return root if root or mode == "XX" else _added(original, path, value)
+
+
+def _mode(ctx: Context, options: list[bytes], mode: str) -> str:
+    rest = map(utf8, options)
+    for option in map(str.upper, rest):
+        if option in ("NX", "XX") and not mode:
+            mode = option
+        elif option != "FORMAT":
+            raise SyntaxFault
+        elif (form := next(rest, None)) is None:
+            raise wrong_arity(ctx)
+        elif form not in ("JSON", "STRING"):
+            raise ReplyError("ERR wrong format")
+    return mode
+
+
+def _write(ctx: Context, words: list[bytes], mode: str) -> Steps[Reply]:
+    key, path = words[1], path_of(words[2])
+    if len(words) > 4:
+        mode = _mode(ctx, words[4:], mode)
+    value = yield from json_value(ctx, words[3])
+    root = yield from on_current(ctx, (key,), lambda original: _assigned(ctx, original, path, value, mode))
+    if root is None:
+        return None
+    store(ctx, key, root, ctx.command.name, whole=root is value)
+    return OK
+
+
+@command("JSON.SET", CHANGES, PATH, VALUE, maybe(one_of("condition", flag("NX"), flag("XX"))), complexity=PER_BYTE)
+def set_(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Replaces the values at a path, adds a member to an object, or creates a document."""
+    return _write(ctx, words, "")
+
+
+@command("JSON.MERGE", CHANGES, PATH, VALUE, since="2.6.0", complexity=PER_BYTE)
+def merge(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Applies a JSON Merge Patch (RFC 7396) to the values at a path."""
+    return _write(ctx, words, "MERGE")
+
+
+@command("JSON.MSET", block("triplet", CHANGES, PATH, VALUE, many=True), since="2.6.0", complexity=PER_BYTE)
+def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    """Sets values in one or more documents, atomically."""
+    keys, assignments = words[1::3], []
+    for key, word, text in zip_longest(keys, words[2::3], words[3::3]):
+        if word is not None and root_at(ctx, key, writing=True) is None and not path_of(word).is_root:
+            raise ReplyError(_ONLY_AT_ROOT)
+        if text is None:
+            raise wrong_arity(ctx)
+        assignments.append((key, path_of(word), (yield from json_value(ctx, text))))
+        yield
+
+    def work(*originals: Node | None) -> Steps[list[tuple[bytes, Node, bool]]]:
+        roots, changes = dict(zip(keys, originals, strict=True)), []
+        for key, path, value in assignments:
+            if root := (yield from _assigned(ctx, roots[key], path, value, "")):
+                roots[key] = root
+                changes.append((key, root, root is value))
+        return changes
+
+    for key, root, whole in (yield from on_current(ctx, keys, work)):
+        store(ctx, key, root, "json.mset", whole=whole)
+    return OK

@@ -1,0 +1,41 @@
+"""JSON commands reply, notify and replicate as Redis Stack 7.4 did. docs/json.md explains the differences."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from tests.support.recordings import Difference, check
+
+KNOWN = [
+    Difference(
+        "text after the value is refused, as since Redis 8.4",
+        scenario=r"""no number (0x10|1 2|1,|1_000)$|no json '(1 x|\{"a":1\}\}|\[1\]\]|nullx|truefalse|""x)'$""",
+    ),
+    Difference(
+        "the memory reported is shardkv's",
+        request="JSON.DEBUG MEMORY k",
+        aspect="resp",
+        accept=lambda want, have: want.split(b":")[0] == have.split(b":")[0],
+    ),
+    Difference("Redis returns the whole document for a path that is not UTF-8", request=r"JSON.GET k \$\.\\xff"),
+    Difference("Redis drops the leading spaces of a quoted name", request=r'JSON.GET k \$\[" "\]', aspect="resp"),
+    Difference(
+        "Redis garbles UTF-8 in errors",
+        request=r"JSON.GET k \$\.é",
+        accept=lambda want, have: want.decode("latin-1") == have.decode(),
+    ),
+    Difference(
+        "Redis does not delete a match whose name starts with that of another, or an element that matches twice",
+        scenario=r"path (\$?\.?\*|\$\.\.\*|\$\.\.\[\*\]|\$\.arr\[0,0\])$",
+        request=r"JSON.DEL|JSON.GET k$",
+    ),
+    Difference(
+        "Redis does not change the members of an object that a filter matches",
+        scenario=r"filter \$(\.b\[|\[|\.\.\[\?\(@\.a\))",
+        request=r"JSON.DEL|JSON.GET k$",
+    ),
+]
+
+
+def test_all_recorded_scenarios_are_answered_alike() -> None:
+    check(Path(__file__).with_name("json.jsonl.gz"), KNOWN)
