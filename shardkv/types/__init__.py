@@ -4,5 +4,6 @@ from typing import Final
 
 BUILT_IN: Final[tuple[str, ...]] = (
     "vectors",  # V*
+    "json",  # JSON.*
     "timeseries",  # TS.*
 )
