@@ -31,6 +31,7 @@ class FieldIndex(ABC):
     def __init__(self, field: Field, on_json: bool) -> None:
         self.field = field
         self.on_json = on_json
+        self.records = 0  #: indexed values, for FT.INFO
 
     @abstractmethod
     def prepare(self, values: list[Any]) -> Any:

@@ -1,0 +1,115 @@
+"""The keys that an index has yet to look at: recent writes, and the scan of the keys that were there before it."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from shardkv.module import Keyspace
+
+#: In a database with at most this many keys, queries wait for the scan instead of giving partial results.
+_SMALL_DATABASE: Final = 1000
+
+
+class Backlog:
+    """Works through keys in the background. A query first finishes the writes that came before it."""
+
+    def __init__(self, keyspace: Keyspace, prefixes: tuple[bytes, ...], update: Callable[[bytes], None]) -> None:
+        self._keyspace = keyspace
+        self._prefixes = prefixes
+        self._update: Callable[[bytes], None] | None = update
+        self._written: dict[bytes, None] = {}  #: in the order of their last write; they follow the queue
+        self._queue: deque[bytes] = deque()
+        self._done = 0  #: keys taken from the queue so far
+        self._running = False
+        self._scan: Iterator[list[bytes]] | None = None
+        self._scan_is_awaited = False
+        self._scanned = 0
+        self.seconds = 0.0  #: spent on indexing
+
+    @property
+    def scanning(self) -> bool:
+        return self._scan is not None
+
+    @property
+    def paused(self) -> bool:
+        """Whether the scan is waiting for free memory."""
+        return self.scanning and not self._scan_is_awaited and self._keyspace.memory_is_short
+
+    @property
+    def progress(self) -> float:
+        """The share of the keys that the scan has seen."""
+        return min(0.99, self._scanned / max(1, self._keyspace.size(0))) if self.scanning else 1.0
+
+    def note(self, keys: Iterable[bytes]) -> None:
+        """These keys may have changed."""
+        written = self._written
+        for key in keys:
+            if key.startswith(self._prefixes):
+                written.pop(key, None)
+                written[key] = None
+        self.resume()
+
+    def start_scan(self, *, awaited: bool = False) -> None:
+        """Index all keys (again). With ``awaited``, queries wait until that is done."""
+        self._scan_is_awaited = (
+            awaited or (self.scanning and self._scan_is_awaited) or self._keyspace.size(0) <= _SMALL_DATABASE
+        )
+        self._scan = iter(self._keyspace.scan(0)) if self._keyspace.size(0) else None
+        self._scanned = 0
+        self.resume()
+
+    def resume(self) -> None:
+        """Start the background job if there is work for it."""
+        if not self._running and self._has_work():
+            self._running = True
+            self._keyspace.run_in_background(self._work())
+
+    def close(self) -> None:
+        """Forget all work."""
+        self._scan = self._update = None
+        self._written.clear()
+        self._queue.clear()
+
+    def catch_up(self, *, scan: bool | None = None) -> Iterator[None]:
+        """Index all earlier writes. ``scan``: whether to finish the scan too; by default if it is awaited."""
+        while self.scanning and (self._scan_is_awaited if scan is None else scan):
+            self._scan_more()
+            yield from self._drain()
+            yield
+        yield from self._drain()
+
+    def _has_work(self) -> bool:
+        return bool(self._written or self._queue) or (self.scanning and not self.paused)
+
+    def _work(self) -> Iterator[None]:
+        try:
+            while self._has_work():
+                if not self.paused:
+                    self._scan_more()
+                yield from self._drain()
+                yield
+        finally:
+            self._running = False
+
+    def _scan_more(self) -> None:
+        keys = None if self._scan is None else next(self._scan, None)
+        if keys is None:
+            self._scan = None
+        else:
+            self._scanned += len(keys)
+            self._queue.extend(key for key in keys if key.startswith(self._prefixes))
+
+    def _drain(self) -> Iterator[None]:
+        """Work until the keys that are waiting now are done. Several callers may share that work."""
+        self._queue.extend(self._written)
+        self._written.clear()
+        goal = self._done + len(self._queue)
+        while self._done < goal and self._update is not None:
+            self._done += 1
+            started = self._keyspace.stopwatch()
+            self._update(self._queue.popleft())
+            self.seconds += self._keyspace.stopwatch() - started
+            yield

@@ -1,0 +1,153 @@
+"""Reading the fields of a hash or JSON document, for indexing and for replies."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from typing import TYPE_CHECKING, Any, Final
+
+from shardkv.errors import ReplyError
+from shardkv.types.json.api import Document, compile_path, dumps, select, select_texts
+from shardkv.values.hashes import HashValue
+
+from .arguments import to_number
+
+if TYPE_CHECKING:
+    from .schema import Schema
+
+#: From this dialect on a JSONPath loads all of its matches, as a JSON array.
+MULTI_VALUE_DIALECT: Final = 3
+
+
+class Source(ABC):
+    """The current value of an indexed key."""
+
+    __slots__ = ("key", "schema")
+
+    key: bytes
+    schema: Schema
+
+    @abstractmethod
+    def values(self, path: bytes) -> list[Any]:
+        """The value of a hash field or the matches of a JSONPath; empty if there are none."""
+
+    @abstractmethod
+    def load(self, name: bytes, dialect: int = 1) -> bytes | float | None:
+        """An attribute of the schema, else a hash field or JSONPath; numbers as floats."""
+
+    @abstractmethod
+    def load_all(self, dialect: int = 1) -> dict[bytes, bytes]:
+        """The whole document."""
+
+    def expanded(self, name: bytes) -> Any:
+        """The same as ``load`` for FORMAT EXPAND: JSON values as nested replies."""
+        return self.load(name)
+
+    def is_null(self, name: bytes) -> bool:
+        """Whether ``load`` found a JSON null rather than nothing."""
+        return self.values(self.path_of(name))[:1] == [None]
+
+    def path_of(self, name: bytes) -> bytes:
+        """What is read for an attribute's name; any other name is a path itself."""
+        field = self.schema.fields.get(name)
+        return name if field is None else field.path
+
+    def lookup(self, name: bytes) -> bytes | float | None:
+        """A property of a FILTER expression."""
+        return self.key if name == b"__key" else self.load(name)
+
+
+class HashSource(Source):
+    """A hash. Reading leaves a packed hash packed, and does not see expired fields."""
+
+    __slots__ = ("_fields", "_hash", "_now")
+
+    def __init__(self, schema: Schema, key: bytes, value: HashValue, now: int) -> None:
+        self.schema = schema
+        self.key = key
+        self._hash = value
+        self._now = now
+        self._fields = value.as_dict() if value.rests else value.fields
+
+    def _expired(self, name: bytes) -> bool:
+        return (at := self._hash.expiry(name)) is not None and at < self._now
+
+    def values(self, path: bytes) -> list[bytes]:
+        value = self._fields.get(path)
+        return [] if value is None or (self._hash.times is not None and self._expired(path)) else [value]
+
+    def load(self, name: bytes, dialect: int = 1) -> bytes | float | None:
+        field = self.schema.fields.get(name)
+        values = self.values(name if field is None else field.path)
+        if not values:
+            return None
+        return to_number(values[0]) if field is not None and field.kind == "NUMERIC" else values[0]
+
+    def load_all(self, dialect: int = 1) -> dict[bytes, bytes]:
+        fields = dict(self._fields.items())
+        if self._hash.times is not None:
+            fields = {name: value for name, value in fields.items() if not self._expired(name)}
+        for name in (self.schema.language_field, self.schema.score_field, self.schema.payload_field):
+            if name is not None and name not in self.schema.fields:
+                fields.pop(name, None)
+        return fields
+
+
+def scalar(value: Any) -> bytes | float | None:
+    """A JSON value as a property: strings without quotes, booleans as numbers, containers as JSON text."""
+    if isinstance(value, str):
+        return value.encode("utf-8", "surrogatepass")
+    if isinstance(value, int | float):
+        return float(value)
+    return None if value is None else dumps(value)
+
+
+def _as_reply(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {scalar(name): _as_reply(member) for name, member in value.items()}
+    if isinstance(value, list):
+        return list(map(_as_reply, value))
+    if isinstance(value, bool):
+        return int(value)
+    return scalar(value) if isinstance(value, str) else value
+
+
+class JsonSource(Source):
+    """A JSON document. An invalid path matches nothing."""
+
+    __slots__ = ("_document",)
+
+    def __init__(self, schema: Schema, key: bytes, document: Document) -> None:
+        self.schema = schema
+        self.key = key
+        self._document = document
+
+    def values(self, path: bytes) -> list[Any]:
+        try:
+            return select(self._document, compile_path(path))
+        except ReplyError:
+            return []
+
+    def _matches(self, name: bytes) -> list[Any]:
+        return self.values(self.path_of(name)) if name in self.schema.fields or name.startswith(b"$") else []
+
+    def load(self, name: bytes, dialect: int = 1) -> bytes | float | None:
+        if self.path_of(name) == b"$":
+            return self.load_all(dialect)[b"$"]
+        matches = self._matches(name)
+        if not matches:
+            return None
+        return dumps(matches) if dialect >= MULTI_VALUE_DIALECT else scalar(matches[0])
+
+    def load_all(self, dialect: int = 1) -> dict[bytes, bytes]:
+        [text] = select_texts(self._document, compile_path(b"$"))
+        return {b"$": b"[%b]" % text if dialect >= MULTI_VALUE_DIALECT else text}
+
+    def expanded(self, name: bytes) -> Any:
+        return _as_reply(self._matches(name)) or None
+
+
+def open_source(schema: Schema, key: bytes, value: object, now: int) -> Source | None:
+    """The reader for a stored value, if that has the type of the index."""
+    if schema.on_json:
+        return JsonSource(schema, key, value) if isinstance(value, Document) else None
+    return HashSource(schema, key, value, now) if isinstance(value, HashValue) else None

@@ -1,0 +1,279 @@
+"""One index: its documents and the indexes of its fields."""
+
+from __future__ import annotations
+
+from array import array
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+
+from pyroaring import BitMap
+
+from shardkv.values.corruption import DamagedValue
+
+from .arguments import to_number
+from .backlog import Backlog
+from .documents import Source, open_source, scalar
+from .expressions.filters import compile_filter
+from .fields.field_index import FieldIndex, Unindexable, scalars, strings
+from .fields.numbers import NumberIndex
+from .fields.places import PlaceIndex
+from .fields.tags import TagIndex
+from .options import SearchOptions
+from .shapes.index import ShapeIndex
+from .text.languages import language_named
+from .text.postings import TextIndex
+from .text.words import fold
+from .vectors.index import VectorIndex
+
+if TYPE_CHECKING:
+    from shardkv.module import Keyspace
+
+    from .schema import Field, Schema
+
+_FIELD_INDEXES: Final[dict[str, Callable[[Field, bool], FieldIndex]]] = {
+    "TAG": TagIndex,
+    "NUMERIC": NumberIndex,
+    "GEO": PlaceIndex,
+    "GEOSHAPE": ShapeIndex,
+    "VECTOR": VectorIndex,
+}
+#: Ids have 32 bits. When they are used up, the index is built again.
+LAST_ID: Final = (1 << 32) - 1024
+#: Removed documents are swept when they exceed this number plus a quarter of the live ones.
+_SWEEP_THRESHOLD: Final = 100
+_SLICE: Final = 512
+BYTES_PER_DOCUMENT: Final = 170
+_BYTES_PER_VALUE: Final = 72
+
+
+def _size(value: bytes | float | None) -> int:
+    return 0 if value is None else _BYTES_PER_VALUE + (len(value) if isinstance(value, bytes) else 0)
+
+
+@dataclass(slots=True)
+class Failures:
+    """How many documents could not be indexed, and the latest of them."""
+
+    count: int = 0
+    error: str = "N/A"
+    key: bytes = b"N/A"
+
+
+class Index:
+    """The documents of database 0 that a schema covers.
+
+    Every write gives a document a new id and retires the old one, so posting lists are only appended to.
+    """
+
+    def __init__(self, schema: Schema, keyspace: Keyspace) -> None:
+        self.schema = schema
+        self.keyspace = keyspace
+        self.backlog = Backlog(keyspace, tuple(schema.prefixes), self.update)
+        self.dropped = False
+        self.cursors = 0
+        self.uses = 0
+        self.used_at = keyspace.now
+        self.dialects: set[int] = set()
+        self.failures: defaultdict[bytes | None, Failures] = defaultdict(Failures)  #: by field; None: of all fields
+        self._filter = None if schema.filter is None else compile_filter(schema.filter)
+        self.last_id = 0
+        self.live = BitMap()
+        self.ids: dict[bytes, int] = {}
+        self.keys: dict[int, bytes] = {}
+        #: The keys of removed documents until they are swept: a running query may have found them already.
+        self.retired: dict[int, bytes] = {}
+        self._dead = BitMap()
+        self._sweeping = False
+        self.default_score = array("f", [schema.score])[0]
+        self.scores: dict[int, float] = {}  #: those that SCORE_FIELD gave
+        self.payloads: dict[int, bytes] = {}
+        self.columns: dict[bytes, dict[int, bytes | float]] = {}  #: the values of SORTABLE fields
+        self.value_bytes = 0  #: the size of the three above
+        self.missing: dict[bytes, BitMap] = {}
+        self.fields: dict[bytes, FieldIndex] = {}
+        self.text = TextIndex(schema, self.live)
+        self.follow_schema()
+
+    def follow_schema(self) -> None:
+        """Take over new fields and synonyms. Documents keep their entries until they are indexed again."""
+        self.text.follow_schema()
+        for name, field in self.schema.fields.items():
+            if field.kind != "TEXT" and name not in self.fields:
+                self.fields[name] = _FIELD_INDEXES[field.kind](field, self.schema.on_json)
+            if field.sortable:
+                self.columns.setdefault(name, {})
+            if field.index_missing:
+                self.missing.setdefault(name, BitMap())
+
+    def memory(self) -> int:
+        """The approximate size in bytes."""
+        documents = BYTES_PER_DOCUMENT * (len(self.keys) + len(self.retired)) + self.value_bytes
+        return documents + self.text.memory() + sum(each.memory() for each in self.fields.values())
+
+    # ---- reading
+
+    def source(self, key: bytes) -> Source | None:
+        """The current value of a key, if it has the type of the index."""
+        try:
+            return open_source(self.schema, key, self.keyspace.get(0, key), self.keyspace.now)
+        except DamagedValue:
+            return None
+
+    def open(self, doc: int) -> Source | None:
+        """The current value of a document's key."""
+        key = self.keys.get(doc)
+        if key is None:
+            key = self.retired.get(doc)
+        return None if key is None else self.source(key)
+
+    def language_of(self, source: Source) -> str:
+        """The language that LANGUAGE_FIELD names, else that of the index."""
+        name = _special(source, self.schema.language_field)
+        return (isinstance(name, bytes) and language_named(name)) or self.schema.language
+
+    # ---- writing
+
+    def update(self, key: bytes) -> None:
+        """Make the index agree with the current value of a key that has one of its prefixes."""
+        if key in self.ids:
+            self._remove(key)
+        source = self.source(key)
+        if source is not None and (self._filter is None or self._filter(source.lookup)):
+            prepared = self._prepare(source)
+            if prepared is not None:
+                self._add(source, prepared)
+
+    def _prepare(self, source: Source) -> list[tuple[Field, list[Any], Any]] | None:
+        """Each field with its values as stored and as converted; None if one of them keeps the document out."""
+        found = []
+        for field in self.schema.fields.values():
+            values = source.values(field.path)
+            prepared = None
+            try:
+                if not values or (field.noindex and not field.sortable):
+                    pass
+                elif field.kind == "TEXT":
+                    prepared = (strings(values, "TEXT") or None) if self.schema.on_json else values
+                else:
+                    prepared = self.fields[field.name].prepare(values)
+            except Unindexable as failure:
+                for scope in (None, field.name):
+                    self.failures[scope] = Failures(self.failures[scope].count + 1, failure.text, source.key)
+                if failure.whole:
+                    return None
+            found.append((field, values, prepared))
+        return found
+
+    def _add(self, source: Source, fields: list[tuple[Field, list[Any], Any]]) -> None:
+        doc = self.last_id = self.last_id + 1
+        self.ids[source.key] = doc
+        self.keys[doc] = source.key
+        self.live.add(doc)
+        texts = []
+        for field, values, prepared in fields:
+            if field.index_missing and not values:
+                self.missing[field.name].add(doc)
+            if field.sortable and values:
+                self._keep(self.columns[field.name], doc, self._sort_value(field, values, prepared))
+            if prepared is None or field.noindex:
+                continue
+            if field.kind == "TEXT":
+                texts.append((field, prepared))
+            else:
+                self.fields[field.name].add(doc, prepared)
+        if texts:
+            self.text.add(doc, texts, self.language_of(source), self.keyspace.options(SearchOptions))
+        self._add_score_and_payload(doc, source)
+
+    def _sort_value(self, field: Field, values: list[Any], prepared: Any) -> bytes | float | None:
+        if field.kind == "NUMERIC":
+            return prepared[0] if prepared else None
+        if self.schema.on_json:
+            values = strings([value for value in scalars(values)[:1] if isinstance(value, str | bool)], "TAG")
+        if not values:
+            return None
+        return values[0] if field.unf else fold(values[0])
+
+    def _add_score_and_payload(self, doc: int, source: Source) -> None:
+        score = _special(source, self.schema.score_field)
+        if isinstance(score, bytes):
+            score = to_number(score)
+        if score is not None:
+            self._keep(self.scores, doc, array("f", [score])[0])
+        payload = _special(source, self.schema.payload_field)
+        if isinstance(payload, bytes) and payload:
+            self._keep(self.payloads, doc, payload)
+
+    def _keep(self, table: dict[int, Any], doc: int, value: bytes | float | None) -> None:
+        if value is not None:
+            table[doc] = value
+            self.value_bytes += _size(value)
+
+    def _remove(self, key: bytes) -> None:
+        doc = self.ids.pop(key)
+        self.retired[doc] = self.keys.pop(doc)
+        self.live.remove(doc)
+        self._dead.add(doc)
+        self.text.remove(doc)
+        for each in self.fields.values():
+            each.remove(doc)
+        if not self._sweeping and self._needs_sweep():
+            self._sweeping = True
+            self.keyspace.run_in_background(self._sweep_while_needed())
+
+    # ---- freeing
+
+    def _needs_sweep(self) -> bool:
+        return len(self.retired) > (_SWEEP_THRESHOLD + len(self.keys) // 4 if self.keys else 0)
+
+    def _sweep_while_needed(self) -> Iterator[None]:
+        while self._needs_sweep() and not self.dropped:
+            for _ in self._sweep():
+                yield
+                if self.dropped:
+                    return
+        self._sweeping = False
+
+    def _tables(self) -> list[dict[int, Any]]:
+        return [self.scores, self.payloads, *self.columns.values()]
+
+    def _sweep(self) -> Iterator[None]:
+        dead, self._dead = self._dead, BitMap()
+        yield from self.text.sweep(dead)
+        for each in list(self.fields.values()):
+            yield from each.sweep(dead)
+        for documents in self.missing.values():
+            documents -= dead
+        tables = self._tables()
+        for count, doc in enumerate(dead):
+            del self.retired[doc]
+            self.value_bytes -= sum(_size(table.pop(doc, None)) for table in tables)
+            if count * len(tables) % _SLICE < len(tables):
+                yield
+
+    def close(self) -> None:
+        """Stop all work, and free the memory in the background."""
+        self.dropped = True
+        self.backlog.close()
+        self.keyspace.run_in_background(self._take_apart())
+
+    def _take_apart(self) -> Iterator[None]:
+        tables: list[dict[Any, Any]] = [self.ids, self.keys, self.retired, *self._tables()]
+        for table in tables:
+            while table:
+                for _ in range(min(len(table), 4 * _SLICE)):
+                    table.popitem()
+                yield
+        yield from self.text.take_apart()
+        while self.fields:
+            self.fields.popitem()
+            yield
+
+
+def _special(source: Source, path: bytes | None) -> bytes | float | None:
+    """The value of LANGUAGE_FIELD, SCORE_FIELD or PAYLOAD_FIELD."""
+    if path is None or not (values := source.values(path)):
+        return None
+    return values[0] if isinstance(values[0], bytes) else scalar(values[0])

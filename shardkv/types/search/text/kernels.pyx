@@ -1,0 +1,416 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""The inner loops of search, compiled. ``plain_kernels.py`` describes each function and the format of blocks."""
+
+from cpython cimport array
+from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_Resize
+from libc.math cimport sqrt
+from libc.stdlib cimport llabs
+from libc.string cimport memcpy
+
+import array
+from heapq import heappush, heappushpop
+
+ctypedef unsigned char byte
+ctypedef unsigned int uint32
+ctypedef unsigned long long uint64
+ctypedef long long int64
+
+cdef enum:
+    HEADER = 4
+    PAGE_BITS = 7
+    SMALLEST_POSTING = 4
+    LONGEST_VARINT = 10
+
+cdef array.array IDS = array.array("I"), REALS = array.array("d"), INTEGERS = array.array("q")
+
+cdef struct Posting:
+    uint32 doc
+    uint64 frequency
+    byte* body  # all but the id
+    byte* mask
+    byte* positions
+    byte* end
+
+
+cdef inline byte* _start(bytearray block) noexcept:
+    return <byte*>PyByteArray_AS_STRING(block)
+
+
+cdef inline uint64 _take(byte** at) noexcept:
+    cdef uint64 number = 0
+    cdef int shift = 0
+    cdef byte* here = at[0]
+    while here[0] > 127:
+        number |= <uint64>(here[0] & 127) << shift
+        shift += 7
+        here += 1
+    at[0] = here + 1
+    return number | <uint64>here[0] << shift
+
+
+cdef inline byte* _put(byte* at, uint64 number) noexcept:
+    while number > 127:
+        at[0] = number & 127 | 128
+        number >>= 7
+        at += 1
+    at[0] = number
+    return at + 1
+
+
+cdef inline byte* _open(bytearray block, Posting* posting) noexcept:
+    """Stand before the first posting. Returns the end of the block."""
+    posting.doc = 0
+    posting.end = _start(block) + HEADER
+    return _start(block) + len(block)
+
+
+cdef inline void _advance(Posting* posting) noexcept:
+    cdef byte* at = posting.end
+    posting.doc += _take(&at)
+    posting.body = at
+    posting.frequency = _take(&at)
+    posting.mask = at
+    while at[0] > 127:
+        at += 1
+    at += 1
+    cdef uint64 size = _take(&at)
+    posting.positions = at
+    posting.end = at + size
+
+
+cdef Py_ssize_t _append(bytearray block, uint32 doc, byte* body, Py_ssize_t size) except -1:
+    cdef byte distance[LONGEST_VARINT]
+    cdef byte* at = _start(block)
+    cdef uint32 last = at[0] | at[1] << 8 | at[2] << 16 | <uint32>at[3] << 24
+    cdef Py_ssize_t head = _put(distance, doc - last) - distance, old = len(block), index
+    if PyByteArray_Resize(block, old + head + size) < 0:
+        return -1
+    at = _start(block)
+    memcpy(at + old, distance, head)
+    memcpy(at + old + head, body, size)
+    for index in range(HEADER):
+        at[index] = doc >> 8 * index & 255
+    return head + size
+
+
+cdef inline Py_ssize_t _seek(uint32* ids, Py_ssize_t low, Py_ssize_t count, uint32 doc) noexcept:
+    """The first place from ``low`` on whose id is at least ``doc``, by galloping."""
+    cdef Py_ssize_t step = 1, high = low, middle
+    while high < count and ids[high] < doc:
+        low = high + 1
+        high += step
+        step *= 2
+    high = min(high, count)
+    while low < high:
+        middle = (low + high) // 2
+        if ids[middle] < doc:
+            low = middle + 1
+        else:
+            high = middle
+    return low
+
+
+def gather(dict terms, list words, variants, int64 position, weight, bit):
+    cdef tuple found
+    cdef bytes term
+    cdef list entry
+    stem_weight = max(1, weight // 5)
+    for word in words:
+        found = variants[word]
+        if found:
+            position += 1
+        for term in found:
+            share = stem_weight if (<char*>term)[0] == 1 else weight
+            entry = terms.get(term)
+            if entry is None:
+                terms[term] = [share, bit, position]
+            else:
+                entry[0] += share
+                entry[1] |= bit
+                entry.append(position)
+    return position
+
+
+cdef byte* _put_positions(byte* at, list entry) except NULL:
+    cdef uint64 previous = 0, position
+    cdef Py_ssize_t index
+    for index in range(2, len(entry)):
+        position = entry[index]
+        at = _put(at, position - previous)
+        previous = position
+    return at
+
+
+cdef Py_ssize_t _encode(bytearray scratch, list entry, bint counts, bint offsets) except -1:
+    """Write the body of a posting into ``scratch``. Returns its size."""
+    mask = entry[1]
+    cdef Py_ssize_t room = LONGEST_VARINT * (len(entry) + 1) + (mask.bit_length() if mask > 127 else 0)
+    if len(scratch) < room and PyByteArray_Resize(scratch, room) < 0:
+        return -1
+    cdef byte* at = _put(_start(scratch), entry[0] if counts else 1)
+    while mask > 127:
+        at[0] = mask & 127 | 128
+        mask >>= 7
+        at += 1
+    at = _put(at, mask)
+    if not offsets:
+        return _put(at, 0) - _start(scratch)
+    cdef Py_ssize_t size = _put_positions(at, entry) - at  # a first time, to measure them
+    return _put_positions(_put(at, size), entry) - _start(scratch)
+
+
+def post(dict tails, uint32 doc, dict terms, bint counts, bint offsets, Py_ssize_t limit):
+    cdef Py_ssize_t added = 0, size
+    cdef uint64 highest = 0
+    cdef list new = [], full = [], entry
+    cdef bytearray block, scratch = bytearray(256)
+    for term, entry in terms.items():
+        block = tails.get(term)
+        if block is None:
+            block = bytearray(HEADER)
+            tails[term] = block
+            new.append(term)
+        size = _encode(scratch, entry, counts, offsets)
+        added += _append(block, doc, _start(scratch), size)
+        highest = max(highest, <uint64>entry[0])
+        if len(block) >= limit:
+            full.append(term)
+    return added, highest, new, full
+
+
+cdef inline bint _overlap(byte* one, const byte* other) noexcept:
+    while not one[0] & other[0] & 127:
+        if not one[0] & other[0] & 128:
+            return False
+        one += 1
+        other += 1
+    return True
+
+
+def read(bytearray block, bytes fields, array.array ids, array.array frequencies, array.array others):
+    cdef Posting posting
+    cdef byte* end = _open(block, &posting)
+    cdef const byte* wanted = fields
+    cdef bint everywhere = not fields
+    cdef Py_ssize_t room = len(block) // SMALLEST_POSTING, found = 0, missed = 0
+    cdef array.array docs = array.clone(IDS, 2 * room, False), values = array.clone(REALS, room, False)
+    while posting.end < end:
+        _advance(&posting)
+        if everywhere or _overlap(posting.mask, wanted):
+            docs.data.as_uints[found] = posting.doc
+            values.data.as_doubles[found] = <int64>posting.frequency
+            found += 1
+        else:
+            docs.data.as_uints[room + missed] = posting.doc
+            missed += 1
+    if found:
+        array.extend_buffer(ids, docs.data.as_chars, found)
+        array.extend_buffer(frequencies, values.data.as_chars, found)
+    if missed:
+        array.extend_buffer(others, <char*>(docs.data.as_uints + room), missed)
+
+
+def read_positions(bytearray block, array.array ids, dict found):
+    cdef Posting posting
+    cdef byte* end = _open(block, &posting)
+    cdef Py_ssize_t at = 0, count = len(ids)
+    cdef uint64 position
+    cdef list positions
+    while posting.end < end and at < count:
+        _advance(&posting)
+        at = _seek(ids.data.as_uints, at, count, posting.doc)
+        if at < count and ids.data.as_uints[at] == posting.doc and posting.positions < posting.end:
+            positions = found.setdefault(posting.doc, [])
+            merged = len(positions) > 0
+            position = 0
+            while posting.positions < posting.end:
+                position += _take(&posting.positions)
+                positions.append(position)
+            if merged:
+                positions.sort()
+
+
+def copy_live(bytearray block, array.array dead, bytearray target):
+    cdef Posting posting
+    cdef byte* end = _open(block, &posting)
+    cdef Py_ssize_t at = 0, count = len(dead), dropped = 0
+    while posting.end < end:
+        _advance(&posting)
+        at = _seek(dead.data.as_uints, at, count, posting.doc)
+        if at < count and dead.data.as_uints[at] == posting.doc:
+            dropped += 1
+        else:
+            _append(target, posting.doc, posting.body, posting.end - posting.body)
+    return dropped
+
+
+def norms(dict pages, array.array ids, int which, double base, double factor):
+    cdef array.array out = array.clone(REALS, len(ids), False), page = None
+    cdef int64 number = -1
+    cdef Py_ssize_t at
+    cdef uint32 doc
+    cdef double norm
+    for at in range(len(ids)):
+        doc = ids.data.as_uints[at]
+        if doc >> PAGE_BITS != number:
+            number = doc >> PAGE_BITS
+            page = pages.get(number)
+        norm = 0.0 if page is None else page.data.as_doubles[2 * (doc % (1 << PAGE_BITS)) + which]
+        out.data.as_doubles[at] = base + factor * norm
+    return out
+
+
+def accumulate(
+    array.array scores, array.array ids, array.array members, array.array values, array.array damping, double scale,
+    bint largest,
+):
+    cdef Py_ssize_t at = 0, member = 0, count = len(ids), member_count = len(members)
+    cdef uint32* docs = ids.data.as_uints
+    cdef uint32* member_docs = members.data.as_uints
+    cdef double* out = scores.data.as_doubles
+    cdef double value, score
+    while at < count and member < member_count:
+        if docs[at] < member_docs[member]:
+            at = _seek(docs, at, count, member_docs[member])
+        elif docs[at] > member_docs[member]:
+            member = _seek(member_docs, member, member_count, docs[at])
+        else:
+            value = 1.0 if values is None else values.data.as_doubles[member]
+            score = scale * value if damping is None else scale * value / (value + damping.data.as_doubles[at])
+            out[at] = max(out[at], score) if largest else out[at] + score
+            at += 1
+            member += 1
+
+
+def keep_best(list heap, Py_ssize_t count, array.array ids, array.array scores):
+    cdef Py_ssize_t at
+    cdef double score, worst = heap[0][0] if heap else 0.0
+    for at in range(len(ids)):
+        score = scores.data.as_doubles[at]
+        if len(heap) < count:
+            heappush(heap, (score, -<int64>ids.data.as_uints[at]))
+        elif score > worst:
+            heappushpop(heap, (score, -<int64>ids.data.as_uints[at]))
+        else:
+            continue
+        worst = heap[0][0]
+
+
+cdef list _lists_of(doc, list parts):
+    cdef list lists = []
+    cdef dict part
+    for part in parts:
+        positions = part.get(doc)
+        if positions is not None:
+            lists.append(positions)
+    return lists
+
+
+cdef bint _in_order(list lists, int64 slop, int64* places) except -1:
+    cdef int64 first, last
+    cdef Py_ssize_t index
+    cdef list positions
+    for first in <list>lists[0]:
+        last = first
+        for index in range(1, len(lists)):
+            positions = lists[index]
+            while <int64>positions[places[index]] < last:
+                places[index] += 1
+                if places[index] == len(positions):
+                    return False
+            last = positions[places[index]]
+        if last - first - (len(lists) - 1) <= slop:
+            return True
+    return False
+
+
+cdef bint _in_any_order(list lists, int64 slop, int64* places) except -1:
+    cdef int64 low = 0, high, position
+    cdef Py_ssize_t index, lowest = 0
+    while True:
+        high = 0
+        for index in range(len(lists)):
+            position = (<list>lists[index])[places[index]]
+            high = max(high, position)
+            if index == 0 or position < low:
+                low, lowest = position, index
+        if low != high and high - low - (len(lists) - 1) <= slop:
+            return True
+        places[lowest] += 1
+        if places[lowest] == len(<list>lists[lowest]):
+            return False
+
+
+def near(array.array ids, list parts, int64 slop, bint in_order):
+    cdef array.array scratch = array.clone(INTEGERS, len(parts) + 1, False)
+    cdef int64* places = scratch.data.as_longlongs
+    found = array.array("I")
+    for doc in ids:
+        lists = _lists_of(doc, parts)
+        array.zero(scratch)
+        if len(lists) < 2 or (_in_order(lists, slop, places) if in_order else _in_any_order(lists, slop, places)):
+            found.append(doc)
+    return found
+
+
+cdef int64 _gap(list one, list other) except -1:
+    cdef Py_ssize_t left = 0, right = 0
+    cdef int64 least = llabs(<int64>one[0] - <int64>other[0]), difference
+    while least > 1 and left < len(one) and right < len(other):
+        difference = <int64>one[left] - <int64>other[right]
+        least = min(least, llabs(difference))
+        if difference < 0:
+            left += 1
+        else:
+            right += 1
+    return least
+
+
+def spreads(array.array ids, list parts):
+    cdef list found = []
+    cdef double total, gap
+    cdef Py_ssize_t index
+    for doc in ids:
+        lists = _lists_of(doc, parts)
+        total = 0
+        for index in range(1, len(lists)):
+            gap = _gap(lists[index - 1], lists[index])
+            total += gap * gap
+        found.append(<int64>sqrt(total))
+    return found
+
+
+cdef bint _within(str one, str other, int64 most, int64* row) except -1:
+    cdef Py_ssize_t width = len(other), at
+    cdef int64 diagonal, above, least
+    cdef Py_UCS4 letter
+    if llabs(len(one) - width) > most:
+        return False
+    for at in range(width + 1):
+        row[at] = at
+    for letter in one:
+        diagonal = row[0]
+        row[0] = least = diagonal + 1
+        for at in range(width):
+            above = row[at + 1]
+            row[at + 1] = min(diagonal + (letter != <Py_UCS4>other[at]), above + 1, row[at] + 1)
+            least = min(least, row[at + 1])
+            diagonal = above
+        if least > most:
+            return False
+    return row[width] <= most
+
+
+def within_distance(str one, str other, int64 most):
+    cdef array.array row = array.clone(INTEGERS, len(other) + 1, False)
+    return _within(one, other, most, row.data.as_longlongs)
+
+
+def similar_words(list words, str word, int64 most):
+    cdef array.array row = array.clone(INTEGERS, len(word) + 1, False)
+    cdef list found = []
+    cdef bytes each
+    for each in words:
+        if _within(each.decode("utf-8", "surrogateescape"), word, most, row.data.as_longlongs):
+            found.append(each)
+    return found

@@ -1,0 +1,23 @@
+"""The inner loops of search: compiled if possible, else in plain Python."""
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from . import plain_kernels as _chosen
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from . import kernels as _chosen
+
+accumulate = _chosen.accumulate
+copy_live = _chosen.copy_live
+gather = _chosen.gather
+keep_best = _chosen.keep_best
+near = _chosen.near
+norms = _chosen.norms
+post = _chosen.post
+read = _chosen.read
+read_positions = _chosen.read_positions
+similar_words = _chosen.similar_words
+spreads = _chosen.spreads
+within_distance = _chosen.within_distance

@@ -1,0 +1,211 @@
+"""The inverted index over all TEXT fields of an index."""
+
+from __future__ import annotations
+
+from array import array
+from bisect import bisect_left
+from collections.abc import Iterator
+from itertools import chain
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from pyroaring import BitMap
+
+from . import loops
+from .analysis import Analyzer, is_derived
+from .plain_kernels import HEADER, PAGE_BITS, last_id, varint
+from .vocabulary import Vocabulary
+from .words import split
+
+if TYPE_CHECKING:
+    from ..arguments import Steps
+    from ..options import SearchOptions
+    from ..schema import Field, Schema
+
+LENGTH, HIGHEST_FREQUENCY = 0, 1  #: the two norms of a document
+_PAGE: Final = 1 << PAGE_BITS
+_BLOCK_BYTES: Final = 8192
+_BLOCKS_PER_SLICE: Final = 16
+_MAX_WEIGHT: Final = 1 << 24
+_TERM_OVERHEAD: Final = 170  #: bytes of a term's objects and of its places in the dict and the vocabulary
+
+
+class Postings(NamedTuple):
+    """A decoded posting list. It may include removed documents."""
+
+    ids: array[int]
+    frequencies: array[float]
+    elsewhere: array[int]  #: documents that have the term only in fields that were not asked for
+
+
+class TextIndex:
+    """Posting lists in blocks that are only appended to; ``sweep`` rewrites them without removed documents."""
+
+    def __init__(self, schema: Schema, live: BitMap) -> None:
+        self._schema = schema
+        self._live = live
+        self._tails: dict[bytes, bytearray] = {}  #: the last block of each term
+        self._sealed: dict[bytes, list[bytearray]] = {}  #: the blocks before it
+        self._pages: dict[int, array[float]] = {}
+        self._derived = Vocabulary()
+        self.words = Vocabulary()
+        self.total_length = 0  #: of the live documents
+        self.records = 0
+        self.posting_bytes = 0
+        self.sealed_blocks = 0
+        self.follow_schema()
+
+    def follow_schema(self) -> None:
+        """Take over new fields and synonyms."""
+        self.analyzer = Analyzer(self._schema)
+        self._bits = {field.name: 1 << number for number, field in enumerate(self._schema.text_fields())}
+
+    def __len__(self) -> int:
+        return len(self._tails)
+
+    def __contains__(self, term: bytes) -> bool:
+        return term in self._tails
+
+    def memory(self) -> int:
+        return self.posting_bytes * 17 // 16 + len(self._tails) * _TERM_OVERHEAD + len(self._pages) * 17 * _PAGE
+
+    # ---- writing
+
+    def add(self, doc: int, texts: list[tuple[Field, list[bytes]]], language: str, settings: SearchOptions) -> None:
+        """Index the values of a document's TEXT fields."""
+        terms: dict[bytes, list[int]] = {}
+        position = length = 0
+        for field, values in texts:
+            variants = self.analyzer.variants(field, language, settings)
+            weight = min(max(1, int(field.weight)), _MAX_WEIGHT)
+            for number, value in enumerate(values):
+                start = position + (max(0, settings.search_multi_text_slop - 1) if number else 0)
+                words = [b""] if field.index_empty and not value else split(value, language)
+                position = loops.gather(terms, words, variants, start, weight, self._bits[field.name])
+                length += (position - start) * weight
+        if terms:
+            self._set_norms(doc, length, self._post(doc, terms))
+
+    def _post(self, doc: int, terms: dict[bytes, list[int]]) -> int:
+        schema = self._schema
+        size, highest, new, full = loops.post(self._tails, doc, terms, schema.frequencies, schema.offsets, _BLOCK_BYTES)
+        self.posting_bytes += size
+        self.records += len(terms)
+        for term in new:
+            self._vocabulary_of(term).add(term)
+        for term in full:
+            self._seal(term)
+        return highest
+
+    def _seal(self, term: bytes) -> None:
+        self._sealed.setdefault(term, []).append(self._tails[term].copy())  # a copy has no spare capacity
+        self._tails[term] = bytearray(HEADER)
+        self.sealed_blocks += 1
+
+    def _vocabulary_of(self, term: bytes) -> Vocabulary:
+        return self._derived if is_derived(term) else self.words
+
+    def _set_norms(self, doc: int, length: int, highest: int) -> None:
+        number, place = divmod(doc, _PAGE)
+        page = self._pages.get(number)
+        if page is None:
+            page = self._pages[number] = array("d", [0.0]) * (2 * _PAGE)
+        page[2 * place + LENGTH] = length
+        page[2 * place + HIGHEST_FREQUENCY] = highest
+        self.total_length += length
+
+    def remove(self, doc: int) -> None:
+        self.total_length -= int(self.norms(array("I", [doc]), LENGTH)[0])
+
+    def sweep(self, dead: BitMap) -> Iterator[None]:
+        """Drop the postings and norms of removed documents."""
+        ids = dead.to_array()
+        for count, term in enumerate(chain.from_iterable(self.terms())):
+            if term in self._sealed:
+                yield from self._sweep_sealed(term, ids)
+            tail = self._tails[term] = self._copy_live(self._tails[term], ids, bytearray(HEADER))
+            if len(tail) == HEADER and term not in self._sealed:
+                del self._tails[term]
+                self._vocabulary_of(term).remove(term)
+            if count % _BLOCKS_PER_SLICE == 0:
+                yield
+        for count, number in enumerate(list(self._pages)):
+            if not self._live.range_cardinality(number * _PAGE, (number + 1) * _PAGE):
+                del self._pages[number]
+            if count % _PAGE == 0:
+                yield
+
+    def _sweep_sealed(self, term: bytes, dead: array[int]) -> Iterator[None]:
+        old = self._sealed[term]
+        kept = [bytearray(HEADER)]
+        for block in old:  # includes the blocks that are sealed meanwhile
+            if len(kept[-1]) >= _BLOCK_BYTES // 2:
+                kept.append(bytearray(HEADER))
+            self._copy_live(block, dead, kept[-1])
+            yield
+        if len(kept[-1]) == HEADER:
+            kept.pop()
+        self.sealed_blocks += len(kept) - len(old)
+        self._sealed[term] = kept
+        if not kept:
+            del self._sealed[term]
+
+    def _copy_live(self, block: bytearray, dead: array[int], target: bytearray) -> bytearray:
+        before = len(target) + len(block) - HEADER
+        self.records -= loops.copy_live(block, dead, target)
+        self.posting_bytes += len(target) - before
+        return target
+
+    def take_apart(self) -> Iterator[None]:
+        """Free the posting lists in slices."""
+        for terms in self.terms():
+            for term in terms:
+                self._tails.pop(term, None)
+                self._sealed.pop(term, None)
+            yield
+
+    # ---- reading
+
+    def terms(self) -> Iterator[list[bytes]]:
+        """All terms, derived ones included, in short lists."""
+        return chain(self._derived.starting(), self.words.starting())
+
+    def norms(self, ids: array[int], which: int, base: float = 0.0, factor: float = 1.0) -> array[float]:
+        """``base + factor * norm`` for each of these documents."""
+        return loops.norms(self._pages, ids, which, base, factor)
+
+    def postings(self, term: bytes, fields: frozenset[bytes] | None = None) -> Steps[Postings]:
+        """The documents that have a term in one of these fields, by default in any."""
+        found = Postings(array("I"), array("d"), array("I"))
+        if term not in self._tails:
+            return found
+        restricted = fields is not None and self._schema.field_flags
+        mask = varint(sum(self._bits.get(name, 0) for name in fields or ())) if restricted else b""
+        for count, block in enumerate([*self._sealed.get(term, ()), self._tails[term]], 1):
+            loops.read(block, mask, *found)
+            if count % _BLOCKS_PER_SLICE == 0:
+                yield
+        return found
+
+    def documents(self, term: bytes, fields: frozenset[bytes] | None = None) -> Steps[BitMap]:
+        """The live documents among ``postings``."""
+        return BitMap((yield from self.postings(term, fields)).ids) & self._live
+
+    def positions(self, term: bytes, ids: array[int], found: dict[int, list[int]]) -> None:
+        """Merge the positions of a term in these documents into ``found``. Blocks without them are skipped."""
+        sealed = self._sealed.get(term, [])
+        at = number = 0
+        while at < len(ids) and term in self._tails:
+            number = bisect_left(sealed, ids[at], number, key=last_id)
+            if number == len(sealed):
+                loops.read_positions(self._tails[term], ids, found)
+                return
+            loops.read_positions(sealed[number], ids, found)
+            at = bisect_left(ids, last_id(sealed[number]) + 1, at)
+
+    def similar(self, word: bytes, distance: int) -> Steps[list[bytes]]:
+        """The words within a Levenshtein distance. Some may belong to removed documents only."""
+        found = []
+        for batch in self.words.matching("FUZZY", word, distance):
+            found += batch
+            yield
+        return found
