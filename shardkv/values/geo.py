@@ -7,10 +7,10 @@ of what is found.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from math import asin, cos, isfinite, nan, pi, sin, sqrt
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 from .geohash import STEPS, Cell, Point, decode, encode
 
@@ -200,7 +200,7 @@ def search(members: ZSetValue, shape: Shape, limit: int | None = None) -> list[F
     """The members inside a shape, as they are met; with a ``limit`` no more than that."""
     found: list[Found] = []
     measure = shape.gauge()
-    for low, high in _score_ranges(shape):
+    for low, high in ranges_of(shape):
         start, end = members.score_span(low, high)
         for at in range(start, end, _BATCH):
             _gather(found, members.entries(at, min(at + _BATCH, end)), shape, measure, limit)
@@ -209,7 +209,14 @@ def search(members: ZSetValue, shape: Shape, limit: int | None = None) -> list[F
     return found
 
 
-def _score_ranges(shape: Shape) -> list[tuple[float, float]]:
+def inside(shape: Shape, scores: Iterable[float], members: Iterable[Any]) -> list[Any]:
+    """Those ``members``, of any type, whose geohash in ``scores`` lies inside a shape."""
+    found: list[Found] = []
+    _gather(found, list(zip(scores, members, strict=True)), shape, shape.gauge(), None)
+    return [each.member for each in found]
+
+
+def ranges_of(shape: Shape) -> list[tuple[float, float]]:
     """The least score of each cell to look into, and the first behind it."""
     if score_ranges is not None:
         return score_ranges(*shape.center, shape.reach, *shape.half_size)
@@ -233,4 +240,4 @@ def _gather(found: list[Found], entries: list[Entry], shape: Shape, measure: Gau
                 return
 
 
-__all__ = ["Circle", "Found", "Rectangle", "Shape", "cells_of", "distance", "search"]
+__all__ = ["Circle", "Found", "Rectangle", "Shape", "cells_of", "distance", "inside", "ranges_of", "search"]

@@ -33,6 +33,15 @@ def simple(word: bytes) -> Simple | bytes:
     return word if b"\n" in word or b"\r" in word else Simple(word.decode("utf-8", "surrogateescape"))
 
 
+def with_simple_strings(value: Any) -> Any:
+    """Nested lists and dicts as a reply: each ``str`` becomes a simple string."""
+    if isinstance(value, dict):
+        return {Simple(name): with_simple_strings(member) for name, member in value.items()}
+    if isinstance(value, list):
+        return list(map(with_simple_strings, value))
+    return Simple(value) if isinstance(value, str) else value
+
+
 def to_number(word: bytes) -> float | None:
     """The number that ``word`` spells, infinities included, or None."""
     try:

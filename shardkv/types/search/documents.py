@@ -10,9 +10,10 @@ from shardkv.types.json.api import Document, compile_path, dumps, select, select
 from shardkv.values.hashes import HashValue
 
 from .arguments import to_number
+from .fields.field_index import scalars
 
 if TYPE_CHECKING:
-    from .schema import Schema
+    from .schema import Field, Schema
 
 #: From this dialect on a JSONPath loads all of its matches, as a JSON array.
 MULTI_VALUE_DIALECT: Final = 3
@@ -45,6 +46,15 @@ class Source(ABC):
     def is_null(self, name: bytes) -> bool:
         """Whether ``load`` found a JSON null rather than nothing."""
         return self.values(self.path_of(name))[:1] == [None]
+
+    def is_scalar(self, name: bytes) -> bool:
+        """Whether an attribute has exactly one value, which is no array."""
+        values = self.values(self.path_of(name))
+        return len(values) == 1 and not isinstance(values[0], list)
+
+    def sort_value(self, field: Field) -> bytes | float | None:
+        """The first value of an attribute: always a number for NUMERIC fields, and bytes for the others."""
+        return self.load(field.name)
 
     def path_of(self, name: bytes) -> bytes:
         """What is read for an attribute's name; any other name is a path itself."""
@@ -141,6 +151,13 @@ class JsonSource(Source):
     def load_all(self, dialect: int = 1) -> dict[bytes, bytes]:
         [text] = select_texts(self._document, compile_path(b"$"))
         return {b"$": b"[%b]" % text if dialect >= MULTI_VALUE_DIALECT else text}
+
+    def sort_value(self, field: Field) -> bytes | float | None:
+        for value in scalars(self.values(field.path))[:1]:
+            if field.kind == "NUMERIC":
+                return float(value) if isinstance(value, int | float) else None
+            return scalar(value) if isinstance(value, str) else dumps(value)
+        return None
 
     def expanded(self, name: bytes) -> Any:
         return _as_reply(self._matches(name)) or None

@@ -16,11 +16,12 @@ from .arguments import to_number
 from .backlog import Backlog
 from .documents import Source, open_source, scalar
 from .expressions.filters import compile_filter
-from .fields.field_index import FieldIndex, Unindexable, scalars, strings
+from .fields.field_index import FieldIndex, Unindexable, strings
 from .fields.numbers import NumberIndex
 from .fields.places import PlaceIndex
 from .fields.tags import TagIndex
 from .options import SearchOptions
+from .schema import Field, Schema
 from .shapes.index import ShapeIndex
 from .text.languages import language_named
 from .text.postings import TextIndex
@@ -30,7 +31,6 @@ from .vectors.index import VectorIndex
 if TYPE_CHECKING:
     from shardkv.module import Keyspace
 
-    from .schema import Field, Schema
 
 _FIELD_INDEXES: Final[dict[str, Callable[[Field, bool], FieldIndex]]] = {
     "TAG": TagIndex,
@@ -39,8 +39,6 @@ _FIELD_INDEXES: Final[dict[str, Callable[[Field, bool], FieldIndex]]] = {
     "GEOSHAPE": ShapeIndex,
     "VECTOR": VectorIndex,
 }
-#: Ids have 32 bits. When they are used up, the index is built again.
-LAST_ID: Final = (1 << 32) - 1024
 #: Removed documents are swept when they exceed this number plus a quarter of the live ones.
 _SWEEP_THRESHOLD: Final = 100
 _SLICE: Final = 512
@@ -59,6 +57,16 @@ class Failures:
     count: int = 0
     error: str = "N/A"
     key: bytes = b"N/A"
+
+
+@dataclass(slots=True)
+class Sweeps:
+    """What freeing the entries of removed documents has done so far."""
+
+    count: int = 0
+    freed: int = 0  #: bytes
+    seconds: float = 0.0
+    last_seconds: float = 0.0
 
 
 class Index:
@@ -86,6 +94,7 @@ class Index:
         self.retired: dict[int, bytes] = {}
         self._dead = BitMap()
         self._sweeping = False
+        self.sweeps = Sweeps()
         self.default_score = array("f", [schema.score])[0]
         self.scores: dict[int, float] = {}  #: those that SCORE_FIELD gave
         self.payloads: dict[int, bytes] = {}
@@ -93,6 +102,7 @@ class Index:
         self.value_bytes = 0  #: the size of the three above
         self.missing: dict[bytes, BitMap] = {}
         self.fields: dict[bytes, FieldIndex] = {}
+        self.expiries = NumberIndex(Field(b"", b"", "NUMERIC"), False)  #: when the keys expire
         self.text = TextIndex(schema, self.live)
         self.follow_schema()
 
@@ -121,11 +131,13 @@ class Index:
         except DamagedValue:
             return None
 
+    def key_of(self, doc: int) -> bytes | None:
+        """The key of a document that is live or was recently removed."""
+        return self.keys[doc] if doc in self.keys else self.retired.get(doc)
+
     def open(self, doc: int) -> Source | None:
         """The current value of a document's key."""
-        key = self.keys.get(doc)
-        if key is None:
-            key = self.retired.get(doc)
+        key = self.key_of(doc)
         return None if key is None else self.source(key)
 
     def language_of(self, source: Source) -> str:
@@ -171,12 +183,16 @@ class Index:
         self.ids[source.key] = doc
         self.keys[doc] = source.key
         self.live.add(doc)
+        self.used_at = self.keyspace.now
+        if (expiry := self.keyspace.expiry(0, source.key)) is not None:
+            self.expiries.add(doc, [expiry])
         texts = []
         for field, values, prepared in fields:
             if field.index_missing and not values:
                 self.missing[field.name].add(doc)
             if field.sortable and values:
-                self._keep(self.columns[field.name], doc, self._sort_value(field, values, prepared))
+                value = source.sort_value(field)
+                self._keep(self.columns[field.name], doc, fold(value) if isinstance(value, bytes) and not field.unf else value)
             if prepared is None or field.noindex:
                 continue
             if field.kind == "TEXT":
@@ -186,15 +202,6 @@ class Index:
         if texts:
             self.text.add(doc, texts, self.language_of(source), self.keyspace.options(SearchOptions))
         self._add_score_and_payload(doc, source)
-
-    def _sort_value(self, field: Field, values: list[Any], prepared: Any) -> bytes | float | None:
-        if field.kind == "NUMERIC":
-            return prepared[0] if prepared else None
-        if self.schema.on_json:
-            values = strings([value for value in scalars(values)[:1] if isinstance(value, str | bool)], "TAG")
-        if not values:
-            return None
-        return values[0] if field.unf else fold(values[0])
 
     def _add_score_and_payload(self, doc: int, source: Source) -> None:
         score = _special(source, self.schema.score_field)
@@ -230,10 +237,15 @@ class Index:
 
     def _sweep_while_needed(self) -> Iterator[None]:
         while self._needs_sweep() and not self.dropped:
+            size, started = self.memory(), self.keyspace.stopwatch()
             for _ in self._sweep():
                 yield
                 if self.dropped:
                     return
+            self.sweeps.count += 1
+            self.sweeps.freed += max(0, size - self.memory())
+            self.sweeps.last_seconds = self.keyspace.stopwatch() - started
+            self.sweeps.seconds += self.sweeps.last_seconds
         self._sweeping = False
 
     def _tables(self) -> list[dict[int, Any]]:
@@ -242,7 +254,7 @@ class Index:
     def _sweep(self) -> Iterator[None]:
         dead, self._dead = self._dead, BitMap()
         yield from self.text.sweep(dead)
-        for each in list(self.fields.values()):
+        for each in [self.expiries, *self.fields.values()]:
             yield from each.sweep(dead)
         for documents in self.missing.values():
             documents -= dead

@@ -44,25 +44,31 @@ class Field:
     flat: bool = False  #: shapes lie in a plane, not on the globe
     vector: VectorSpec | None = None
 
+    def flags(self) -> list[bytes]:
+        """The options without a value, as FT.INFO lists them."""
+        return _flags(
+            CASESENSITIVE=self.case_sensitive,
+            SORTABLE=self.sortable,
+            UNF=self.sortable and self.unf,
+            NOSTEM=self.nostem,
+            NOINDEX=self.noindex,
+            WITHSUFFIXTRIE=self.suffix_trie,
+            INDEXEMPTY=self.index_empty,
+            INDEXMISSING=self.index_missing,
+        )
+
     def words(self) -> list[bytes]:
         """The field as FT.CREATE takes it."""
         words = [self.path, b"AS", self.name, self.kind.encode()]
         if self.vector is not None:
             words += self.vector.words()
         elif self.kind == "TEXT":
-            words += _valued(WEIGHT=b"%r" % self.weight, PHONETIC=self.phonetic) + _flags(NOSTEM=self.nostem)
+            words += _valued(WEIGHT=b"%r" % self.weight, PHONETIC=self.phonetic)
         elif self.kind == "TAG":
-            words += _valued(SEPARATOR=self.separator or b"\0") + _flags(CASESENSITIVE=self.case_sensitive)
+            words += _valued(SEPARATOR=self.separator or b"\0")
         elif self.kind == "GEOSHAPE":
             words.append(b"FLAT" if self.flat else b"SPHERICAL")
-        return words + _flags(
-            WITHSUFFIXTRIE=self.suffix_trie,
-            INDEXEMPTY=self.index_empty,
-            INDEXMISSING=self.index_missing,
-            SORTABLE=self.sortable,
-            UNF=self.sortable and self.unf,
-            NOINDEX=self.noindex,
-        )
+        return words + sorted(self.flags(), key=lambda flag: flag in (b"SORTABLE", b"UNF", b"NOINDEX"))
 
 
 @dataclass(slots=True)

@@ -1,0 +1,207 @@
+"""The parts of a query that do not nest: patterns, tag lists, ranges, vector clauses and attributes."""
+
+from __future__ import annotations
+
+from math import inf, isfinite
+from typing import Final
+
+from shardkv.errors import ReplyError
+
+from ..arguments import shown, to_integer, to_number
+from ..fields.places import METERS_PER_UNIT
+from . import nodes
+from .lexer import Tokens, unescape
+from .nodes import Node
+from .options import MAX_SLOP
+
+PATTERNS: Final = ("PREFIX", "SUFFIX", "INFIX", "WILDCARD")
+COMPARISONS: Final = ("==", "!=", "<", "<=", ">", ">=")
+WORDS: Final = ("WORD", "NUMBER")
+_RELATIONS: Final = (b"WITHIN", b"CONTAINS", b"INTERSECTS", b"DISJOINT")
+_BOOLEANS: Final = {b"true": True, b"1": True, b"false": False, b"0": False}
+_VECTOR_ATTRIBUTES: Final = (
+    b"YIELD_DISTANCE_AS",
+    b"EF_RUNTIME",
+    b"EPSILON",
+    b"HYBRID_POLICY",
+    b"BATCH_SIZE",
+    b"SHARD_K_RATIO",
+    b"SEARCH_WINDOW_SIZE",
+    b"USE_SEARCH_HISTORY",
+    b"SEARCH_BUFFER_CAPACITY",
+)
+_MAX_WILDCARD_BYTES: Final = 1024
+
+
+def pattern(tokens: Tokens) -> nodes.Pattern:
+    """``ab*``, ``*ab``, ``*ab*`` or ``w'a?b*'``."""
+    kind, text, _ = tokens.take()
+    if tokens.modern and text.startswith(b"$"):
+        text = tokens.parameter(text[1:])
+    elif kind != "WILDCARD":
+        text = unescape(text[1:-1] if text[:1] in b"\"'" else text)
+    if kind == "WILDCARD" and len(text) > _MAX_WILDCARD_BYTES:
+        raise ReplyError(f"Wildcard query string is too long. Maximum allowed length is {_MAX_WILDCARD_BYTES}")
+    return nodes.Pattern(kind, text)
+
+
+def tags(tokens: Tokens, field: bytes) -> Node:
+    """What follows ``{``. Dialect 1 does not insist on the closing brace."""
+    found = [_tag(tokens)]
+    while tokens.accept("|"):
+        found.append(_tag(tokens))
+    if tokens.modern or tokens.next.kind != "END":
+        tokens.take("}")
+    return nodes.Tags(field, children=found)
+
+
+def _tag(tokens: Tokens) -> Node:
+    if tokens.next.kind in PATTERNS:
+        return pattern(tokens)
+    if tokens.next.kind == "QUOTED":
+        return nodes.Term(tokens.value())
+    words: list[Node] = [nodes.Term(tokens.value(*WORDS))]
+    while tokens.next.kind in (*WORDS, "PARAM"):
+        words.append(nodes.Term(tokens.value(*WORDS)))
+    return words[0] if len(words) == 1 else nodes.Intersection(children=words)
+
+
+def bound(text: bytes, side: str) -> tuple[float, bool]:
+    """A limit of a range, and whether it is excluded."""
+    number = to_number(text.removeprefix(b"("))
+    if number is None:
+        raise ReplyError(f"Bad {side} range: {shown(text.removeprefix(b'('))}")
+    return number, text.startswith(b"(")
+
+
+def _number(tokens: Tokens, side: str) -> tuple[float, bool]:
+    excluded = tokens.accept("(")
+    signed = tokens.next.kind in ("+", "-") and (tokens.after_next.kind == "PARAM" or not tokens.modern)
+    negated = signed and tokens.take().kind == "-"
+    number, is_open = bound(tokens.value("NUMBER"), side)
+    return -number if negated else number, excluded or is_open
+
+
+def comparison(tokens: Tokens, field: bytes) -> Node:
+    """``>= 5`` after a field."""
+    sign = tokens.take().kind
+    if tokens.next.kind == "(":
+        raise tokens.error()
+    number, _ = _number(tokens, "upper" if "<" in sign else "lower")
+    found = nodes.Range(field, -inf if "<" in sign else number, sign == ">", inf if ">" in sign else number, sign == "<")
+    return nodes.Negation(children=[found]) if sign == "!=" else found
+
+
+def bracketed(tokens: Tokens, field: bytes) -> Node:
+    """What follows ``[``: a numeric range, a circle, a shape or a vector range."""
+    node = _named(tokens, field) if tokens.modern and tokens.next.kind == "WORD" else _numeric(tokens, field)
+    tokens.take("]")
+    return node
+
+
+def _numeric(tokens: Tokens, field: bytes) -> Node:
+    first = _number(tokens, "lower")
+    if tokens.modern and tokens.next.kind == "]" and not first[1]:
+        return nodes.Range(field, *first, *first)
+    second = _number(tokens, "upper")
+    if tokens.next.kind == "]":
+        return nodes.Range(field, *first, *second)
+    return circle(field, first[0], second[0], _real(tokens), tokens.value("WORD"))
+
+
+def _real(tokens: Tokens) -> float:
+    name, text = tokens.next.text, tokens.value("NUMBER")
+    number = to_number(text)
+    if number is None:
+        raise ReplyError(f"Invalid numeric value ({shown(text)}) for parameter `{shown(name)}`")
+    return number
+
+
+def circle(field: bytes, longitude: float, latitude: float, radius: float, unit: bytes) -> Node:
+    """A checked geo filter."""
+    if unit.lower() not in METERS_PER_UNIT:
+        raise ReplyError("Invalid GeoFilter unit")
+    if abs(longitude) > 180 or abs(latitude) > 90:
+        raise ReplyError("Invalid GeoFilter lat/lon")
+    if radius <= 0:
+        raise ReplyError("Invalid GeoFilter radius")
+    return nodes.Radius(field, longitude, latitude, radius, unit.lower())
+
+
+def _named(tokens: Tokens, field: bytes) -> Node:
+    word = tokens.take()
+    if tokens.next.kind == "PARAM" and tokens.after_next.kind == "]":
+        if word.text.upper() not in _RELATIONS:
+            raise ReplyError(f"Syntax error: Expecting a geoshape predicate at offset {tokens.next.offset}")
+        return nodes.Shape(field, word.text.upper().decode(), tokens.value())
+    radius, name = _real(tokens), tokens.take("PARAM").text
+    if word.text.upper() != b"VECTOR_RANGE":
+        raise tokens.error(word, "expecting vector similarity range command")
+    return nodes.VectorRange(field, name, tokens.parameter(name), {}, radius=radius)
+
+
+def knn(tokens: Tokens) -> nodes.Knn:
+    """``[KNN k @field $blob name value ... AS alias]`` with its attributes."""
+    tokens.take("[")
+    word, count = tokens.take("WORD"), tokens.next
+    k = to_integer(text := tokens.value("NUMBER"))
+    if k is None or k < 0:
+        if count.kind == "NUMBER":
+            raise tokens.error(count)
+        raise ReplyError(f"Invalid numeric value ({shown(text)}) for parameter `{shown(count.text)}`")
+    field, name = unescape(tokens.take("FIELD").text), tokens.take("PARAM").text
+    if word.text.upper() != b"KNN":
+        raise tokens.error(word, "Expecting Vector Similarity command")
+    node = nodes.Knn(field, name, b"", {}, k=k)
+    while not tokens.accept("]"):
+        _set_vector_attribute(node, tokens.take("WORD").text.upper(), tokens.value(*WORDS))
+    if tokens.accept("=>"):
+        attributes(tokens, node)
+    tokens.take("END")
+    node.blob = tokens.parameter(name)
+    if node.alias is None:
+        node.alias = b"__%b_score" % field
+    return node
+
+
+def attributes(tokens: Tokens, node: Node) -> None:
+    """``{$name: value; ...}``"""
+    tokens.take("{")
+    while tokens.next.kind != "}":
+        name = tokens.take("PARAM").text
+        tokens.take(":")
+        _set_attribute(node, name, tokens.value(*WORDS))
+        if not tokens.accept(";"):
+            break
+    tokens.take("}")
+
+
+def _set_attribute(node: Node, name: bytes, value: bytes) -> None:
+    match name.upper():
+        case b"WEIGHT" if (weight := to_number(value)) is not None and isfinite(weight) and weight >= 0:
+            node.weight = weight
+        case b"SLOP" if (slop := to_integer(value)) is not None and slop >= -1:
+            node.slop = min(slop, MAX_SLOP)
+        case b"INORDER" if value.lower() in _BOOLEANS:
+            node.in_order = _BOOLEANS[value.lower()]
+        case b"PHONETIC" if value.lower() in _BOOLEANS:
+            node.phonetic = _BOOLEANS[value.lower()]
+        case b"WEIGHT" | b"SLOP" | b"INORDER" | b"PHONETIC":
+            raise ReplyError(f"Invalid value ({shown(value)}) for `{shown(name)}`")
+        case known if known in _VECTOR_ATTRIBUTES and isinstance(node, nodes.Vector):
+            _set_vector_attribute(node, known, value)
+        case _:
+            raise ReplyError(f"Invalid attribute {shown(name)}")
+
+
+def _set_vector_attribute(node: nodes.Vector, name: bytes, value: bytes) -> None:
+    if name in (b"AS", b"YIELD_DISTANCE_AS"):
+        if node.alias is not None:
+            raise ReplyError(
+                f"Distance field was specified twice for vector query: {shown(node.alias)} and {shown(value)}"
+            )
+        node.alias = value
+    elif name in node.attributes:
+        raise ReplyError("Error parsing vector similarity parameters: Parameter was specified twice")
+    else:
+        node.attributes[name] = value

@@ -1,0 +1,256 @@
+"""Finds the documents of a query with operations on bitmaps. Scores are computed afterwards, if they are needed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from math import inf, nextafter
+from typing import TYPE_CHECKING, Any, Final
+
+from pyroaring import BitMap
+
+from shardkv.errors import ReplyError
+
+from ..arguments import Steps, number_text, shown
+from ..fields.places import METERS_PER_UNIT
+from ..text import loops
+from ..text.words import MAX_WORD_BYTES
+from . import nodes
+from .hits import POSITIONS_COST, Hits, batches
+from .nodes import Node
+from .options import MAX_SLOP, QueryOptions
+
+if TYPE_CHECKING:
+    from ..fields.tags import TagIndex
+    from ..index import Index
+    from ..text.vocabulary import Vocabulary
+
+#: All patterns of a query together may expand to this many times ``search-max-prefix-expansions`` terms.
+FULL_EXPANSIONS: Final = 50
+_TRUNCATED: Final = "Max prefix expansions limit was reached"
+_NEEDS_INDEXEMPTY: Final = "Use `INDEXEMPTY` in field creation in order to index and query for empty strings"
+_UNITED_AT_ONCE: Final = 64
+_FIELD_KINDS: Final[dict[type[Node], str]] = {
+    nodes.Tags: "TAG",
+    nodes.Range: "NUMERIC",
+    nodes.Radius: "GEO",
+    nodes.Shape: "GEOSHAPE",
+    nodes.VectorRange: "VECTOR",
+    nodes.Knn: "VECTOR",
+}
+
+
+def nothing() -> Hits:
+    return Hits("EMPTY", BitMap())
+
+
+def _union(children: list[Hits], description: bytes) -> Steps[Hits]:
+    ids = BitMap()
+    for start in range(0, len(children), _UNITED_AT_ONCE):
+        ids = ids.union(*(child.ids for child in children[start : start + _UNITED_AT_ONCE]))
+        yield
+    return Hits("UNION", ids, children, term=description) if children else nothing()
+
+
+def _either(children: list[Hits], description: bytes) -> Steps[Hits]:
+    children = [child for child in children if child.kind != "EMPTY"]
+    return children[0] if len(children) == 1 else (yield from _union(children, description))
+
+
+class Evaluator:
+    """Evaluates one query over the documents that were live when it started."""
+
+    def __init__(self, index: Index, options: QueryOptions, warnings: list[str]) -> None:
+        self._index = index
+        self._options = options
+        self._warnings = warnings
+        self._live = index.live.copy()
+        self._expansions_left = FULL_EXPANSIONS * options.settings.search_max_prefix_expansions
+        self.distances: dict[bytes, dict[int, float]] = {}
+
+    def run(self, root: Node) -> Steps[tuple[Hits, BitMap]]:
+        """The evaluated tree, and those of its documents that the client may see."""
+        hits = yield from self._evaluate(root)
+        return hits, hits.ids if isinstance(root, nodes.Knn) else (yield from self._admitted(hits.ids))
+
+    def _admitted(self, ids: BitMap) -> Steps[BitMap]:
+        """Without documents outside INKEYS, expired ones, and those of slots that this node does not serve."""
+        index, keyspace = self._index, self._index.keyspace
+        if self._options.in_keys is not None:
+            ids = ids & BitMap(index.ids.get(key, 0) for key in self._options.in_keys)
+        if index.expiries.records:
+            ids = ids - (yield from index.expiries.between(-inf, keyspace.now - 1))
+        if keyspace.hides_slots(0):
+            ids = ids.copy()
+            for batch in batches(ids, 1024):
+                ids -= BitMap(doc for doc in batch if not keyspace.visible(0, index.key_of(doc) or b""))
+                yield
+        return ids
+
+    def _evaluate(self, node: Node) -> Steps[Hits]:
+        started = self._index.keyspace.stopwatch()
+        if isinstance(node, nodes.Term):
+            hits = yield from self._word(node)
+        elif isinstance(node, nodes.Pattern):
+            hits = yield from self._pattern(node, self._index.text.words, partial(self._term, self._fields(node)))
+        elif isinstance(node, nodes.OfField):
+            hits = yield from self._of_field(node)
+        else:
+            children = []
+            for child in node.children:
+                children.append((yield from self._evaluate(child)))
+                yield
+            hits = yield from self._combine(node, children)
+        hits.weight *= node.weight
+        hits.seconds = self._index.keyspace.stopwatch() - started
+        return hits
+
+    def _combine(self, node: Node, children: list[Hits]) -> Steps[Hits]:
+        match node:
+            case nodes.Union():
+                return (yield from _either(children, b"UNION"))
+            case nodes.Intersection() | nodes.Phrase():
+                return (yield from self._intersection(node, children))
+            case nodes.Negation():
+                return Hits("NOT", self._live - children[0].ids, children)
+            case nodes.Optional():
+                return Hits("OPTIONAL", self._live, children)
+            case nodes.Everything():
+                return Hits("WILDCARD", self._live)
+        return nothing()
+
+    def _intersection(self, node: Node, children: list[Hits]) -> Steps[Hits]:
+        slop = node.slop if node.slop >= 0 else self._options.slop
+        in_order = self._options.in_order if node.in_order is None else node.in_order
+        if isinstance(node, nodes.Phrase):
+            slop, in_order = 0, True
+        rarest_first = sorted(children, key=lambda child: len(child.ids))
+        hits = Hits("INTERSECT", BitMap.intersection(*(child.ids for child in rarest_first)), children)
+        if slop >= 0 or in_order:
+            candidates, hits.ids = hits.ids, BitMap()
+            for batch in batches(candidates, hits.batch_size(POSITIONS_COST)):
+                wanted = BitMap(batch)
+                parts = [child.positions(self._index.text, wanted, {}) for child in children]
+                hits.ids.update(loops.near(batch, parts, slop if slop >= 0 else MAX_SLOP, in_order))
+                yield
+        hits.ordered = in_order
+        return hits
+
+    # ---- text
+
+    def _fields(self, node: Node) -> frozenset[bytes] | None:
+        allowed = self._options.in_fields
+        if allowed is None or node.fields is None:
+            return allowed or node.fields
+        return allowed & node.fields
+
+    def _word(self, node: nodes.Term) -> Steps[Hits]:
+        if not node.text and node.fields is not None:
+            fields = self._index.schema.text_fields(node.fields)
+            if fields and not any(field.index_empty for field in fields):
+                raise ReplyError(_NEEDS_INDEXEMPTY)
+        return self._term(self._fields(node), node.text if node.expanded else node.text[:MAX_WORD_BYTES])
+
+    def _term(self, fields: frozenset[bytes] | None, term: bytes) -> Steps[Hits]:
+        if term not in self._index.text:
+            return nothing()
+        postings = yield from self._index.text.postings(term, fields)
+        ids = BitMap(postings.ids, optimize=False) & self._live
+        count = len(ids)
+        if postings.elsewhere:
+            count += self._live.intersection_cardinality(BitMap(postings.elsewhere, optimize=False))
+        return Hits("TEXT", ids, term=term, document_frequency=count, postings=postings) if count else nothing()
+
+    def _pattern(
+        self, node: nodes.Pattern, vocabulary: Vocabulary, look_up: Callable[[bytes], Steps[Hits]]
+    ) -> Steps[Hits]:
+        if node.kind not in ("FUZZY", "WILDCARD") and len(node.text) < self._options.settings.search_min_prefix:
+            return nothing()
+        children = yield from self._expansions(node, vocabulary, look_up)
+        self._expansions_left -= len(children)
+        if self._expansions_left < 0:
+            raise ReplyError(
+                f"The patterns of the query match more than {FULL_EXPANSIONS} times search-max-prefix-expansions terms"
+            )
+        hits = yield from _union(children, b"%b - %b" % (node.kind.encode(), node.text))
+        hits.best_only = True
+        return hits
+
+    def _expansions(
+        self, node: nodes.Pattern, vocabulary: Vocabulary, look_up: Callable[[bytes], Steps[Hits]]
+    ) -> Steps[list[Hits]]:
+        found: list[Hits] = []
+        for terms in vocabulary.matching(node.kind, node.text, node.distance):
+            for term in terms:
+                if (hits := (yield from look_up(term))).ids:
+                    if len(found) == self._options.settings.search_max_prefix_expansions:
+                        self._warnings[:] = {*self._warnings, _TRUNCATED}
+                        return found
+                    found.append(hits)
+                yield
+            yield
+        return found
+
+    # ---- other fields
+
+    def _of_field(self, node: nodes.OfField) -> Steps[Hits]:
+        field = self._index.schema.fields.get(node.field)
+        if field is not None and isinstance(node, nodes.Missing):
+            if not field.index_missing:
+                raise ReplyError(f"'ismissing' requires field '{shown(field.name)}' to be defined with 'INDEXMISSING'")
+            return Hits("MISSING", self._index.missing[field.name] & self._live, term=field.name)
+        if field is None or field.kind != _FIELD_KINDS[type(node)]:
+            return nothing()
+        values: Any = self._index.fields[field.name]
+        if isinstance(node, nodes.Tags):
+            return (yield from self._tags(node, values))
+        if isinstance(node, nodes.Knn):
+            return (yield from self._nearest(node, values))
+        hits = yield from self._region(node, values)
+        hits.ids = hits.ids & self._live
+        return hits
+
+    def _region(self, node: Node, values: Any) -> Steps[Hits]:
+        match node:
+            case nodes.Range() if node.low < node.high or not (node.low_open or node.high_open):
+                low = nextafter(node.low, inf) if node.low_open else node.low
+                high = nextafter(node.high, -inf) if node.high_open else node.high
+                limits = b"%b - %b" % (number_text(node.low), number_text(node.high))
+                return Hits("NUMERIC", (yield from values.between(low, high)), term=limits)
+            case nodes.Radius():
+                meters = node.radius * METERS_PER_UNIT[node.unit]
+                return Hits("GEO", (yield from values.around(node.longitude, node.latitude, meters)))
+            case nodes.Shape():
+                return Hits("GEO-SHAPE", (yield from values.matching(node.relation, node.wkt)))
+            case nodes.VectorRange():
+                distances = yield from values.within(node.blob, node.radius, node.attributes)
+                if node.alias is not None:
+                    self.distances[node.alias] = distances
+                return Hits("METRIC - VECTOR DISTANCE", BitMap(distances))
+        return nothing()
+
+    def _nearest(self, node: nodes.Knn, vectors: Any) -> Steps[Hits]:
+        children = [(yield from self._evaluate(node.children[0]))] if node.children else []
+        allowed = yield from self._admitted(children[0].ids if children else self._live)
+        unfiltered = not children and len(allowed) == len(self._live)
+        distances = yield from vectors.nearest(node.blob, node.k, None if unfiltered else allowed, node.attributes)
+        self.distances[node.alias or b""] = distances
+        return Hits("VECTOR", BitMap(distances), children)
+
+    def _tags(self, node: nodes.Tags, values: TagIndex) -> Steps[Hits]:
+        children = []
+        for child in node.children:
+            if isinstance(child, nodes.Pattern):
+                pattern = nodes.Pattern(child.kind, values.normalize(child.text))
+                children.append((yield from self._pattern(pattern, values.tags, partial(self._tag, values))))
+                continue
+            tag = b" ".join(word.text for word in child.walk() if isinstance(word, nodes.Term))
+            if not tag and not values.field.index_empty:
+                raise ReplyError(_NEEDS_INDEXEMPTY)
+            children.append((yield from self._tag(values, values.normalize(tag))))
+        return (yield from _either(children, b"TAG"))
+
+    def _tag(self, values: TagIndex, tag: bytes) -> Steps[Hits]:
+        ids = values.documents(tag) & self._live
+        yield
+        return Hits("TAG", ids, term=tag, field=values.field.name, document_frequency=len(ids)) if ids else nothing()

@@ -1,0 +1,64 @@
+"""Replaces each word of a query by the union of itself, its synonym groups, its sound and its stem."""
+
+from __future__ import annotations
+
+from copy import copy
+from typing import TYPE_CHECKING
+
+from shardkv.errors import ReplyError
+
+from ..text.analysis import SOUND, STEM, SYNONYM, Analyzer
+from ..text.phonetics import metaphone
+from ..text.words import MAX_WORD_BYTES, split
+from .nodes import Intersection, Node, Phrase, Tags, Term, Union
+
+if TYPE_CHECKING:
+    from .options import QueryOptions
+
+
+class Expander:
+    """Expands trees without changing them. As in Redis it only descends through unions and intersections."""
+
+    def __init__(self, analyzer: Analyzer, options: QueryOptions) -> None:
+        self._analyzer = analyzer
+        self._options = options
+        self._language = options.language or analyzer.schema.language
+
+    def expand(self, node: Node, verbatim: bool = False) -> Node:
+        """The tree that is evaluated for ``node``."""
+        if isinstance(node, Term):
+            return self._word(node, verbatim or node.verbatim or self._options.verbatim)
+        if isinstance(node, Tags) or not node.children:
+            return node
+        verbatim = verbatim or not isinstance(node, Union | Intersection)
+        node = copy(node)
+        node.children = [self.expand(child, verbatim) for child in node.children]
+        if isinstance(node, Phrase):
+            node.children = [word for child in node.children for word in child.children or [child]]
+        return node
+
+    def _word(self, term: Term, verbatim: bool) -> Node:
+        fields = term.fields
+        if self._language == "chinese" and not term.text.isascii() and (parts := split(term.text, "chinese")):
+            return Phrase(children=[Term(part, fields=fields) for part in parts], fields=fields, weight=term.weight)
+        variants = [] if verbatim or not term.text else self._variants(term, term.text[:MAX_WORD_BYTES])
+        if not variants:
+            return term
+        return Union(children=[term, *(Term(text, expanded=True, fields=fields) for text in variants)], fields=fields)
+
+    def _variants(self, term: Term, word: bytes) -> list[bytes]:
+        expander, found = self._options.expander, []
+        if expander in (b"DEFAULT", b"SYNONYM"):
+            found += [SYNONYM + group for group in self._analyzer.schema.synonyms.get(word, ())]
+        if expander in (b"DEFAULT", b"PHONETIC") and self._by_sound(term) and (sound := metaphone(word)):
+            found.append(SOUND + sound)
+        if expander in (b"DEFAULT", b"SBSTEM"):
+            stem = self._analyzer.stemmers.stem(word, self._language)
+            found += [STEM + stem] if stem == word else [STEM + stem, stem]
+        return found
+
+    def _by_sound(self, term: Term) -> bool:
+        possible = any(field.phonetic for field in self._analyzer.schema.text_fields(term.fields))
+        if term.phonetic is not None and not possible:
+            raise ReplyError("field does not support phonetics")
+        return possible and term.phonetic is not False

@@ -1,0 +1,80 @@
+"""An evaluated query: a tree with the documents that each of its parts matches."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from math import isqrt
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from array import array
+
+    from pyroaring import BitMap
+
+    from ..text.postings import Postings, TextIndex
+
+#: The documents of one slice for a query of one word. In a large tree most nodes have few of a slice's documents.
+_SLICE_WORK: Final = 16_384
+_SMALLEST_BATCH: Final = 128
+#: Reading a document's positions takes about this many times as long as scoring it.
+POSITIONS_COST: Final = 8
+
+
+@dataclass(slots=True, eq=False, repr=False)
+class Hits:
+    """The live documents that one node matches, with what scoring, highlighting and FT.PROFILE need to know."""
+
+    kind: str  #: the type of iterator in FT.PROFILE: TEXT, TAG, NUMERIC, UNION, INTERSECT, NOT ...
+    ids: BitMap
+    children: Sequence[Hits] = ()
+    weight: float = 1.0
+    term: bytes = b""  #: the word or tag; for other kinds a description
+    field: bytes = b""  #: of a tag
+    document_frequency: int = 0  #: the number of documents with the word, in any field, or with the tag
+    postings: Postings | None = None
+    best_only: bool = False  #: of the expansions of a pattern only the best one counts
+    ordered: bool = False  #: an intersection whose parts have to come in the order of the query
+    seconds: float = 0.0
+
+    @property
+    def identity(self) -> bytes:
+        """Names a word or tag across shards."""
+        return b"%b %d %b%b" % (self.kind.encode(), len(self.field), self.field, self.term)
+
+    def walk(self) -> Iterator[Hits]:
+        """The nodes that can contribute to a score: all but those under a negation."""
+        waiting = [self]
+        while waiting:
+            hits = waiting.pop()
+            yield hits
+            if hits.kind != "NOT":
+                waiting += reversed(hits.children)
+
+    def terms(self, doc: int) -> Iterator[Hits]:
+        """The words and tags through which a document matches."""
+        if doc in self.ids:
+            if self.kind in ("TEXT", "TAG"):
+                yield self
+            for child in self.children:
+                yield from child.terms(doc)
+
+    def positions(self, text: TextIndex, ids: BitMap, found: dict[int, list[int]]) -> dict[int, list[int]]:
+        """Merge the positions of the matching words in these documents into ``found``."""
+        if (self.children or self.kind == "TEXT") and (ids := ids & self.ids):
+            if self.kind == "TEXT":
+                text.positions(self.term, ids.to_array(), found)
+            for child in self.children:
+                child.positions(text, ids, found)
+        return found
+
+    def batch_size(self, cost: int = 1) -> int:
+        """How many documents make a slice, if each takes ``cost`` times as long as plain scoring."""
+        nodes = sum(1 for _ in self.walk())
+        return max(_SMALLEST_BATCH, _SLICE_WORK // (cost * isqrt(nodes)))
+
+
+def batches(ids: BitMap, size: int) -> Iterator[array[int]]:
+    """The ids in order, in arrays of at most ``size``."""
+    numbers = ids.to_array()
+    return (numbers[start : start + size] for start in range(0, len(numbers), size))

@@ -1,0 +1,235 @@
+"""The grammar of queries. Dialect 1 differs from the later ones mainly in how far its operators reach."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Final
+
+from shardkv.errors import ReplyError
+
+from ..arguments import shown
+from ..text.words import fold, split
+from . import conditions, nodes
+from .conditions import COMPARISONS, PATTERNS, WORDS
+from .lexer import Tokens, unescape
+from .nodes import Node
+
+if TYPE_CHECKING:
+    from ..schema import Schema
+    from .options import QueryOptions
+
+MAX_DEPTH: Final = 100
+_MAX_FUZZINESS: Final = 3
+_OPERAND_STARTS: Final = frozenset((*WORDS, *PATTERNS, "PARAM", "QUOTED", "FIELD", "(", "-", "~", "%", '"'))
+
+
+def parse_query(text: bytes, schema: Schema, options: QueryOptions) -> Node:
+    """The tree of a query, with parameters filled in and without stop words."""
+    tokens = Tokens(text, options.dialect, options.params)
+    stopwords = schema.stopword_set() if options.stopwords else frozenset()
+    root = (_Modern if tokens.modern else _Dialect1)(tokens, stopwords).query()
+    _check(root, schema)
+    return root
+
+
+def _check(root: Node, schema: Schema) -> None:
+    level = [root]
+    for _ in range(2 * MAX_DEPTH):
+        if not (level := [child for node in level for child in node.children]):
+            break
+    else:
+        raise _too_deep(0)
+    seen = set()
+    for name in nodes.distance_names(root):
+        if name in schema.fields:
+            raise ReplyError(f"Property `{shown(name)}` already exists in schema")
+        if name in seen:
+            raise ReplyError(f"Property `{shown(name)}` specified more than once")
+        seen.add(name)
+
+
+def _too_deep(offset: int) -> ReplyError:
+    return ReplyError(f"Parser stack overflow at offset {offset}: a query may be nested {MAX_DEPTH} levels deep")
+
+
+def _joined(kind: type[Node], operands: Iterable[Node]) -> Node:
+    """A union or intersection without stop words. If the first operand is of that kind, the others are added to it."""
+    first, *others = [node for node in operands if not isinstance(node, nodes.Nothing)] or [nodes.Nothing()]
+    if others and (type(first) is not kind or first.fields is not None or first.has_attributes):
+        first = kind(children=[first])
+    first.children += others
+    return first
+
+
+class _Parser(ABC):
+    """The operands, which are much the same in all dialects."""
+
+    def __init__(self, tokens: Tokens, stopwords: frozenset[bytes]) -> None:
+        self.tokens = tokens
+        self.stopwords = stopwords
+        self._depth = 0
+        self._in_field = False
+
+    @abstractmethod
+    def expression(self, after: str) -> Node:
+        """All that belongs to the operator ``after``: an opening parenthesis, a colon, a minus or a tilde."""
+
+    @abstractmethod
+    def words(self) -> Node:
+        """An operand that starts with a word, a number or a parameter."""
+
+    def query(self) -> Node:
+        tokens = self.tokens
+        if tokens.next.kind == "END":
+            return nodes.Nothing()
+        root = nodes.Everything() if tokens.accept("*") else self.expression("(")
+        if tokens.modern and tokens.accept("=>"):
+            nearest = conditions.knn(tokens)
+            nearest.children = [] if isinstance(root, nodes.Everything | nodes.Nothing) else [root]
+            return nearest
+        tokens.take("END")
+        return root
+
+    def operand(self) -> Node:
+        tokens = self.tokens
+        self._depth += 1
+        if self._depth > MAX_DEPTH:
+            raise _too_deep(tokens.next.offset)
+        node = self._bare_operand()
+        while tokens.next.kind == "=>" and tokens.after_next.kind != "[":
+            tokens.take()
+            conditions.attributes(tokens, node)
+        self._depth -= 1
+        return node
+
+    def _bare_operand(self) -> Node:
+        tokens = self.tokens
+        match kind := tokens.next.kind:
+            case "(":
+                tokens.take()
+                star = tokens.modern and not self._in_field and tokens.accept("*")
+                node = nodes.Everything() if star else self.expression("(")
+                tokens.take(")")
+                return node
+            case "-" | "~":
+                node = self.expression(tokens.take().kind)
+                if isinstance(node, nodes.Nothing):
+                    return node
+                return (nodes.Negation if kind == "-" else nodes.Optional)(children=[node])
+            case "FIELD" if not (tokens.modern and self._in_field):
+                return self._of_field()
+            case "%":
+                return self._fuzzy()
+            case "QUOTED" | '"':
+                return self._phrase()
+            case _ if kind in PATTERNS:
+                pattern = conditions.pattern(tokens)
+                pattern.text = fold(pattern.text)
+                return pattern
+        return self.words()
+
+    def word(self) -> Node:
+        literal = self.tokens.next.kind == "WORD"
+        text = fold(self.tokens.value(*WORDS))
+        return nodes.Nothing() if literal and text in self.stopwords else nodes.Term(text)
+
+    def _fuzzy(self) -> Node:
+        distance = 0
+        while distance < _MAX_FUZZINESS and self.tokens.accept("%"):
+            distance += 1
+        text = fold(self.tokens.value(*WORDS))
+        for _ in range(distance):
+            self.tokens.take("%")
+        return nodes.Pattern("FUZZY", text, distance)
+
+    def _phrase(self) -> Node:
+        tokens = self.tokens
+        kind, text, _ = tokens.take()
+        if kind == "QUOTED":
+            words = split(text) or [fold(text)]
+            if text.startswith(b"$") and text[1:].replace(b"_", b"a").isalnum():
+                words = [fold(tokens.parameter(text[1:]))]
+        else:
+            words = []
+            while not words or not tokens.accept('"'):
+                token = tokens.take(*WORDS)
+                if (word := fold(unescape(token.text))) not in self.stopwords:
+                    words.append(word)
+                elif len(words) < 2:
+                    raise tokens.error(token)
+        terms: list[Node] = [nodes.Term(word, verbatim=True) for word in words]
+        return terms[0] if len(terms) == 1 else nodes.Phrase(children=terms)
+
+    def _of_field(self) -> Node:
+        tokens = self.tokens
+        names = [tokens.value()]
+        if tokens.next.kind in COMPARISONS:
+            return conditions.comparison(tokens, names[0])
+        while tokens.accept("|"):
+            names.append(unescape(tokens.take(*WORDS).text))
+        tokens.take(":")
+        if len(names) == 1 and tokens.accept("{"):
+            return conditions.tags(tokens, names[0])
+        if len(names) == 1 and tokens.accept("["):
+            return conditions.bracketed(tokens, names[0])
+        self._in_field = True
+        found = self.expression(":")
+        self._in_field = False
+        fields = frozenset(names)
+        for node in found.walk():
+            node.fields = fields if node.fields is None else node.fields & fields
+        return found
+
+
+class _Modern(_Parser):
+    """Dialects 2 to 4: prefixes take one operand, and an intersection binds tighter than a union."""
+
+    def expression(self, after: str) -> Node:
+        if after != "(":
+            return self.operand()
+        choices: list[Node] = []
+        while not choices or self.tokens.accept("|"):
+            operands = [self.operand()]
+            while self.tokens.next.kind in _OPERAND_STARTS:
+                operands.append(self.operand())
+            choices.append(_joined(nodes.Intersection, operands))
+        return _joined(nodes.Union, choices)
+
+    def words(self) -> Node:
+        tokens = self.tokens
+        if tokens.after_next.kind != "(" or tokens.next.kind != "WORD" or tokens.next.text.lower() != b"ismissing":
+            return self.word()
+        field = [tokens.take(kind) for kind in ("WORD", "(", "FIELD", ")")][2]
+        return nodes.Missing(unescape(field.text))
+
+
+#: In dialect 1, the operands that still belong to an operator when they follow its first one.
+_REACH: Final = {
+    "(": _OPERAND_STARTS,
+    "~": _OPERAND_STARTS - {"~"},
+    "-": _OPERAND_STARTS - {"~", "-", '"'},
+    ":": frozenset[str](),
+}
+
+
+class _Dialect1(_Parser):
+    """A row of plain words is one operand, a union binds tighter than an intersection, and prefixes reach far."""
+
+    def expression(self, after: str) -> Node:
+        operands: list[Node] = []
+        while not operands or self.tokens.next.kind in _REACH[after]:
+            choices = [self.operand()]
+            while self.tokens.accept("|"):
+                choices.append(self.operand())
+            operands.append(_joined(nodes.Union, choices))
+        return _joined(nodes.Intersection, operands)
+
+    def words(self) -> Node:
+        row = [self.word()]
+        while self.tokens.next.kind in WORDS and not isinstance(row[0], nodes.Nothing):
+            token = self.tokens.next
+            if len(row) == 1 and fold(token.text) in self.stopwords:
+                break
+            row.append(self.word())
+        return _joined(nodes.Intersection, row)

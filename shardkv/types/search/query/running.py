@@ -1,0 +1,140 @@
+"""Runs a parsed query against an index, in slices and within its timeout."""
+
+from __future__ import annotations
+
+from array import array
+from functools import cached_property
+from heapq import heappop
+from math import inf
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from pyroaring import BitMap
+
+from shardkv.errors import ReplyError
+
+from ..arguments import Steps, shown
+from ..text import loops
+from ..text.analysis import is_derived
+from .evaluation import Evaluator, nothing
+from .expansion import Expander
+from .hits import Hits, batches
+from .nodes import Node, distance_names
+from .scorers import NORMALIZED, SCORERS
+from .scoring import Scorer, Statistics
+
+if TYPE_CHECKING:
+    from ..index import Index
+    from .options import QueryOptions
+
+T = TypeVar("T")
+
+TIMED_OUT: Final = "Timeout limit was reached"
+_SLICE_SECONDS: Final = 0.0005
+
+
+class Deadline:
+    """The TIMEOUT of a query."""
+
+    def __init__(self, index: Index, options: QueryOptions, warnings: list[str]) -> None:
+        self._index = index
+        self._options = options
+        self._warnings = warnings
+        self._end = index.keyspace.stopwatch() + options.timeout / 1000 if options.timeout else inf
+
+    def passed(self) -> bool:
+        """Whether the query has to stop with a warning. Raises instead if ``search-on-timeout`` is ``fail``."""
+        if self._index.dropped:
+            raise ReplyError(f"{shown(self._index.schema.name)}: the index was dropped while the query was running")
+        if self._index.keyspace.stopwatch() <= self._end:
+            return False
+        if self._options.settings.search_on_timeout == "fail":
+            raise ReplyError(TIMED_OUT)
+        if TIMED_OUT not in self._warnings:
+            self._warnings.insert(0, TIMED_OUT)
+        return True
+
+    def limit(self, steps: Steps[T], otherwise: T) -> Steps[T]:
+        """The result of ``steps``, or ``otherwise`` if the time runs out first. Short steps are joined into slices."""
+        stopwatch = self._index.keyspace.stopwatch
+        while not self.passed():
+            end = stopwatch() + _SLICE_SECONDS
+            try:
+                next(steps)
+                while stopwatch() < end:
+                    next(steps)
+            except StopIteration as done:
+                result: T = done.value
+                return result
+            yield
+        steps.close()
+        return otherwise
+
+
+class Matches:
+    """The documents that a query found."""
+
+    def __init__(self, index: Index, options: QueryOptions) -> None:
+        self._index = index
+        self._options = options
+        self.root: Hits = nothing()
+        self.ids = BitMap()
+        self.distances: dict[bytes, dict[int, float]] = {}
+        self.warnings: list[str] = []
+        self.deadline = Deadline(index, options, self.warnings)
+        self.divisor = 0.0  #: for BM25STD.NORM the highest score, by which all are divided
+
+    def statistics(self) -> Statistics:
+        """This node's share of what the scores depend on."""
+        counts = {hits.identity: hits.document_frequency for hits in self.root.walk() if hits.document_frequency}
+        return Statistics(len(self._index.keys), self._index.text.total_length, counts)
+
+    @cached_property
+    def scorer(self) -> Scorer:
+        """The scorer that the query names."""
+        index, options = self._index, self._options
+        statistics = Statistics(*(options.statistics or (len(index.keys), index.text.total_length, {})))
+        return SCORERS[options.scorer](index, self.root, statistics, options.payload, options.tanh_factor)
+
+    def scores(self, ids: array[int]) -> array[float]:
+        """The scores of a sorted batch of the documents."""
+        scores = self.scorer.scores(ids)
+        return array("d", [score / self.divisor for score in scores]) if self.divisor else scores
+
+    def best(self, count: int) -> Steps[list[tuple[int, float]]]:
+        """The documents with the highest scores, and those. Of equal ones the older comes first."""
+        heap: list[tuple[float, int]] = []
+        count = min(count, len(self.ids))
+        size = self.root.batch_size(self.scorer.cost if count < 1000 else max(8, self.scorer.cost))
+        for batch in batches(self.ids, size) if count else ():
+            loops.keep_best(heap, count, batch, self.scores(batch))
+            yield
+            if self.deadline.passed():
+                break
+        worst_first = []
+        while heap:
+            score, negated = heappop(heap)
+            worst_first.append((-negated, score))
+            if len(worst_first) % 256 == 0:
+                yield
+        return worst_first[::-1]
+
+    def terms(self, doc: int) -> list[bytes]:
+        """The words and tags of the query that a document has."""
+        return [hits.term for hits in self.root.terms(doc) if not is_derived(hits.term)]
+
+
+def run_query(index: Index, root: Node, options: QueryOptions) -> Steps[Matches]:
+    """Find the documents of a query, including all that were written before it."""
+    yield from index.backlog.catch_up()
+    index.dialects.add(options.dialect)
+    matches = Matches(index, options)
+    if index.backlog.paused:
+        matches.warnings.append("Index contains partial data due to an indexing failure caused by insufficient memory")
+    evaluator = Evaluator(index, options, matches.warnings)
+    evaluation = evaluator.run(Expander(index.text.analyzer, options).expand(root))
+    matches.root, matches.ids = yield from matches.deadline.limit(evaluation, (matches.root, matches.ids))
+    matches.distances = {name: evaluator.distances.get(name, {}) for name in distance_names(root)}
+    if options.scorer == NORMALIZED and matches.ids:
+        [(_, highest)] = yield from matches.best(1)
+        matches.divisor = max(0.0, highest)
+    return matches

@@ -1,0 +1,148 @@
+"""What all scorers share: the statistics of the documents, and the sum of scores over an evaluated query."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from array import array
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+
+from pyroaring import BitMap
+
+from ..text import loops
+
+if TYPE_CHECKING:
+    from ..index import Index
+    from .hits import Hits
+
+
+class Statistics(NamedTuple):
+    """What scores depend on besides the document itself."""
+
+    documents: int
+    total_length: int
+    frequencies: dict[bytes, int]  #: the number of documents for each word and tag of the query
+
+
+def merge_statistics(parts: Iterable[Sequence[Any]]) -> Statistics:
+    """The statistics of a cluster from those of its shards."""
+    documents, lengths, frequencies = zip(*parts, strict=True)
+    return Statistics(sum(documents), sum(lengths), dict(sum(map(Counter[bytes], frequencies), Counter[bytes]())))
+
+
+def _zeros(count: int) -> array[float]:
+    return array("d", bytes(8 * count))
+
+
+class Scorer(ABC):
+    """Scores the documents of one query, a batch at a time."""
+
+    cost: ClassVar[int] = 1  #: per document, relative to BM25STD
+
+    def __init__(self, index: Index, root: Hits, statistics: Statistics, payload: bytes, tanh_factor: int) -> None:
+        self.index = index
+        self.root = root
+        self.statistics = statistics
+        self.average_length = statistics.total_length / max(1, statistics.documents)
+        self.payload = payload
+        self.tanh_factor = tanh_factor
+
+    @abstractmethod
+    def scores(self, ids: array[int]) -> array[float]:
+        """The scores of matching documents, whose ids are sorted."""
+
+    @abstractmethod
+    def explain(self, doc: int) -> Any:
+        """For EXPLAINSCORE: a line, or a pair of a line and the list of explanations of its parts."""
+
+    def document_score(self, doc: int) -> float:
+        return self.index.scores.get(doc, self.index.default_score)
+
+
+class TreeScorer(Scorer):
+    """Adds up ``weight * scale * f / (f + damping)`` over the words of the query that a document has."""
+
+    best_of_union: ClassVar[bool] = False
+    group_line: ClassVar[str]
+
+    @abstractmethod
+    def scale(self, leaf: Hits) -> float:
+        """The factor of a word, a tag or another condition."""
+
+    def damping(self, ids: array[int]) -> array[float] | None:
+        """The damping for each document; None if the frequency counts as it is."""
+        return None
+
+    @abstractmethod
+    def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
+        """The explanation of a leaf's score."""
+
+    def document_frequency(self, leaf: Hits) -> int:
+        return self.statistics.frequencies.get(leaf.identity, leaf.document_frequency)
+
+    def sums(self, ids: array[int], parts: Sequence[Hits] | None = None, largest: bool = False) -> array[float]:
+        """The sum, or the maximum, of the scores of ``parts``; by default the score of the whole query."""
+        scores, damping, wanted = _zeros(len(ids)), self.damping(ids), None
+        for part in (self.root,) if parts is None else parts:
+            if part.postings is not None:
+                members, values, _ = part.postings
+                loops.accumulate(scores, ids, members, values, damping, part.weight * self.scale(part), largest)
+                continue
+            if part.kind == "NOT" or not (part.children or self.scale(part)):
+                continue
+            members = ids
+            if parts is not None:
+                wanted = wanted or BitMap(ids, optimize=False)
+                members = (part.ids & wanted).to_array()
+            if part.children:
+                loops.accumulate(scores, ids, members, self._of_children(part, members), None, part.weight, largest)
+            else:
+                loops.accumulate(scores, ids, members, None, damping, part.weight * self.scale(part), largest)
+        return scores
+
+    def _of_children(self, group: Hits, ids: array[int]) -> array[float]:
+        return self.sums(ids, group.children, group.best_only or (self.best_of_union and group.kind == "UNION"))
+
+    def with_document_scores(self, ids: array[int]) -> array[float]:
+        """``sums``, multiplied by the score of each document."""
+        sums = self.sums(ids)
+        if not self.index.scores and self.index.default_score == 1:
+            return sums
+        return array("d", [total and total * self.document_score(doc) for doc, total in zip(ids, sums, strict=True)])
+
+    def _estimate(self, hits: Hits) -> int:
+        """An upper limit for the number of matches that is the same on every shard."""
+        if hits.kind in ("UNION", "INTERSECT"):
+            sizes = list(map(self._estimate, hits.children))
+            return sum(sizes) if hits.kind == "UNION" else min(sizes)
+        return self.document_frequency(hits) or self.statistics.documents
+
+    def _parts(self, group: Hits) -> Sequence[Hits]:
+        rarest_first = group.kind == "INTERSECT" and not group.ordered
+        return sorted(group.children, key=self._estimate) if rarest_first else group.children
+
+    def slops(self, ids: array[int]) -> list[int]:
+        """How far the top-level parts of the query are apart in each document; at least 1."""
+        parts = self._parts(self.root)
+        if len(parts) < 2 or self.root.best_only:
+            return [1] * len(ids)
+        wanted, matched = BitMap(ids), _zeros(len(ids))
+        for part in parts:
+            loops.accumulate(matched, ids, (part.ids & wanted).to_array(), None, None, 1.0, False)
+        spreads = loops.spreads(ids, [part.positions(self.index.text, wanted, {}) for part in parts])
+        return [spread or int(count) - 1 or 1 for spread, count in zip(spreads, matched, strict=True)]
+
+    def explain_part(self, hits: Hits, doc: int) -> Any:
+        """The explanation of one node's score."""
+        ids = array("I", [doc])
+        [score] = self.sums(ids, [hits])
+        parts = [self.explain_part(child, doc) for child in self._parts(hits) if doc in child.ids]
+        if parts and hits.kind == "OPTIONAL" and hits.weight == 1:
+            return parts[0]
+        if parts:
+            return [self.group_line.format(score=score, weight=hits.weight, sum=self._of_children(hits, ids)[0]), parts]
+        frequency = array("d", [1.0])
+        if hits.postings is not None:
+            loops.accumulate(frequency, ids, hits.postings.ids, hits.postings.frequencies, None, 1.0, True)
+        return self.leaf_line(hits, doc, score, frequency[0])

@@ -1,0 +1,61 @@
+"""SORTBY of FT.SEARCH: the first documents in the order of one value."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from heapq import merge
+from itertools import chain, islice
+from typing import TYPE_CHECKING, Any, Final
+
+from ..query.hits import batches
+
+if TYPE_CHECKING:
+    from ..arguments import Steps
+    from ..index import Index
+    from ..query.running import Matches
+
+_BATCH: Final = 2048
+_LOADED_BATCH: Final = 128
+
+
+def _load(index: Index, name: bytes, doc: int) -> bytes | float | None:
+    source = index.open(doc)
+    return None if source is None else source.sort_value(index.schema.fields[name])
+
+
+def first_sorted(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[dict[int, Any]]:
+    """The first ``count`` documents with their values. Those without one come last; ids break ties."""
+    column = matches.distances.get(name, index.columns.get(name))
+    value_of: Callable[[int], Any] = partial(_load, index, name) if column is None else column.get
+    runs: list[list[tuple[Any, int]]] = [[]]
+    without: deque[int] = deque(maxlen=count)
+    for batch in batches(matches.ids, _LOADED_BATCH if column is None else _BATCH):
+        pairs = list(zip(map(value_of, batch), batch, strict=True))
+        present = [pair for pair in pairs if pair[0] is not None]
+        if len(present) < len(pairs):
+            absent = [doc for value, doc in pairs if value is None]
+            without += absent if descending else absent[: count - len(without)]
+        _add_run(runs, present, descending, count)
+        yield
+        if matches.deadline.passed():
+            break
+    last = ((None, doc) for doc in (reversed(without) if descending else without))
+    found = {}
+    for value, doc in islice(chain(merge(*runs, reverse=descending), last), count):
+        found[doc] = value
+        if len(found) % _LOADED_BATCH == 0:
+            yield
+    return found
+
+
+def _add_run(runs: list[list[tuple[Any, int]]], pairs: list[tuple[Any, int]], descending: bool, count: int) -> None:
+    """Keep what may be among the first ``count`` in sorted runs: only one, if sorting it again and again is cheap."""
+    if count <= _BATCH:
+        best = runs.pop()
+        if len(best) == count:
+            limit = best[-1][0]
+            pairs = [pair for pair in pairs if (pair[0] >= limit) == descending]
+        pairs += best
+    runs.append(sorted(pairs, reverse=descending)[:count])

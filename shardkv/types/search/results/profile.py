@@ -1,0 +1,76 @@
+"""FT.PROFILE: where a query spent its time, in the layout of Redis 8."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from shardkv.resp.replies import Reply, Simple
+
+from ..arguments import shown, with_simple_strings
+from ..options import SearchOptions
+from ..text.analysis import display
+
+if TYPE_CHECKING:
+    from shardkv.module import Keyspace
+
+    from ..query.hits import Hits
+    from ..query.running import Matches
+
+
+class Profile:
+    """Collects the times and counts of one request. ``limited``: the expansions of a pattern are only counted."""
+
+    def __init__(self, keyspace: Keyspace, limited: bool) -> None:
+        self.limited = limited
+        self.matches: Matches | None = None
+        self.shards: list[dict[str, Any]] = []  #: in a cluster, the report of each shard
+        self._stopwatch = keyspace.stopwatch
+        self._with_times = keyspace.options(SearchOptions).search__print_profile_clock
+        self._started = self._parsed = self._last = self._stopwatch()
+        self._steps: list[dict[str, Any]] = []
+
+    def parsed(self) -> None:
+        """The request has been parsed."""
+        self._parsed = self._last = self._stopwatch()
+
+    def step(self, name: str, count: int, seconds: float | None = None) -> None:
+        """A stage has produced ``count`` rows; by default it took the time since the previous one."""
+        before, self._last = self._last, self._stopwatch()
+        taken = self._last - before if seconds is None else seconds
+        self._steps.append({"Type": name, **self._time("Time", taken), "Counter": count})
+
+    def report(self) -> dict[str, Any]:
+        """The profile of this node, as plain data."""
+        report: dict[str, Any] = {
+            **self._time("Total profile time", self._stopwatch() - self._started),
+            **self._time("Parsing time", self._parsed - self._started),
+            **self._time("Pipeline creation time", 0.0),  # part of parsing here
+            "Warning": self.matches.warnings[0] if self.matches and self.matches.warnings else "None",
+        }
+        if self.matches is not None:
+            report["Iterators profile"] = self._iterator(self.matches.root)
+        return report | {"Result processors profile": self._steps}
+
+    def reply(self, results: Reply, resp3: bool) -> Reply:
+        """The reply to FT.PROFILE."""
+        own = self.report()
+        profile = with_simple_strings({"Shards": self.shards or [own], "Coordinator": own if self.shards else {}})
+        return {Simple("Results"): results, Simple("Profile"): profile} if resp3 else [results, profile]
+
+    def _time(self, name: str, seconds: float) -> dict[str, float]:
+        return {name: round(seconds * 1000.0, 3)} if self._with_times else {}
+
+    def _iterator(self, hits: Hits) -> dict[str, Any]:
+        report: dict[str, Any] = {"Type": hits.kind}
+        if hits.term:
+            report["Query type" if hits.children else "Term"] = shown(display(hits.term))
+        report |= {**self._time("Time", hits.seconds), "Counter": len(hits.ids)}
+        if hits.term and not hits.children:
+            report["Size"] = hits.document_frequency or len(hits.ids)
+        elif hits.kind == "UNION" and self.limited and hits.term != b"UNION":
+            report["Child iterators"] = f"The number of iterators in the union is {len(hits.children)}"
+        elif hits.kind in ("UNION", "INTERSECT"):
+            report["Child iterators"] = list(map(self._iterator, hits.children))
+        elif hits.children:
+            report["Child iterator"] = self._iterator(hits.children[0])
+        return report

@@ -1,0 +1,132 @@
+"""The arguments of FT.SEARCH."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from shardkv.errors import ReplyError
+
+from ..arguments import Arguments, shown
+from ..fields.places import METERS_PER_UNIT
+from ..query import conditions, nodes
+from ..query.options import QueryOptions
+from ..query.parser import parse_query
+from .highlighting import Markup
+
+if TYPE_CHECKING:
+    from ..index import Index
+    from ..options import SearchOptions
+
+_FLAGS: Final = {
+    b"NOCONTENT": "no_content",
+    b"WITHSCORES": "with_scores",
+    b"WITHPAYLOADS": "with_payloads",
+    b"WITHSORTKEYS": "with_sort_keys",
+    b"EXPLAINSCORE": "explain_score",
+}
+
+
+class SearchRequest:
+    """A parsed and checked ``FT.SEARCH index query ...``."""
+
+    def __init__(self, index: Index, words: Sequence[bytes], settings: SearchOptions, resp3: bool) -> None:
+        self.schema = index.schema
+        self.resp3 = resp3
+        self.options = QueryOptions(settings)
+        self.no_content = self.with_scores = self.with_payloads = self.with_sort_keys = self.explain_score = False
+        self.offset, self.count = 0, min(10, settings.search_max_search_results)
+        self.sort_by: bytes | None = None
+        self.descending = False
+        self.returned: dict[bytes, bytes] | None = None  #: what RETURN reads for each name; None: everything
+        self.markup = Markup()
+        self._filters: list[nodes.Node] = []
+        args = Arguments(words, 2)
+        query = args.required("No query string provided")
+        while args:
+            if not self.options.take(args):
+                self._take(args)
+        self.options.check_format(self.schema, resp3)
+        self.root = self._filtered(parse_query(query, self.schema, self.options))
+        self._check()
+
+    @property
+    def needs_scores(self) -> bool:
+        return self.count > 0 and (self.with_scores or self.sort_by is None)
+
+    def _take(self, args: Arguments) -> None:
+        word = args.word()
+        match option := word.upper():
+            case _ if option in _FLAGS:
+                setattr(self, _FLAGS[option], True)
+            case b"LIMIT":
+                self._take_limit(args)
+            case b"SORTBY":
+                if self.sort_by is not None:
+                    raise ReplyError("Multiple SORTBY steps are not allowed")
+                self.sort_by = args.required("Bad SORTBY arguments")
+                self.descending = not args.accept(b"ASC") and args.accept(b"DESC")
+            case b"RETURN":
+                self._take_return(Arguments(args.counted("RETURN")))
+            case b"FILTER":
+                self._filters.append(_numeric_filter(args))
+            case b"GEOFILTER":
+                self._filters.append(_geo_filter(args))
+            case b"HIGHLIGHT" | b"SUMMARIZE":
+                self.markup.take(option, args)
+            case b"WITHCOUNT" | b"WITHOUTCOUNT":
+                pass  # the exact count costs nothing
+            case _:
+                raise ReplyError(f"Unknown argument `{shown(word)}` at position {args.at - 3} for <main>")
+
+    def _take_limit(self, args: Arguments) -> None:
+        if len(args) < 2:
+            raise ReplyError("LIMIT requires two arguments")
+        self.offset, count = (args.integer_or("LIMIT needs two numeric arguments") for _ in range(2))
+        most = self.options.settings.search_max_search_results
+        if max(count, self.offset) > most:
+            raise ReplyError(f"{'LIMIT' if count > most else 'OFFSET'} exceeds maximum of {most}")
+        self.count = min(count, most - self.offset)
+
+    def _take_return(self, args: Arguments) -> None:
+        self.returned = {}
+        while args:
+            path = args.word()
+            name = args.required("RETURN path AS name - must be accompanied with NAME") if args.accept(b"AS") else path
+            self.returned.setdefault(name, path)
+
+    def _filtered(self, root: nodes.Node) -> nodes.Node:
+        if not self._filters:
+            return root
+        if isinstance(root, nodes.Knn):
+            root.children = [nodes.Intersection(children=self._filters + root.children)]
+        elif isinstance(root, nodes.Intersection):
+            root.children[:0] = self._filters
+        else:
+            root = nodes.Intersection(children=[*self._filters, root])
+        return root
+
+    def _check(self) -> None:
+        self.no_content |= self.returned == {}
+        if self.explain_score and not self.with_scores:
+            raise ReplyError("EXPLAINSCORE must be accompanied with WITHSCORES")
+        name = self.sort_by
+        if name is not None and name not in self.schema.fields and name not in nodes.distance_names(self.root):
+            raise ReplyError(f"Property `{shown(name)}` not loaded nor in schema")
+        self.markup.check(self.schema, self.returned)
+
+
+def _numeric_filter(args: Arguments) -> nodes.Node:
+    if len(args) < 3:
+        raise ReplyError("FILTER requires 3 arguments")
+    return nodes.Range(args.word(), *conditions.bound(args.word(), "lower"), *conditions.bound(args.word(), "upper"))
+
+
+def _geo_filter(args: Arguments) -> nodes.Node:
+    if len(args) < 5:
+        raise ReplyError("GEOFILTER requires 5 arguments")
+    field, longitude, latitude, radius = args.word(), args.real("<lon>"), args.real("<lat>"), args.real("<radius>")
+    unit = args.word()
+    if unit.lower() not in METERS_PER_UNIT:
+        raise ReplyError(f"Unknown distance unit {shown(unit)}")
+    return conditions.circle(field, longitude, latitude, radius, unit)

@@ -1,0 +1,148 @@
+"""The indexes of an engine, and their aliases. The query engine is imported when the first one is created."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Final
+
+from shardkv.module import Context, Keyspace, Reader, ReplyError, Service, Writer
+
+from .arguments import shown
+
+if TYPE_CHECKING:
+    from .index import Index
+    from .schema import Schema
+
+UNKNOWN_INDEX: Final = "Unknown index name"
+#: Document ids have 32 bits. An index that has nearly used them up is built again.
+LAST_ID: Final = (1 << 32) - (1 << 26)
+
+
+class Indexes(Service, name="ft_index0", version=23):
+    """Only definitions are saved and replicated: every node indexes its own keys."""
+
+    def __init__(self, keyspace: Keyspace) -> None:
+        super().__init__(keyspace)
+        self.indexes: dict[bytes, Index] = {}
+        self.aliases: dict[bytes, bytes] = {}
+
+    def find(self, name: bytes) -> Index | None:
+        """The index with this name or alias."""
+        return self.indexes.get(name if name in self.indexes else self.aliases.get(name, name))
+
+    def create(self, schema: Schema) -> Index:
+        """Add an index, and start to index the keys that exist."""
+        index = self._add(schema)
+        if not schema.skip_initial_scan:
+            index.backlog.start_scan()
+        return index
+
+    def drop(self, index: Index) -> None:
+        """Remove an index and its aliases."""
+        del self.indexes[index.schema.name]
+        self.aliases = {alias: name for alias, name in self.aliases.items() if name != index.schema.name}
+        index.close()
+        self._follow()
+
+    def _add(self, schema: Schema) -> Index:
+        from .index import Index
+
+        index = self.indexes[schema.name] = Index(schema, self.keyspace)
+        self._follow()
+        return index
+
+    def _rebuild(self, index: Index) -> None:
+        index.close()
+        self._add(index.schema).backlog.start_scan(awaited=True)
+
+    def _follow(self) -> None:
+        self.keyspace.follow([prefix for index in self.indexes.values() for prefix in index.schema.prefixes])
+
+    def _aliases_of(self, name: bytes) -> list[bytes]:
+        return [alias for alias, target in self.aliases.items() if target == name]
+
+    def changed(self, db: int, keys: Iterable[bytes]) -> None:
+        if db == 0:
+            keys = list(keys)
+            for index in self.indexes.values():
+                index.backlog.note(keys)
+
+    def emptied(self, db: int) -> None:
+        if db == 0:
+            for index in self.indexes.values():
+                index.close()
+            self.indexes, self.aliases = {}, {}
+            self._follow()
+
+    def swapped(self, a: int, b: int) -> None:
+        if a != b and 0 in (a, b):
+            self.loaded()
+
+    def loaded(self) -> None:
+        for index in list(self.indexes.values()):
+            self._rebuild(index)
+
+    def tick(self) -> None:
+        for name, index in list(self.indexes.items()):
+            idle_limit = index.schema.temporary
+            if idle_limit is not None and self.keyspace.now - index.used_at >= idle_limit * 1000:
+                self.keyspace.call([b"FT._DROPINDEXIFX", name, b"DD"])
+            elif index.last_id > LAST_ID:
+                self._rebuild(index)
+            else:
+                index.backlog.resume()
+
+    def is_empty(self) -> bool:
+        return not self.indexes
+
+    def save(self, out: Writer) -> None:
+        from .snapshot import save_definitions
+
+        save_definitions(out, [(index.schema, self._aliases_of(name)) for name, index in self.indexes.items()])
+
+    def load(self, source: Reader, version: int) -> None:
+        from .snapshot import load_definitions
+
+        for schema, aliases in load_definitions(source, version):
+            self._add(schema)
+            self.aliases |= dict.fromkeys(aliases, schema.name)
+
+    def rewrite(self) -> Iterator[list[bytes]]:
+        for name, index in self.indexes.items():
+            yield index.schema.words()
+            members: dict[bytes, list[bytes]] = {}
+            for term, groups in index.schema.synonyms.items():
+                for group in groups:
+                    members.setdefault(group, []).append(term)
+            yield from ([b"FT.SYNUPDATE", name, group, *terms] for group, terms in members.items())
+        yield from ([b"FT.ALIASUPDATE", alias, name] for alias, name in self.aliases.items())
+
+    def memory(self) -> int:
+        return sum(index.memory() for index in self.indexes.values())
+
+    def info(self) -> dict[str, object]:
+        indexes = self.indexes.values()
+        return {
+            "search_number_of_indexes": len(indexes),
+            "search_number_of_active_indexes_indexing": sum(index.backlog.scanning for index in indexes),
+            "search_used_memory_indexes": self.memory(),
+            "search_total_indexing_time": round(sum(index.backlog.seconds for index in indexes) * 1000, 3),
+            "search_errors_indexing_failures": sum(index.failures[None].count for index in indexes),
+        }
+
+
+def check_rights(ctx: Context, schema: Schema, *, write: bool = False) -> None:
+    """Refuse a user who may not read, or write, every key that the index can contain."""
+    if not all(ctx.may_use_prefix(prefix, write=write) for prefix in schema.prefixes):
+        raise ReplyError("NOPERM User does not have the required permissions to query the index")
+
+
+def open_index(ctx: Context, name: bytes, missing: str = "") -> Index:
+    """The index with this name or alias, for a command that uses it. ``missing`` is the error if there is none."""
+    index = ctx.service(Indexes).find(name)
+    if index is None:
+        raise ReplyError(missing or f"{shown(name)}: no such index")
+    check_rights(ctx, index.schema)
+    index.uses += 1
+    index.used_at = ctx.now
+    return index
