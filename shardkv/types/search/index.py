@@ -106,8 +106,8 @@ class Index:
         self.text = TextIndex(schema, self.live)
         self.follow_schema()
 
-    def follow_schema(self) -> None:
-        """Take over new fields and synonyms. Documents keep their entries until they are indexed again."""
+    def follow_schema(self, *, rescan: bool = False) -> None:
+        """Take over new fields and synonyms. Without ``rescan`` they only apply to later writes."""
         self.text.follow_schema()
         for name, field in self.schema.fields.items():
             if field.kind != "TEXT" and name not in self.fields:
@@ -116,6 +116,8 @@ class Index:
                 self.columns.setdefault(name, {})
             if field.index_missing:
                 self.missing.setdefault(name, BitMap())
+        if rescan:
+            self.backlog.start_scan()
 
     def memory(self) -> int:
         """The approximate size in bytes."""
@@ -139,6 +141,12 @@ class Index:
         """The current value of a document's key."""
         key = self.key_of(doc)
         return None if key is None else self.source(key)
+
+    def current_keys(self) -> list[bytes]:
+        """The keys of the documents that this node serves, after indexing the latest writes without a break."""
+        for _ in self.backlog.catch_up():
+            pass
+        return [key for key in self.ids if self.keyspace.visible(0, key)]
 
     def language_of(self, source: Source) -> str:
         """The language that LANGUAGE_FIELD names, else that of the index."""
@@ -192,7 +200,9 @@ class Index:
                 self.missing[field.name].add(doc)
             if field.sortable and values:
                 value = source.sort_value(field)
-                self._keep(self.columns[field.name], doc, fold(value) if isinstance(value, bytes) and not field.unf else value)
+                self._keep(
+                    self.columns[field.name], doc, fold(value) if isinstance(value, bytes) and not field.unf else value
+                )
             if prepared is None or field.noindex:
                 continue
             if field.kind == "TEXT":

@@ -88,7 +88,9 @@ def comparison(tokens: Tokens, field: bytes) -> Node:
     if tokens.next.kind == "(":
         raise tokens.error()
     number, _ = _number(tokens, "upper" if "<" in sign else "lower")
-    found = nodes.Range(field, -inf if "<" in sign else number, sign == ">", inf if ">" in sign else number, sign == "<")
+    found = nodes.Range(
+        field, -inf if "<" in sign else number, sign == ">", inf if ">" in sign else number, sign == "<"
+    )
     return nodes.Negation(children=[found]) if sign == "!=" else found
 
 

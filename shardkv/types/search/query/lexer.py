@@ -119,4 +119,6 @@ class Tokens:
     def error(self, token: Token | None = None, expected: str = "") -> ReplyError:
         """A syntax error at a token, by default the next one."""
         token = token or self.next
-        return ReplyError(f"Syntax error{expected and ': '}{expected} at offset {token.offset} near {shown(token.text)}")
+        return ReplyError(
+            f"Syntax error{expected and ': '}{expected} at offset {token.offset} near {shown(token.text)}"
+        )

@@ -45,7 +45,9 @@ class RowLoader:
         #: Redis puts these fields first.
         self._leading = [*matches.distances, *filter(None, [request.sort_by])]
         self._returned = request.returned or {}
-        self._returned = {name: self._returned[name] for name in self._leading if name in self._returned} | self._returned
+        self._returned = {
+            name: self._returned[name] for name in self._leading if name in self._returned
+        } | self._returned
 
     def row(self, doc: int, score: float, sort_value: Any) -> Row | None:
         """None if the key has been deleted since the query started."""
@@ -106,7 +108,9 @@ class RowLoader:
             if field is not None and isinstance(value, bytes):
                 variants = index.text.analyzer.variants(field, language, request.options.settings)
                 matching = occurrences(value, language, variants, weights)
-                fields[name] = request.markup.apply(name if name in request.markup.named() else field.name, value, matching)
+                fields[name] = request.markup.apply(
+                    name if name in request.markup.named() else field.name, value, matching
+                )
 
 
 def _lines(explanation: Any) -> Reply:
@@ -122,7 +126,9 @@ def row_reply(request: SearchRequest, row: Row) -> dict[Simple, Reply]:
         reply[Simple("payload")] = row.payload
     if request.with_sort_keys:
         value = row.sort_value
-        reply[Simple("sortkey")] = None if value is None else (b"$%b" if isinstance(value, bytes) else b"#%.17g") % value
+        reply[Simple("sortkey")] = (
+            None if value is None else (b"$%b" if isinstance(value, bytes) else b"#%.17g") % value
+        )
     if not request.no_content:
         reply[_FIELDS] = row.fields
     if request.resp3:

@@ -1,0 +1,208 @@
+"""Creating, changing and dropping indexes, their aliases and their synonyms.
+
+Replicas and the AOF get the forms that end in IFNX or IFX, which succeed if their work is done already.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from shardkv.commands.declaration.grammar import block, double, flag, integer, maybe, one_of, value
+from shardkv.module import OK, Context, ReplyError
+from shardkv.resp.replies import Reply, SetReply
+
+from ..arguments import Arguments, Steps, shown, simple
+from ..declaration import GROWS, READS, WRITES, command
+from ..service import UNKNOWN_INDEX, Indexes, check_rights, open_index
+
+_INDEX: Final = value("index")
+_ALIAS: Final = value("alias")
+_SKIP: Final = maybe(flag("SKIPINITIALSCAN"))
+_FIELDS: Final = block(
+    "field",
+    value("identifier"),
+    maybe(value("attribute", token="AS")),
+    one_of("type", *map(flag, ("TEXT", "TAG", "NUMERIC", "GEO", "GEOSHAPE", "VECTOR"))),
+    maybe(value("option", many=True)),
+    many=True,
+)
+_CREATE: Final = (
+    _INDEX,
+    maybe(one_of("data-type", flag("HASH"), flag("JSON"), token="ON")),
+    maybe(block("prefixes", integer("count"), value("prefix", many=True), token="PREFIX")),
+    maybe(value("filter", token="FILTER")),
+    maybe(value("language", token="LANGUAGE")),
+    maybe(double("score", token="SCORE")),
+    *(maybe(value(token.lower(), token=token)) for token in ("LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD")),
+    maybe(integer("seconds", token="TEMPORARY")),
+    *(maybe(flag(token)) for token in ("MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS")),
+    maybe(block("stopwords", integer("count"), maybe(value("stopword", many=True)), token="STOPWORDS")),
+    _SKIP,
+    flag("SCHEMA"),
+    _FIELDS,
+)
+_ALTER: Final = (_INDEX, _SKIP, flag("SCHEMA"), flag("ADD"), _FIELDS)
+_DROP_ACL: Final = "write slow dangerous"
+
+
+def _is_lenient(ctx: Context) -> bool:
+    return ctx.command.name.lower().endswith(("ifnx", "ifx"))
+
+
+def _done(ctx: Context, *words: bytes) -> Reply:
+    ctx.propagate()
+    ctx.replicate(*words)
+    return OK
+
+
+@command("FT._CREATEIFNX", GROWS, *_CREATE, internal=True)
+@command("FT.CREATE", GROWS, *_CREATE, complexity="O(K) for K fields; existing keys are indexed in the background")
+def create(ctx: Context, words: list[bytes]) -> Reply:
+    """Creates an index over the hashes or JSON documents whose keys have one of the prefixes."""
+    from ..schema_parser import parse_create
+
+    if ctx.db.index != 0:
+        raise ReplyError("Cannot create index on db != 0")
+    indexes = ctx.service(Indexes)
+    if words[1] in indexes.indexes:
+        if _is_lenient(ctx):
+            return OK
+        raise ReplyError("Index already exists")
+    schema = parse_create(words)
+    check_rights(ctx, schema, write=schema.temporary is not None)  # a temporary index takes its documents with it
+    indexes.create(schema)
+    return _done(ctx, b"FT._CREATEIFNX", *words[1:])
+
+
+@command("FT._ALTERIFNX", WRITES, *_ALTER, arity=-5, internal=True)
+@command("FT.ALTER", WRITES, *_ALTER, arity=-5, complexity="O(N) in the background, for N keys")
+def alter(ctx: Context, words: list[bytes]) -> Reply:
+    """Adds fields to an index."""
+    from ..schema_parser import parse_fields
+
+    index = open_index(ctx, words[1], UNKNOWN_INDEX)
+    args = Arguments(words, 2)
+    skip_scan = args.accept(b"SKIPINITIALSCAN")
+    if not args.accept(b"SCHEMA"):
+        raise ReplyError("ALTER must be followed by SCHEMA")
+    if not args.accept(b"ADD"):
+        raise ReplyError("Unknown action passed to ALTER SCHEMA")
+    if not args:
+        raise ReplyError("No fields provided")
+    fields = parse_fields(args, index.schema, skip_existing=_is_lenient(ctx))
+    if len(fields) > len(index.schema.fields):
+        index.schema.fields = fields
+        index.follow_schema(rescan=not skip_scan)
+    return _done(ctx, b"FT._ALTERIFNX", *words[1:])
+
+
+@command("FT._DROPINDEXIFX", WRITES, _INDEX, maybe(flag("DD")), acl=_DROP_ACL, internal=True)
+@command("FT.DROPINDEX", WRITES, _INDEX, maybe(flag("DD")), acl=_DROP_ACL, since="2.0.0", complexity="O(N) with DD")
+def drop_index(ctx: Context, words: list[bytes]) -> Reply:
+    """Drops an index; with DD, or if it is temporary, also the keys of its documents."""
+    return ctx.run_steps(_drop(ctx, words, deletes=False))
+
+
+@command("FT._DROPIFX", WRITES, _INDEX, maybe(flag("KEEPDOCS")), acl=_DROP_ACL, internal=True)
+@command("FT.DROP", WRITES, _INDEX, maybe(flag("KEEPDOCS")), acl=_DROP_ACL, complexity="O(N)")
+def drop(ctx: Context, words: list[bytes]) -> Reply:
+    """Drops an index and, without KEEPDOCS, the keys of its documents. Deprecated: use FT.DROPINDEX."""
+    return ctx.run_steps(_drop(ctx, words, deletes=True))
+
+
+def _drop(ctx: Context, words: list[bytes], deletes: bool) -> Steps[Reply]:
+    if len(words) > 3:
+        raise ctx.command.miscounted()
+    option = Arguments(words, 2).peek()
+    if option not in (b"", b"DD", b"KEEPDOCS", b"_FORCEKEEPDOCS"):
+        raise ReplyError(f"Unknown argument `{shown(words[2])}`")
+    if _is_lenient(ctx) and ctx.service(Indexes).find(words[1]) is None:
+        return OK
+    index = open_index(ctx, words[1], "Unknown Index name")
+    if option == b"DD" or (not option and (deletes or index.schema.temporary is not None)):
+        check_rights(ctx, index.schema, write=True)
+        if ctx.db.index != 0:
+            raise ReplyError("Cannot delete the documents of an index from db != 0")
+        yield from index.backlog.catch_up(scan=True)
+        ctx.service(Indexes)  # reports the writes that came meanwhile
+        if index.dropped:
+            raise ReplyError("Unknown Index name")
+        for key in index.current_keys():
+            if ctx.delete(key):
+                ctx.replicate(b"DEL", key)
+        index.backlog.close()
+    ctx.service(Indexes).drop(index)
+    return _done(ctx, b"FT._DROPINDEXIFX", index.schema.name, b"_FORCEKEEPDOCS")
+
+
+@command("FT._LIST", READS, acl="slow admin", since="2.0.0", complexity="O(N)")
+def list_indexes(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the names of all indexes."""
+    return SetReply(list(map(simple, ctx.service(Indexes).indexes)))
+
+
+def _aliases_for(ctx: Context, name: bytes) -> dict[bytes, bytes]:
+    """The table of aliases, if the client may add one for this index."""
+    indexes = ctx.service(Indexes)
+    if name not in indexes.indexes:
+        raise ReplyError("Unknown index name (or name is an alias itself)")
+    open_index(ctx, name)
+    return indexes.aliases
+
+
+@command("FT._ALIASADDIFNX", GROWS, _ALIAS, _INDEX, internal=True)
+@command("FT.ALIASADD", GROWS, _ALIAS, _INDEX)
+def add_alias(ctx: Context, words: list[bytes]) -> Reply:
+    """Gives an index another name."""
+    _, alias, name = words
+    aliases = _aliases_for(ctx, name)
+    if alias in aliases and not (_is_lenient(ctx) and aliases[alias] == name):
+        raise ReplyError("Alias already exists")
+    aliases[alias] = name
+    return _done(ctx, b"FT._ALIASADDIFNX", alias, name)
+
+
+@command("FT.ALIASUPDATE", GROWS, _ALIAS, _INDEX)
+def update_alias(ctx: Context, words: list[bytes]) -> Reply:
+    """Adds an alias, or moves it to another index."""
+    _, alias, name = words
+    aliases = _aliases_for(ctx, name)
+    open_index(ctx, aliases.get(alias, name))
+    aliases[alias] = name
+    return _done(ctx, *words)
+
+
+@command("FT._ALIASDELIFX", WRITES, _ALIAS, internal=True)
+@command("FT.ALIASDEL", WRITES, _ALIAS)
+def delete_alias(ctx: Context, words: list[bytes]) -> Reply:
+    """Removes an alias."""
+    aliases = ctx.service(Indexes).aliases
+    if words[1] not in aliases:
+        if _is_lenient(ctx):
+            return OK
+        raise ReplyError("Alias does not exist")
+    open_index(ctx, aliases[words[1]])
+    del aliases[words[1]]
+    return _done(ctx, b"FT._ALIASDELIFX", words[1])
+
+
+@command("FT.SYNUPDATE", GROWS, _INDEX, value("group"), _SKIP, value("term", many=True), since="1.2.0")
+def update_synonyms(ctx: Context, words: list[bytes]) -> Reply:
+    """Adds terms to a synonym group. Without SKIPINITIALSCAN the existing keys are indexed again."""
+    from ..text.words import fold
+
+    index = open_index(ctx, words[1], UNKNOWN_INDEX)
+    args = Arguments(words, 3)
+    skip_scan = args.accept(b"SKIPINITIALSCAN")
+    for term in words[args.at :]:
+        groups = index.schema.synonyms.setdefault(fold(term), [])
+        if words[2] not in groups:
+            groups.append(words[2])
+    index.follow_schema(rescan=not skip_scan)
+    return _done(ctx, *words)
+
+
+@command("FT.SYNDUMP", READS, _INDEX, since="1.2.0", complexity="O(N)")
+def dump_synonyms(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the synonym groups of each term."""
+    return {term: list(groups) for term, groups in open_index(ctx, words[1], UNKNOWN_INDEX).schema.synonyms.items()}

@@ -1,0 +1,122 @@
+"""The document commands from before indexes followed hashes. They now read and write those hashes."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from shardkv.commands.declaration.grammar import double, flag, key, maybe, value
+from shardkv.commands.declaration.key_specs import KeyUse
+from shardkv.module import OK, Context, ReplyError, Simple
+from shardkv.resp.replies import Reply
+from shardkv.values.hashes import HashValue
+
+from ..arguments import Arguments, Steps, shown, to_number
+from ..declaration import GROWS, READS, WRITES, command
+from ..service import UNKNOWN_INDEX, open_index
+
+if TYPE_CHECKING:
+    from ..schema import Schema
+
+_INDEX: Final = value("index")
+_FLAGS: Final = (b"NOSAVE", b"REPLACE", b"PARTIAL", b"NOCREATE")
+_VALUED: Final = (b"LANGUAGE", b"PAYLOAD", b"IF")
+_ADD: Final = (
+    _INDEX,
+    key("key", KeyUse.RW | KeyUse.UPDATE),
+    double("score"),
+    *(maybe(flag(token.decode())) for token in _FLAGS),
+    *(maybe(value(token.decode().lower(), token=token.decode())) for token in _VALUED),
+    value("field-and-value", many=True, token="FIELDS"),
+)
+
+
+def _add_options(args: Arguments) -> dict[bytes, bytes]:
+    options = {}
+    while not args.accept(b"FIELDS"):
+        word = args.required("No field list found")
+        if word.upper() not in _FLAGS + _VALUED:
+            raise ReplyError(f"Unknown keyword `{shown(word)}` provided")
+        options[word.upper()] = args.word(shown(word)) if word.upper() in _VALUED else b""
+    if not args or len(args) % 2:
+        raise ReplyError("Fields must be specified in FIELD VALUE pairs")
+    return options
+
+
+def _special_fields(schema: Schema, score: bytes, options: dict[bytes, bytes]) -> list[bytes]:
+    """The score, the language and the payload as hash fields."""
+    from ..text.languages import language_named
+
+    number = to_number(score)
+    if number is None:
+        raise ReplyError("Could not parse document score")
+    if not 0 <= number <= 1:
+        raise ReplyError("Score must be between 0 and 1")
+    if language_named(options.get(b"LANGUAGE", b"english")) is None:
+        raise ReplyError("Unsupported language")
+    pairs = [schema.score_field or b"__score", score] if number != 1 or b"PARTIAL" in options else []
+    for option, field in ((b"LANGUAGE", schema.language_field), (b"PAYLOAD", schema.payload_field)):
+        if option in options:
+            pairs += [field or b"__" + option.lower(), options[option]]
+    return pairs
+
+
+@command("FT.SAFEADD", GROWS, *_ADD, arity=-4, acl="write", internal=True)
+@command("FT.ADD", GROWS, *_ADD, arity=-4, acl="write")
+def add(ctx: Context, words: list[bytes]) -> Reply:
+    """Stores a document as a hash. Deprecated: use HSET."""
+    from ..documents import HashSource
+    from ..expressions.filters import compile_filter
+
+    schema, name, args = open_index(ctx, words[1], UNKNOWN_INDEX).schema, words[2], Arguments(words, 4)
+    options = _add_options(args)
+    pairs = words[args.at :] + _special_fields(schema, words[3], options)
+    held = ctx.read(name, HashValue)
+    if held is None and b"NOCREATE" in options:
+        raise ReplyError("Document does not exist")
+    if held is not None:
+        if b"REPLACE" not in options:
+            raise ReplyError("Document already exists")
+        if b"IF" in options and not compile_filter(options[b"IF"])(HashSource(schema, name, held, ctx.now).lookup):
+            return Simple("NOADD")
+    stale = [] if held is None or b"PARTIAL" in options else sorted(held.as_dict().keys() - pairs[::2])
+    for request in ([b"HSET", name, *pairs], [b"HDEL", name, *stale]):
+        if len(request) > 2 and isinstance(reply := ctx.call(request), ReplyError):
+            raise reply
+    return OK
+
+
+@command("FT.DEL", WRITES, _INDEX, key("key", KeyUse.RM | KeyUse.DELETE), maybe(flag("DD")), acl="write")
+def delete(ctx: Context, words: list[bytes]) -> Reply:
+    """Deletes a document's key. Deprecated: use DEL."""
+    if len(words) > 4:
+        raise ctx.command.miscounted()
+    open_index(ctx, words[1], "Unknown Index name")
+    return ctx.call([b"DEL", words[2]])
+
+
+def _documents(ctx: Context, words: list[bytes], *, many: bool) -> Steps[Reply]:
+    index = open_index(ctx, words[1], "Unknown Index name")
+    yield from index.backlog.catch_up()
+    sources = (
+        index.source(name) if name in index.ids and index.keyspace.visible(0, name) else None for name in words[2:]
+    )
+    found = [source and [word for pair in source.load_all().items() for word in pair] for source in sources]
+    return found if many else found[0]
+
+
+@command("FT.GET", READS, _INDEX, key("key", KeyUse.RO | KeyUse.ACCESS), acl="read")
+def get(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the fields of an indexed document. Deprecated: use HGETALL."""
+    return ctx.run_steps(_documents(ctx, words, many=False))
+
+
+@command("FT.MGET", READS, _INDEX, key("key", KeyUse.RO | KeyUse.ACCESS, many=True), acl="read", complexity="O(N)")
+def get_many(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the fields of several indexed documents. Deprecated: use HGETALL."""
+    return ctx.run_steps(_documents(ctx, words, many=True))
+
+
+@command("FT.SYNADD", WRITES, arity=-1, internal=True)
+def add_synonyms(ctx: Context, words: list[bytes]) -> Reply:
+    """Always fails, as in Redis."""
+    raise ReplyError("No longer supported, use FT.SYNUPDATE")

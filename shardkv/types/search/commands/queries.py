@@ -1,0 +1,169 @@
+"""FT.SEARCH and the commands that describe a query or an index."""
+
+from __future__ import annotations
+
+from heapq import merge
+from typing import TYPE_CHECKING, Any, Final
+
+from msgpack import packb, unpackb
+
+from shardkv.commands.declaration.grammar import Arg, block, flag, integer, maybe, one_of, value
+from shardkv.module import AskShards, Context, ReplyError
+from shardkv.resp.replies import Reply, SetReply
+
+from ..arguments import Arguments, Steps, simple
+from ..declaration import READS, command
+from ..options import SearchOptions
+from ..service import UNKNOWN_INDEX, Indexes, open_index
+
+if TYPE_CHECKING:
+    from ..index import Index
+
+
+def _counted(token: str, item: str) -> Arg:
+    return maybe(block(token.lower(), integer("count"), value(item, many=True), token=token))
+
+
+_INDEX: Final = value("index")
+_QUERY: Final = value("query")
+_DIALECT: Final = maybe(integer("dialect", token="DIALECT"))
+_MORE: Final = maybe(value("option", many=True))
+_SEARCH: Final = (
+    *(maybe(flag(token)) for token in ("NOCONTENT", "VERBATIM", "NOSTOPWORDS", "INORDER")),
+    *(maybe(flag(token)) for token in ("WITHSCORES", "WITHPAYLOADS", "WITHSORTKEYS", "EXPLAINSCORE")),
+    _counted("INKEYS", "name"),
+    _counted("INFIELDS", "field"),
+    _counted("RETURN", "identifier"),
+    *(
+        maybe(block(token.lower(), flag(token), _counted("FIELDS", "field"), _MORE))
+        for token in ("SUMMARIZE", "HIGHLIGHT")
+    ),
+    *(maybe(integer(token.lower(), token=token)) for token in ("SLOP", "TIMEOUT")),
+    *(maybe(value(token.lower(), token=token)) for token in ("LANGUAGE", "SCORER", "PAYLOAD")),
+    maybe(block("sortby", value("field"), maybe(one_of("order", flag("ASC"), flag("DESC"))), token="SORTBY")),
+    maybe(block("limit", integer("offset"), integer("num"), token="LIMIT")),
+    _counted("PARAMS", "name-and-value"),
+    _DIALECT,
+)
+_PROFILE: Final = (
+    one_of("command", flag("SEARCH"), flag("AGGREGATE"), flag("HYBRID")),
+    maybe(flag("LIMITED")),
+    value("query", token="QUERY"),
+    _MORE,
+)
+
+
+@command("FT.SEARCH", READS, _INDEX, _QUERY, *_SEARCH, arity=-2, acl="read", complexity="O(N) for N matches")
+def search(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the number of documents that match a query, and the first of them by score or by a field."""
+    from ..results.search import search
+
+    return ctx.run_steps(search(ctx, words))
+
+
+@command("_FT.SEARCH", READS, value("mode"), value("statistics"), _INDEX, _QUERY, _MORE, acl="read", internal=True)
+def search_shard(ctx: Context, words: list[bytes]) -> Reply:
+    """This shard's part of FT.SEARCH."""
+    from ..results.search import answer_coordinator
+
+    return ctx.run_steps(answer_coordinator(ctx, words[1], words[2], words[3:]))
+
+
+def _plan(ctx: Context, words: list[bytes]) -> list[bytes]:
+    from ..query.expansion import Expander
+    from ..query.explain import explain
+    from ..results.request import SearchRequest
+
+    index = open_index(ctx, words[1])
+    request = SearchRequest(index, words, ctx.options(SearchOptions), ctx.resp3)
+    return [*explain(Expander(index.text.analyzer, request.options).expand(request.root), index.schema), b""]
+
+
+@command("FT.EXPLAIN", READS, _INDEX, _QUERY, _DIALECT)
+def explain(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns how a query is parsed and expanded."""
+    return b"\n".join(_plan(ctx, words))
+
+
+@command("FT.EXPLAINCLI", READS, _INDEX, _QUERY, _DIALECT)
+def explain_lines(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns how a query is parsed and expanded, as a list of lines."""
+    return list(map(simple, _plan(ctx, words)))
+
+
+@command("FT.PROFILE", READS, _INDEX, *_PROFILE, acl="read", since="2.2.0", complexity="O(N) for N matches")
+def profile(ctx: Context, words: list[bytes]) -> Reply:
+    """Runs a query, and returns its results with the time and the number of rows of each stage."""
+    return ctx.run_steps(_profile(ctx, words))
+
+
+def _profile(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    from ..results.profile import Profile
+    from ..results.search import search
+
+    args = Arguments(words, 2)
+    run = {b"SEARCH": search}.get(args.word().upper())
+    if run is None:
+        raise ReplyError("No `SEARCH` or `AGGREGATE` provided")
+    report = Profile(ctx.service(Indexes).keyspace, args.accept(b"LIMITED"))
+    if not args.accept(b"QUERY"):
+        raise ReplyError("The QUERY keyword is expected")
+    results = yield from run(ctx, [b"FT." + words[2], words[1], *words[args.at :]], report)
+    return report.reply(results, ctx.resp3)
+
+
+def _of_all_shards(ctx: Context, request: list[bytes], own: Steps[Any]) -> Steps[list[Any]]:
+    return list(map(unpackb, (yield AskShards(request)))) if ctx.sharded else [(yield from own)]
+
+
+def _packed(steps: Steps[Any]) -> Steps[Reply]:
+    return packb((yield from steps))
+
+
+def _own_info(ctx: Context, index: Index) -> Steps[dict[str, Any]]:
+    from ..results.info import index_info
+
+    return index_info(index, sum(each.cursors for each in ctx.service(Indexes).indexes.values()))
+
+
+@command("FT.INFO", READS, _INDEX, arity=-2)
+def info(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the definition, the size, the progress and the indexing errors of an index."""
+    index = open_index(ctx, words[1], UNKNOWN_INDEX)
+
+    def steps() -> Steps[Reply]:
+        from ..results.info import info_reply
+
+        parts = yield from _of_all_shards(ctx, [b"_FT.INFO", words[1]], _own_info(ctx, index))
+        return info_reply(index, parts, ctx.resp3)
+
+    return ctx.run_steps(steps())
+
+
+@command("_FT.INFO", READS, _INDEX, internal=True)
+def info_of_shard(ctx: Context, words: list[bytes]) -> Reply:
+    """This shard's part of FT.INFO."""
+    return ctx.run_steps(_packed(_own_info(ctx, open_index(ctx, words[1], UNKNOWN_INDEX))))
+
+
+def _own_tags(ctx: Context, words: list[bytes]) -> Steps[list[bytes]]:
+    from ..results.info import tag_values
+
+    return tag_values(open_index(ctx, words[1], "Unknown Index name"), words[2])
+
+
+@command("FT.TAGVALS", READS, _INDEX, value("field"), acl="read slow dangerous", complexity="O(N)")
+def tag_values(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the distinct values of a TAG field."""
+
+    def steps() -> Steps[Reply]:
+        parts = yield from _of_all_shards(ctx, [b"_FT.TAGVALS", *words[1:]], _own_tags(ctx, words))
+        return SetReply(list(dict.fromkeys(merge(*parts))))
+
+    return ctx.run_steps(steps())
+
+
+@command("_FT.TAGVALS", READS, _INDEX, value("field"), acl="read slow dangerous", internal=True)
+def tag_values_of_shard(ctx: Context, words: list[bytes]) -> Reply:
+    """This shard's part of FT.TAGVALS."""
+    return ctx.run_steps(_packed(_own_tags(ctx, words)))

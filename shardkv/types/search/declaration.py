@@ -1,0 +1,28 @@
+"""The module's declaration."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final, TypeVar
+
+from shardkv.commands.declaration.grammar import Arg
+from shardkv.module import Flags, Module
+
+from .options import SearchOptions
+from .service import Indexes
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+READS: Final = Flags.READONLY
+WRITES: Final = Flags.WRITE
+GROWS: Final = Flags.WRITE | Flags.DENYOOM
+
+module = Module("search", version="8.2.0", category="search", options=SearchOptions, services=[Indexes])
+
+
+def command(name: str, flags: Flags, *grammar: Arg, acl: str = "", **details: Any) -> Callable[[F], F]:
+    """Declare a command whose body reads its own arguments. As in Redis, no ACL category follows from its flags."""
+    details.setdefault("since", "1.0.0")
+    return module.command(
+        name, flags=flags, grammar=grammar, raw=True, category="", acl=("search", *acl.split()), **details
+    )
