@@ -11,7 +11,7 @@ PYTEST := $(BIN)/python -m pytest -q
 # Most wire tests wait; a module stays with one worker, for its servers start once.
 WORKERS := -n 3 --dist loadfile
 # House tests are part of check.
-TESTS := tests/spec tests/types tests/unit tests/sim tests/laws tests/compat tests/support tests/bench tests/wire tests/faults tests/released
+TESTS := tests/spec tests/modules tests/types tests/unit tests/sim tests/laws tests/compat tests/support tests/bench tests/wire tests/faults tests/released
 # Nodes without the compiled data plane are played through these; the tests in process never use it but where they say so.
 PURE_TESTS := tests/wire/test_node_sockets.py tests/wire/test_node_clients.py
 # A node that compiles its three hundred modules at every start takes twice the time: where this is set, it is not.
@@ -123,8 +123,8 @@ shape: setup ## the longest modules and functions: a mirror, not a gate
 .PHONY: docs
 docs: setup ## write the generated references: commands, options, metrics, redis.conf
 	@write() { $(BIN)/python -m "$${@:2}" >$(VENV)/reference && mv $(VENV)/reference "docs/$$1"; }; \
-	  write commands.md shardkv.engine.info.reference; write options.md shardkv.config.reference; \
-	  write redis.conf shardkv.config.reference conf; write metrics.md shardkv_node.metrics.reference
+	  write commands.md shardkv.engine.info.reference; write options.md shardkv.engine.info.reference options; \
+	  write redis.conf shardkv.engine.info.reference conf; write metrics.md shardkv_node.metrics.reference
 
 .PHONY: cluster
 cluster: setup ## start a local cluster: three primaries, three replicas, ports 7000 to 7005

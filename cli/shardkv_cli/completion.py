@@ -8,7 +8,8 @@ from typing import Any, Final
 import click
 from click.shell_completion import get_completion_class
 
-from shardkv.config import Config, Option
+from shardkv.config import Option
+from shardkv.engine.modules.tables import load_config
 
 NODE: Final = "shardkv-node"
 ADMIN: Final = "shardkv-admin"
@@ -27,7 +28,7 @@ def answer_shell() -> None:
 
 def node_command() -> click.Command:
     """The command line of a node, as far as completion needs it; the node reads it by rules of its own."""
-    options = [_option(option) for option in Config.options.values() if not option.hidden]
+    options = [_option(option) for option in load_config().options.values() if not option.hidden]
     return click.Command(NODE, params=[*options, click.Argument(["file"], type=click.Path(), required=False)])
 
 

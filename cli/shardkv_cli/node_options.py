@@ -9,6 +9,7 @@ from typing import Any, Final
 from shardkv.commands.context.versions import REDIS_VERSION, SHARDKV_VERSION
 from shardkv.config import Config, Option
 from shardkv.config.reference import groups
+from shardkv.engine.modules.tables import load_config
 
 _USAGE: Final = """\
 Usage: shardkv-node [FILE] [-] [--OPTION VALUE ...] ...
@@ -28,9 +29,9 @@ _INDENT: Final = "      "
 
 def help_text(width: int = 100) -> str:
     """The usage and every option with its explanation, by group; explanations are at most ``width`` columns wide."""
-    config = Config()
+    config = load_config()
     parts = [_USAGE]
-    for title, options in groups():
+    for title, options in groups(config):
         parts.append(f"\n{title[0].upper()}{title[1:]}\n")
         parts += [_entry(option, config, width) for option in options if not option.hidden]
     return "".join(parts)

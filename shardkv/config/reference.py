@@ -1,8 +1,7 @@
-"""The references of all options: Markdown, and a commented redis.conf (``python -m shardkv.config.reference conf``)."""
+"""The references of all options: Markdown, and a commented redis.conf."""
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterable
 from itertools import groupby
 from textwrap import wrap
@@ -14,7 +13,7 @@ from .schema import Option
 _HEAD = """\
 # Options
 
-Written by `make docs` from the table of options (`shardkv/config/options/`); not to be edited.
+Written by `make docs` from the table of options (`shardkv/config/options/` and the built-in types); not to be edited.
 
 An option stands in a file as `name value ...`, on the command line as `--name value ...`, and CONFIG GET and
 CONFIG SET take the same names. *Changed* says when: at any time by CONFIG SET, or only at start-up. Options that do
@@ -22,15 +21,14 @@ nothing say so, with the reason. `include PATH` in a file puts other files in it
 """
 
 
-def markdown() -> str:
+def markdown(config: Config) -> str:
     """The text of docs/options.md."""
-    config = Config()
-    return _HEAD + "".join(_table(title, rows, config) for title, rows in groups())
+    return _HEAD + "".join(_table(title, rows, config) for title, rows in groups(config))
 
 
-def groups() -> list[tuple[str, list[Option[Any]]]]:
+def groups(config: Config) -> list[tuple[str, list[Option[Any]]]]:
     """The groups with their options, both in the order of declaration."""
-    return [(title, list(rows)) for title, rows in groupby(Config.options.values(), key=lambda option: option.group)]
+    return [(title, list(rows)) for title, rows in groupby(config.options.values(), key=lambda option: option.group)]
 
 
 def _table(title: str, rows: Iterable[Option[Any]], config: Config) -> str:
@@ -50,11 +48,10 @@ def _table(title: str, rows: Iterable[Option[Any]], config: Config) -> str:
     return "\n".join(lines) + "\n"
 
 
-def conf() -> str:
+def conf(config: Config) -> str:
     """The text of docs/redis.conf: every option at its default, as a comment."""
-    config = Config()
     lines = ["# Every option of a node, at its default. Take away the # of a line to change it."]
-    for title, rows in groups():
+    for title, rows in groups(config):
         lines += ["", "", f"#### {title[0].upper()}{title[1:]}"]
         for option in rows:
             if option.hidden or option.no_effect or option.file_only:
@@ -63,7 +60,3 @@ def conf() -> str:
             value = getattr(config, option.attribute)
             lines += [f"#{line}" for line, _ in option.kind.lines(option.name, value, option.default)]
     return "\n".join(lines) + "\n"
-
-
-if __name__ == "__main__":
-    sys.stdout.write(conf() if sys.argv[1:] == ["conf"] else markdown())

@@ -143,6 +143,8 @@ class Module:
             command.guard = supervised
             self._files[body.__module__] = getattr(body, "__globals__", {})
         command.module, command.internal, command.run = self.name, internal, command.guard(command.run)
+        # Stack dumps of the watchdog and of profilers then name the command.
+        command.run.__code__ = command.run.__code__.replace(co_name=f"<command {command.name}>")
         self.commands[command.name] = command
 
 

@@ -9,20 +9,21 @@ from shardkv.config import Config
 from shardkv.config.conffile import read
 from shardkv.config.listkinds import Refused
 from shardkv.config.reference import conf, markdown
+from shardkv.engine.modules.tables import load_config
 
 
 def test_the_reference_is_current() -> None:
     docs = Path(__file__).parents[2] / "docs"
-    assert (docs / "options.md").read_text() == markdown(), "run: make docs"
-    assert (docs / "redis.conf").read_text() == conf(), "run: make docs"
+    assert (docs / "options.md").read_text() == markdown(load_config()), "run: make docs"
+    assert (docs / "redis.conf").read_text() == conf(load_config()), "run: make docs"
 
 
 def test_the_file_to_start_from_is_one_that_is_read() -> None:
-    lines = re.sub(r"^#(?=[a-z])", "", conf(), flags=re.MULTILINE)
-    config = Config()
+    lines = re.sub(r"^#(?=[a-z])", "", conf(load_config()), flags=re.MULTILINE)
+    config = load_config()
     config.load(list(read(lines, "redis.conf", lambda pattern: [])))
     assert {name: config.shown(option) for name, option in config.options.items()} == {
-        name: Config().shown(option) for name, option in config.options.items()
+        name: load_config().shown(option) for name, option in config.options.items()
     }
 
 

@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shardkv.config import Config
+from shardkv.engine.modules.tables import load_config
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import SLOT_COUNT
 from shardkv.persist.rdb import loader as loading
@@ -26,7 +27,7 @@ from shardkv.values.zsets import ZSetValue
 
 from .test_rdb_round_trip import DIFFERENT, NOW, SCORE, VALUE, WORD, WORDS
 
-ROOMY = Config()
+ROOMY = load_config()
 PLAIN = (bytes, int, float, bytearray, type(None))
 
 #: Small collections under the usual limits, as most are.
@@ -101,7 +102,7 @@ def loaded(data: bytes, config: Config, step: int) -> Any:
 
 @given(KEYS, st.booleans(), st.booleans(), POLICY)
 def test_a_slot_is_written_the_same(values: dict[bytes, Any], awake: bool, compressed: bool, policy: bytes) -> None:
-    config = Config()
+    config = load_config()
     config.rdbcompression = compressed
     config.set([(b"maxmemory-policy", policy)])
     database = filled(values, awake)
@@ -114,13 +115,13 @@ def test_a_slot_is_written_the_same(values: dict[bytes, Any], awake: bool, compr
 def test_a_file_is_loaded_the_same(
     values: dict[bytes, Any], policy: bytes, checked: bool, roomy: bool, step: int, data: st.DataObject
 ) -> None:
-    config = Config()
+    config = load_config()
     config.set([(b"maxmemory-policy", policy)])
     file = bytearray(b"".join(Snapshot([filled(values, False)], config, NOW)))
     for _ in range(data.draw(st.integers(0, 2))):
         file[data.draw(st.integers(9, len(file) - 1))] = data.draw(st.integers(0, 255))
     if not roomy:
-        config = Config()
+        config = load_config()
         config.set([(name.encode(), b"6") for name in LIMITS])
     config.rdbchecksum = checked
     found = loaded(bytes(file), config, step)

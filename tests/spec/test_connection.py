@@ -79,7 +79,7 @@ def test_hello_says_who_the_server_is(kv: EngineClient) -> None:
         "id": 1,
         "mode": "standalone",
         "role": "master",
-        "modules": [],
+        "modules": kv("MODULE", "LIST"),
     }
     assert kv.raw("GET", "nothing") == b"_\r\n"
 

@@ -161,7 +161,7 @@ def test_info_leaves_out_the_long_sections_unless_asked(kv: EngineClient) -> Non
 def test_info_takes_several_sections_in_either_case(kv: EngineClient) -> None:
     assert titles(kv, "KEYSPACE", "cpu") == ["CPU", "Keyspace"]
     assert titles(kv, "nonsense") == []
-    assert kv("INFO", "modules") == "# Modules\r\n"
+    assert kv("INFO", "modules").startswith("# Modules\r\nmodule:name=")
 
 
 def test_info_says_which_server_this_is(kv: EngineClient) -> None:
@@ -247,8 +247,8 @@ def test_module_is_closed_unless_an_option_opens_it_and_then_nothing_can_be_load
         kv("MODULE", *words)
 
 
-def test_everybody_may_ask_which_modules_there_are_and_there_are_none(kv: EngineClient) -> None:
-    assert kv("MODULE", "LIST") == []
+def test_everybody_may_ask_which_modules_there_are(kv: EngineClient) -> None:
+    assert ["name", "vectorset", "ver", 1, "path", "", "args", []] in kv("MODULE", "LIST")
 
 
 # ---- DEBUG

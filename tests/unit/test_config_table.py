@@ -122,7 +122,7 @@ def test_directives_are_known_to_files_only() -> None:
         ("appendfilename a/b", "appendfilename can't be a path, just a filename"),
         ("appenddirname ", "appenddirname can't be empty"),
         ("sentinel a b", "sentinel directive while not in sentinel mode"),
-        ("loadmodule x", "modules are not supported: shardkv cannot load code made for redis-server"),
+        ("loadmodule", "Bad directive or wrong number of arguments"),
     ],
 )
 def test_a_bad_line_is_named_with_its_place(line: str, reason: str) -> None:

@@ -9,8 +9,9 @@ from typing import Any
 import pytest
 
 from shardkv.config import Config
+from shardkv.engine.modules.tables import load_config
 from shardkv.persist.rdb import opcodes
-from shardkv.persist.rdb.events import Aux, Ended, Event, Library, Opened, Repaired, Resize, Select, SlotSize
+from shardkv.persist.rdb.events import Aux, Ended, Event, Library, ModuleAux, Opened, Repaired, Resize, Select, SlotSize
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.primitives import length_bytes, plain_string
 from shardkv.persist.rdb.reader import RdbReader
@@ -272,8 +273,10 @@ def test_a_module_is_named() -> None:
     number = sum(
         (ord(letter) - ord("a") + 26) << shift for letter, shift in zip("abcdefghi", range(58, 9, -6), strict=True)
     )
-    with pytest.raises(RdbFault, match="module abcdefghi"):
-        read(make_file(b"\xf7" + length_bytes(number)))
+    record = b"\xf7" + length_bytes(number | 3) + b"\x02\x01" + b"\x05\x01x\x00"
+    assert ModuleAux("abcdefghi", 3, b"\x05\x01x\x00", blank=False) in RdbReader(Config()).feed(make_file(record))
+    with pytest.raises(RdbFault, match=r"module type 'abcdefghi', which is not loaded \(see --loadmodule\)"):
+        list(RdbReader(load_config()).feed(make_file(make_key(7, b"m", length_bytes(number) + b"\x00"))))
 
 
 def test_a_length_that_passes_the_end_of_the_file_is_refused_at_once() -> None:

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from shardkv.config import Config
 from shardkv.config.conffile import read
+from shardkv.engine.modules.tables import load_config
 from tests.support.ports import free_run_of_ports
 
 pytestmark = pytest.mark.wire
@@ -83,7 +83,7 @@ def test_the_files_that_pages_show_can_be_read() -> None:
             unit.read_string(code)
             assert unit["Service"]["ExecStart"].split()[0].endswith("shardkv-node")
         else:
-            Config().load(list(read(code, "node.conf", lambda pattern: [])))
+            load_config(list(read(code, "node.conf", lambda pattern: [])))
 
 
 @pytest.mark.parametrize("page", PAGES)

@@ -37,6 +37,7 @@ def examine(seen: Survey) -> list[Finding]:
         *open_slots(seen),
         *unlinked(seen),
         *undurable(seen),
+        *missing_modules(seen),
         *thin_shards(seen),
     ]
 
@@ -120,6 +121,15 @@ def undurable(seen: Survey) -> Iterator[Finding]:
         if node.durability == "refusing":
             text = f"{node.address} refuses reads and writes: durability by quorum is not possible now"
             yield Finding("durability", text, (str(node.address),))
+
+
+def missing_modules(seen: Survey) -> Iterator[Finding]:
+    """Nodes that lack a module of other nodes. It is only a warning, since every rolling upgrade passes this state."""
+    everywhere = {name for node in seen.nodes for name in node.modules}
+    for node in seen.nodes:
+        if node.failure is None and (missing := ", ".join(sorted(everywhere - node.modules))):
+            text = f"{node.address} lacks modules that other nodes have: {missing}"
+            yield Finding("modules", text, (str(node.address),), serious=False)
 
 
 def thin_shards(seen: Survey) -> Iterator[Finding]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
@@ -36,6 +37,7 @@ class NodeReport:
     data_plane: str | None = None
     durability: str | None = None
     in_sync: tuple[str, ...] = ()
+    modules: frozenset[str] = frozenset()
 
     @property
     def own(self) -> NodeLine | None:
@@ -77,7 +79,8 @@ async def survey(address: Address, access: Access) -> Survey:
             async with connect(place, access) as client:
                 view = await read_view(client)
                 info = parse_info(await client.text("CLUSTER", "INFO"))
-                facts = parse_info(await client.text("INFO"))
+                text = await client.text("INFO")
+                facts = parse_info(text)
                 return NodeReport(
                     line,
                     place,
@@ -92,6 +95,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     data_plane=facts.get("shardkv_data_plane"),
                     durability=facts.get("durability_state"),
                     in_sync=tuple(awaited_in(facts)),
+                    modules=frozenset(re.findall(r"^module:name=([^,]+)", text, re.MULTILINE)),
                 )
         except Failure as failure:
             return NodeReport(line, place, failure=failure.message)

@@ -222,6 +222,8 @@ class SlotJobs:
         if config.masterauth:
             user = [config.masteruser.encode()] if config.masteruser else []
             await target.ask([b"AUTH", *user, config.masterauth])
+        if needed := self._engine.modules.added:
+            await target.require_modules(needed)
         name = ",".join(f"{first}-{last}" for first, last in ranges_of(job.slots)).encode()
         await target.ask([b"CLUSTER", b"SYNCSLOTS", b"BEGIN", job.name.encode(), job.source.encode(), name])
         job.enter("snapshotting")
@@ -396,6 +398,15 @@ class _Target:
         self._stream = stream
         self._reader = Reader(replyError=TargetError)
         self._unanswered = 0
+        self._last_reply: Any = None
+
+    async def require_modules(self, names: list[str]) -> None:
+        """Raise JobFault unless the target has loaded these modules. HELLO lists them and needs no permission."""
+        await self.ask([b"HELLO"])
+        hello = self._last_reply
+        loaded = {module[1] for module in hello[hello.index(b"modules") + 1]}
+        if missing := [name for name in names if name.encode() not in loaded]:
+            raise JobFault(f"The target has not loaded the module(s) {', '.join(missing)} (see --loadmodule)")
 
     async def ask(self, words: list[bytes]) -> None:
         """Send a request and wait until all are answered. Raises JobFault for an error, OSError or trio errors for a
@@ -424,5 +435,6 @@ class _Target:
                 raise OSError("closed by the target")
             self._reader.feed(bytes(data))
         self._unanswered -= 1
+        self._last_reply = reply
         if isinstance(reply, TargetError):
             raise JobFault(f"The target answered: {reply}")

@@ -1,13 +1,16 @@
-"""The reference of all commands, from their declarations: ``python -m shardkv.engine.info.reference`` prints it."""
+"""The reference of all commands, from their declarations: ``python -m shardkv.engine.info.reference`` prints it.
+With the argument ``options`` or ``conf`` it prints the references of the options."""
 
 from __future__ import annotations
 
+import sys
 from typing import Final
 
 from ...commands.context.versions import REDIS_VERSION
 from ...commands.declaration.flags import Doc
 from ...commands.declaration.spec import GROUP_CATEGORY, Command
-from ..modules.tables import tables_with
+from ...config.reference import conf, markdown
+from ..modules.tables import load_config, tables_with
 
 _TITLES: Final = {
     "string": "Strings",
@@ -79,4 +82,4 @@ def text() -> str:
 
 
 if __name__ == "__main__":
-    print(text(), end="")
+    print({"options": markdown, "conf": conf}[sys.argv[1]](load_config()) if sys.argv[1:] else text(), end="")

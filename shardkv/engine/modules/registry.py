@@ -40,6 +40,11 @@ class Modules:
             for name, module in self.tables.modules.items()
         ]
 
+    @property
+    def added(self) -> list[str]:
+        """The names of the modules that are not built in."""
+        return [module.name for module in self._paths]
+
     def has_type(self, name: str) -> bool:
         """Whether TYPE can reply with this name, given in lower case."""
         return name in CORE_TYPES or name in map(str.lower, self.tables.types)

@@ -1,0 +1,23 @@
+"""An engine with the sample module."""
+
+from __future__ import annotations
+
+import pytest
+
+from shardkv.config import cmdline
+from shardkv.engine.modules.tables import load_config
+from tests.laws.test_lane import LaneClient
+from tests.support.engine_client import EngineClient, Word
+
+
+class _OnTheLane(LaneClient):
+    def raw(self, *words: Word) -> bytes:
+        return self.pipeline(words)
+
+
+@pytest.fixture(params=[EngineClient, _OnTheLane], ids=["plain", "lane"])
+def kv(request: pytest.FixtureRequest) -> EngineClient:
+    """A client on each data plane."""
+    words = "--loadmodule tests.modules.sample --enable-module-command yes --enable-debug-command yes"
+    client: EngineClient = request.param(config=load_config(cmdline.parse(words.split()).lines))
+    return client

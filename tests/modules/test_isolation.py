@@ -1,0 +1,69 @@
+"""A faulty command harms no other client, and replicas stay equal."""
+
+from __future__ import annotations
+
+import pytest
+
+from shardkv.persist.rdb.writer import Snapshot
+from tests.modules import sample
+from tests.support.engine_client import EngineClient, refused
+
+
+@pytest.mark.parametrize("way", ["alone", "transaction", "script"])
+@pytest.mark.parametrize(
+    ("line", "reply"),
+    [
+        ("SAMPLE.PUSH old CRASH x", b"-ERR 'sample.push' failed with KeyError: 'halfway'"),
+        ("SAMPLE.PUSH new CRASH x", b"failed with KeyError"),
+        ("SAMPLE.PUSH old EXIT x", b"failed with SystemExit"),
+        ("SAMPLE.PUSH old REFUSE x", b"-ERR too late"),
+        ("SAMPLE.PUSH old SPOIL x", b"failed with KeyError"),
+        ("SAMPLE.MISTAKE k reply", b"TypeError: no reply: object"),
+        ("SAMPLE.MISTAKE k value", b"a value must be bytes"),
+        ("SAMPLE.MISTAKE k expiry", b"an expiry must be an int"),
+        ("SAMPLE.MISTAKE k replicate", b"replicate takes the words"),
+        ("SAMPLE.MISTAKE k untouched", b"+OK"),
+        ("SAMPLE.MISTAKE k mixed", b"+OK"),
+        ("SAMPLE.SNEAK old directly", b"needs a parameter of type Changes"),
+        ("SAMPLE.SNEAK old DEL old", b"-ERR 'del' cannot be called from 'sample.sneak'"),
+        ("SAMPLE.SNEAK old GET", b"-ERR wrong number of arguments for 'get'"),
+    ],
+)
+def test_a_replica_ends_up_equal_whatever_a_command_does(kv: EngineClient, line: str, reply: bytes, way: str) -> None:
+    stream, words = kv.propagated(), line.split()
+    kv.pipeline(["SAMPLE.PUSH", "old", "a"], ["EXPIRE", "old", 100])
+    requests = {
+        "alone": [words],
+        "transaction": [["MULTI"], words, ["EXEC"]],
+        "script": [["EVAL", "return redis.pcall(unpack(ARGV))", "0", *words]],
+    }
+    assert reply in kv.pipeline(*requests[way])
+    replica = EngineClient(config=kv.engine.config)
+    assert b"-ERR" not in replica.pipeline(*stream)
+    assert replica("DEBUG", "DIGEST") == kv("DEBUG", "DIGEST")
+    assert replica("PEXPIRETIME", "old") == kv("PEXPIRETIME", "old")
+    assert kv.other()("SET", "other", 1) == "OK"
+
+
+def test_a_failed_write_breaks_a_watch(kv: EngineClient) -> None:
+    kv("SAMPLE.PUSH", "a", "x")
+    watcher = kv.other()
+    watcher("WATCH", "a")
+    kv.raw("SAMPLE.PUSH", "a", "CRASH", "y")
+    assert watcher.pipeline(["MULTI"], ["EXEC"]) == b"+OK\r\n*-1\r\n"
+
+
+def test_a_value_that_cannot_be_saved_fails_the_save(kv: EngineClient) -> None:
+    kv.db.put(b"a", sample.Pile([None]))
+    assert kv.raw("DUMP", "a").startswith(b"-ERR Pile.save raised TypeError")
+    with pytest.raises(OSError, match=r"Pile\.save raised TypeError"):
+        list(Snapshot([kv.db], kv.engine.config, kv.now))
+
+
+def test_module_values_count_against_maxmemory(kv: EngineClient) -> None:
+    kv("CONFIG", "SET", "maxmemory", "4mb")
+    kv("SAMPLE.PUSH", "a", "x" * 5_000_000)
+    with refused("OOM command not allowed when used memory > 'maxmemory'."):
+        kv("SAMPLE.PUSH", "a", "y")
+    kv("DEL", "a")
+    assert kv("SAMPLE.PUSH", "a", "y") == 1
