@@ -109,7 +109,7 @@ def arrpop(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 
     def change(location: Location, node: Node) -> tuple[Node | None, Reply]:
         if node == b"[]":
-            return None, None
+            return node if path.legacy else None, None  # Redis counts this as a write only for a legacy path
         position = _clamped(index, access.length(node))
         return spliced(node, position, position + 1, []), in_format(access.value_at(node, position), form)
 

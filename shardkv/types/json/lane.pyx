@@ -2,6 +2,7 @@
 """Lane paths for JSON commands with a simple path (``$.a.b[2]``) and small values. All else is left to Python."""
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
+from cpython.number cimport PyNumber_Add
 from cpython.ref cimport Py_XDECREF
 from libc.math cimport isfinite
 from libc.string cimport memcpy
@@ -192,7 +193,7 @@ cdef object sum_of(bytes old, Word *increment):
     other = small_value(increment)
     if other is None or old[0] not in b"-0123456789" or other[0] not in b"-0123456789":
         return None
-    total = number(old) + number(other)
+    total = PyNumber_Add(number(old), number(other))  # Cython's own addition keeps the sign in -0.0 + 0
     return total if type(total) is float and isfinite(<double>total) else None
 
 

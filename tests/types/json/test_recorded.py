@@ -7,6 +7,7 @@ from pathlib import Path
 from tests.support.recordings import Difference, check
 
 KNOWN = [
+    Difference("an unknown command is refused in the words of Redis 8.8", request="JSON.SETX$", aspect="resp"),
     Difference(
         "text after the value is refused, as since Redis 8.4",
         scenario=r"""no number (0x10|1 2|1,|1_000)$|no json '(1 x|\{"a":1\}\}|\[1\]\]|nullx|truefalse|""x)'$""",
