@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 import trio
 
+from ..process.periodic import poll
 from .pem import trouble, why
 
 if TYPE_CHECKING:
@@ -221,7 +222,10 @@ class Tls:
         """Take new certificates as often as ``tls-auto-reload-interval`` says. Bad ones are told of once, and those
         that are in use stay."""
         while True:
-            await trio.sleep(self._config.tls_auto_reload_interval or _IDLE_SECONDS)
+            if self._config.tls_auto_reload_interval:
+                await trio.sleep(self._config.tls_auto_reload_interval)
+            else:
+                await poll(_IDLE_SECONDS, lambda: self._config.tls_auto_reload_interval)
             files = self._files()
             if not self._config.tls_auto_reload_interval or not self.wanted or files == self._taken:
                 continue

@@ -35,6 +35,7 @@ from ..clients.listeners import listen_tcp
 from ..clients.reactor import Reactor
 from ..disk.durable_files import FileLock
 from ..process import clock
+from ..process.periodic import repeat
 from .bus import Bus
 from .bus_links import BusLimits
 from .driver import ClusterDriver
@@ -225,26 +226,30 @@ class ClusterNode:
             await nursery.start(self.bus.run, self._listening)
             self.driver.submit(self._progress())
             nursery.start_soon(self.driver.run)
-            nursery.start_soon(self._tell_progress)
+            nursery.start_soon(repeat, PROGRESS_SECONDS, self._tell_progress)
+            nursery.start_soon(self._tell_progress_often)
             nursery.start_soon(self._jobs.run)
             nursery.start_soon(self._dropping.run)
             nursery.start_soon(self._courier.run)
             nursery.start_soon(self._names.run)
             task_status.started()
 
-    async def _tell_progress(self) -> None:
+    def _tell_progress(self) -> None:
         """Keep the machine informed of how this node's data stand."""
+        self.driver.submit(self._progress())
+        self._renew_lease_while_ok()
+        self._jobs.look()
+        self._reactor.flush_woken()
+        if self.machine.hurried:
+            self._hurry.set()
+
+    async def _tell_progress_often(self) -> None:
+        """The same without delay, while a manual failover waits for this replica to catch up."""
         while True:
-            if self.machine.hurried:
-                await trio.sleep(HURRIED_SECONDS)
-            else:
-                self._hurry = trio.Event()
-                with trio.move_on_after(PROGRESS_SECONDS):
-                    await self._hurry.wait()
-            self.driver.submit(self._progress())
-            self._renew_lease_while_ok()
-            self._jobs.look()
-            self._reactor.flush_woken()
+            await self._hurry.wait()
+            self._hurry = trio.Event()
+            self._tell_progress()
+            await trio.sleep(HURRIED_SECONDS)
 
     def close(self) -> None:
         """Write nodes.conf a last time and give the lock back."""

@@ -19,6 +19,8 @@ from hiredis import ProtocolError, Reader, ReplyError, pack_command
 
 from shardkv.commands.keys.migrate import Outcome, Shipment
 
+from ..process.periodic import poll
+
 if TYPE_CHECKING:
     from ..clients.reactor import Reactor
     from ..clients.tls import Stream
@@ -197,7 +199,7 @@ class KeptRoutes:
 
     async def _close_idle(self) -> None:
         while True:
-            await trio.sleep(1.0)
+            await poll(1.0, lambda: self._free)
             horizon = trio.current_time() - KEPT_SECONDS
             for target, routes in list(self._free.items()):
                 for route in [route for route in routes if route.used < horizon]:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 import trio
 
+from ..process.periodic import poll
 from .proxy_links import Link, Tongue
 
 if TYPE_CHECKING:
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
     from ..clients.tls import Tls
 
 #: How often the connections are looked after.
-LOOK_SECONDS: Final = 0.25
+LOOK_SECONDS: Final = 0.2
 #: A connection is closed when it was not used for so long.
 IDLE_SECONDS_MAX: Final = 60.0
 _Key = TypeVar("_Key")
@@ -102,7 +103,7 @@ class Pool:
 
     async def _look_after(self) -> None:
         while True:
-            await trio.sleep(LOOK_SECONDS)
+            await poll(LOOK_SECONDS, lambda: self._shared or self._private)
             self._sift(self._shared, stay=False)
             for session, links in list(self._private.items()):
                 self._sift(links, stay=session in self._watching)

@@ -27,6 +27,7 @@ from shardkv.persist.aof.state import REWRITING_CHILD
 from shardkv.persist.loading import LoadProgress
 
 from ..process import clock
+from ..process.periodic import repeat
 from .aof_files import AofFolder
 from .aof_loading import AofLoader
 from .aof_writer import AofWriter
@@ -432,13 +433,14 @@ class AppendOnly:
     async def run(self) -> None:
         """Bring the log to disk, and write it anew when that is wanted, until cancelled."""
         async with trio.open_nursery() as nursery:
-            while True:
-                await clock.beat(LOOK_SECONDS)
-                if self.writer.is_open:
-                    self.writer.commit()
-                    if not self.state.syncing:
-                        nursery.start_soon(self.writer.sync_aside)
-                self._consider_rewriting()
+            await repeat(LOOK_SECONDS, lambda: self._look(nursery))
+
+    def _look(self, nursery: trio.Nursery) -> None:
+        if self.writer.is_open:
+            self.writer.commit()
+            if not self.state.syncing:
+                nursery.start_soon(self.writer.sync_aside)
+        self._consider_rewriting()
 
     def _consider_rewriting(self) -> None:
         state, config = self.state, self._config

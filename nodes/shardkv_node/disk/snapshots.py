@@ -24,6 +24,7 @@ from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.writer import Snapshot
 
 from ..process import clock, process
+from ..process.periodic import repeat
 from .durable_files import delete_leftovers, discard
 from .loading import (
     STEP_BYTES,
@@ -184,12 +185,11 @@ class Snapshots:
 
     async def run(self) -> None:
         """Save when a save point or BGSAVE SCHEDULE asks for it, until cancelled."""
-        while True:
-            await clock.beat(LOOK_SECONDS)
-            if self._children.running is None:
-                self._look()
+        await repeat(LOOK_SECONDS, self._look)
 
     def _look(self) -> None:
+        if self._children.running is not None:
+            return
         now = clock.unix_ms() // 1000
         rule = self.state.wanted(now, self._engine.databases.changes, self._config.save)
         if rule is not None:

@@ -7,8 +7,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
-import trio
-
 #: Seconds that only grow, for durations.
 stopwatch: Final[Callable[[], float]] = time.perf_counter
 
@@ -55,13 +53,6 @@ def measured(told: Callable[[str, float], None], event: str) -> Iterator[None]:
     started = stopwatch()
     yield
     told(event, stopwatch() - started)
-
-
-async def beat(seconds: float) -> None:
-    """Wait for the next of the moments that are so far apart. What is done as often is then done in one go: to wake an
-    idle process costs more than the work."""
-    now = trio.current_time()
-    await trio.sleep_until((int(now / seconds + 0.01) + 1) * seconds)
 
 
 def sleep(seconds: float) -> None:

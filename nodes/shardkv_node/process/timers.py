@@ -12,6 +12,7 @@ from shardkv.engine.memory.packing import IdlePacking, NewCollections
 
 from ..clients.reactor import Reactor
 from . import clock
+from .periodic import poll, repeat
 
 #: What is done ten times a second.
 BEAT_SECONDS: Final = 0.1
@@ -24,13 +25,23 @@ EXPIRE_SHARE: Final = 0.25
 
 async def expire_keys(engine: Engine, reactor: Reactor) -> None:
     """The active expire cycle, ``hz`` times a second, and more often while there is much to do."""
+
+    def step() -> bool:
+        more = engine.expiring.step(clock.unix_ms(), EXPIRE_STEP_SECONDS)
+        reactor.flush_woken()
+        return more
+
+    def needs_another_pace() -> bool:
+        return step() or engine.config.hz != hz
+
     while True:
-        await clock.beat(1 / engine.config.hz)
-        while engine.expiring.step(clock.unix_ms(), EXPIRE_STEP_SECONDS):
-            reactor.flush_woken()
+        hz: int = engine.config.hz
+        await poll(1 / hz, needs_another_pace)
+        more = True
+        while more:
             share = EXPIRE_SHARE + 0.02 * (engine.config.active_expire_effort - 1)
             await trio.sleep(EXPIRE_STEP_SECONDS * (1 / share - 1))
-        reactor.flush_woken()
+            more = step()
 
 
 #: One step of freeing and packing; clients are served between two steps, in at least as long a pause.
@@ -50,37 +61,51 @@ async def free_values(engine: Engine) -> None:
     """Give the memory of large values that are gone back, and that which new collections do not need, step by step."""
     new_collections = NewCollections(engine)
     seen = 0
-    while True:
+
+    def step() -> bool:
         more = new_collections.step(_spent_in(TIDY_STEP_SECONDS))
-        more = engine.databases.free(_spent_in(TIDY_STEP_SECONDS)) or more
+        return engine.databases.free(_spent_in(TIDY_STEP_SECONDS)) or more
+
+    def has_work() -> bool:
+        return engine.databases.changes != seen or step()
+
+    while True:
+        more = step()
         if more or engine.databases.changes != seen:
             seen = engine.databases.changes
             await trio.sleep(TIDY_STEP_SECONDS if more else FREE_SECONDS)
         else:
-            await clock.beat(BEAT_SECONDS)
+            await poll(BEAT_SECONDS, has_work)
 
 
 async def rest_values(engine: Engine) -> None:
     """Pack collections that nobody uses, step by step."""
     resting = IdlePacking(engine)
+
+    def step() -> bool:
+        return resting.step(clock.unix_ms(), _spent_in(TIDY_STEP_SECONDS))
+
     while True:
-        more = resting.step(clock.unix_ms(), _spent_in(TIDY_STEP_SECONDS))
-        await trio.sleep(4 * TIDY_STEP_SECONDS if more else REST_SECONDS)
+        if not step():
+            await poll(REST_SECONDS, step)
+        await trio.sleep(4 * TIDY_STEP_SECONDS)
 
 
 async def sweep_clients(reactor: Reactor) -> None:
     """Idle clients and output limits, ten times a second."""
-    while True:
-        await clock.beat(BEAT_SECONDS)
-        reactor.sweep()
+    await repeat(BEAT_SECONDS, reactor.sweep)
 
 
 async def watch_memory(engine: Engine, reactor: Reactor) -> None:
     """What memory is used beside keys, ten times a second; and making room, where that is left to do."""
-    while True:
-        await clock.beat(BEAT_SECONDS)
+
+    def needs_room() -> bool:
         if engine.memory.accounting is not None:
             engine.memory.learn()
+        return engine.memory.deadline is not None
+
+    while True:
+        await poll(BEAT_SECONDS, needs_room)
         while engine.memory.deadline is not None:
             reactor.tick()
             await trio.sleep(TIDY_STEP_SECONDS)
@@ -88,6 +113,4 @@ async def watch_memory(engine: Engine, reactor: Reactor) -> None:
 
 async def sample(engine: Engine) -> None:
     """The rates of INFO stats."""
-    while True:
-        await clock.beat(BEAT_SECONDS)
-        engine.stats.sample(clock.stopwatch())
+    await repeat(BEAT_SECONDS, lambda: engine.stats.sample(clock.stopwatch()))

@@ -15,6 +15,7 @@ from shardkv.replication.primary import Replica, Snapshot
 from ..clients.reactor import Reactor
 from ..disk.snapshots import Snapshots, number
 from ..process import clock
+from ..process.periodic import repeat
 from .replica_client import ReplicaClient
 from .snapshot_sending import SnapshotSender
 
@@ -107,12 +108,13 @@ class ReplicationManager:
         """Until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self.client.run)
-            while True:
-                await clock.beat(TICK_SECONDS)
-                self._engine.begin(clock.unix_ms())
-                self._logged.look()
-                self._replication.tick()
-                self._reactor.flush_woken()
+            await repeat(TICK_SECONDS, self._tick)
+
+    def _tick(self) -> None:
+        self._engine.begin(clock.unix_ms())
+        self._logged.look()
+        self._replication.tick()
+        self._reactor.flush_woken()
 
     def _remarks(self) -> Iterator[tuple[bytes, bytes]]:
         """What a snapshot says of the history that it belongs to."""

@@ -1,0 +1,38 @@
+"""Periodic jobs in virtual time."""
+
+from __future__ import annotations
+
+import pytest
+import trio
+from shardkv_node.process.periodic import poll, repeat
+from trio.testing import MockClock
+
+
+def test_jobs_run_at_multiples_of_their_interval_until_cancelled() -> None:
+    slow: list[float] = []
+    fast: list[float] = []
+
+    async def main() -> None:
+        with trio.move_on_after(1.05):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(repeat, 0.5, lambda: slow.append(trio.current_time()))
+                await trio.sleep(0.63)
+                await repeat(0.1, lambda: fast.append(trio.current_time()))
+        await trio.sleep(5)
+
+    trio.run(main, clock=MockClock(autojump_threshold=0))
+    assert slow == pytest.approx([0.5, 1.0])
+    assert fast == pytest.approx([0.7, 0.8, 0.9, 1.0])
+
+
+def test_polling_ends_with_the_condition_or_its_error() -> None:
+    async def main() -> None:
+        await poll(1, lambda: trio.current_time() > 2.5)
+        assert trio.current_time() == 3
+        with pytest.raises(ValueError, match="invalid literal"):
+            await poll(1, lambda: int("x"))
+        with trio.CancelScope() as scope:
+            await repeat(1, scope.cancel)
+        assert trio.current_time() == 5
+
+    trio.run(main, clock=MockClock(autojump_threshold=0))
