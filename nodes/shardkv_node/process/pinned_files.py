@@ -12,9 +12,10 @@ import mmap
 import os
 import sys
 import tempfile
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache
-from importlib.machinery import EXTENSION_SUFFIXES, ExtensionFileLoader, ModuleSpec, SourceFileLoader
+from importlib.machinery import EXTENSION_SUFFIXES, ExtensionFileLoader, ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import find_spec, spec_from_file_location
 from pathlib import Path
 from types import CodeType
@@ -115,12 +116,13 @@ class _Finder:
                     self.add_package(f"{name}.{stem}", entry.path)
             self._packages.add(name)
 
-    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+    def find_spec(self, name: str, path: Sequence[str] | None = None, target: object = None) -> ModuleSpec | None:
         """See importlib.abc.MetaPathFinder."""
         file = self._paths.get(name)
         if file is None:
-            if name.rpartition(".")[0] in self._packages and name not in self._packages and name not in sys.modules:
-                # Such as the compiled module that only the new installation has.
+            unknown = name.rpartition(".")[0] in self._packages and name not in self._packages
+            if unknown and name not in sys.modules and PathFinder.find_spec(name, path):
+                # Only the new installation has it, as with a module that was not compiled before.
                 raise ModuleNotFoundError(f"No module named {name!r}", name=name)
             return None
         if not _is_replaced(file):
