@@ -49,6 +49,49 @@ class Stage(ABC):
         return False
 
 
+class Origin(Stage):
+    """The first stage of a pipeline. ``found`` and ``warnings`` are known once it has started."""
+
+    def __init__(self) -> None:
+        self.found = 0
+        self.warnings: list[str] = []
+
+    @abstractmethod
+    def start(self) -> Steps[None]:
+        """Run the query."""
+
+    @property
+    def streams(self) -> bool:
+        """See Stage."""
+        return True
+
+    @property
+    def total(self) -> int:
+        """See Stage."""
+        return self.found
+
+
+class Prepared(Origin):
+    """An origin whose rows are all known once it has started."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.batches: Iterator[Batch] = iter(())
+        self._rest: Batch | None = None
+
+    @property
+    def streams(self) -> bool:
+        """See Stage."""
+        return False
+
+    def _next(self, wanted: int) -> Steps[Batch | None]:
+        yield
+        batch, self._rest = self._rest or next(self.batches, None), None
+        if batch is not None and batch.size > wanted:
+            batch, self._rest = batch.cut(0, wanted), batch.cut(wanted, batch.size)
+        return batch
+
+
 class Collector(Stage):
     """A stage that reads all its input before it produces anything."""
 

@@ -26,9 +26,9 @@ class VectorIndex(FieldIndex):
     def __init__(self, field: Field, on_json: bool) -> None:
         super().__init__(field, on_json)
         assert field.vector is not None
-        self._spec = field.vector
-        self._size = self._spec.size
-        self._store = VectorStore(self._spec)
+        self.spec = field.vector
+        self._size = self.spec.size
+        self._store = VectorStore(self.spec)
         self._successor: VectorStore | None = None
 
     def prepare(self, values: list[Any]) -> list[bytes] | None:
@@ -42,13 +42,13 @@ class VectorIndex(FieldIndex):
     def _packed(self, value: object) -> bytes:
         if not isinstance(value, list):
             raise Unindexable("Invalid JSON type: a vector must be an array of numbers")
-        if len(value) != self._spec["DIM"]:
-            raise Unindexable(f"Invalid vector length. Expected {self._spec['DIM']}, got {len(value)}")
+        if len(value) != self.spec["DIM"]:
+            raise Unindexable(f"Invalid vector length. Expected {self.spec['DIM']}, got {len(value)}")
         if not _NUMBERS.issuperset(map(type, value)):
             at = next(at for at, item in enumerate(value) if type(item) not in _NUMBERS)
             raise Unindexable(f"Invalid vector element at index {at}")
         try:
-            return pack(self._spec["TYPE"], value)
+            return pack(self.spec["TYPE"], value)
         except ValueError as error:
             raise Unindexable(f"Invalid vector element: {error}") from None
 
@@ -69,7 +69,7 @@ class VectorIndex(FieldIndex):
         store = self._store
         if self._successor is not None or len(store.owners) <= 2 * len(store.live):
             return
-        successor = self._successor = VectorStore(self._spec)
+        successor = self._successor = VectorStore(self.spec)
         try:
             for doc in store.documents.copy():
                 if blobs := store.vectors_of(doc):
@@ -88,7 +88,7 @@ class VectorIndex(FieldIndex):
     ) -> Steps[dict[int, float]]:
         """The distances of the ``k`` nearest documents among ``allowed`` (None: all)."""
         self._check_size(blob)
-        tuning = read_attributes(self._spec, attributes, ranged=False, filtered=allowed is not None)
+        tuning = read_attributes(self.spec, attributes, ranged=False, filtered=allowed is not None)
         return self._store.nearest(blob, k, allowed, tuning)
 
     def within(self, blob: bytes, radius: float, attributes: Mapping[bytes, bytes]) -> Steps[dict[int, float]]:
@@ -96,9 +96,9 @@ class VectorIndex(FieldIndex):
         self._check_size(blob)
         if radius < 0:
             raise ReplyError(f"{_BAD_QUERY}: negative radius ({radius:g}) given in a range query")
-        if self._spec["TYPE"] != "FLOAT64":
+        if self.spec["TYPE"] != "FLOAT64":
             radius = array("f", (radius,))[0]  # as distances are rounded
-        return self._store.within(blob, radius, read_attributes(self._spec, attributes, ranged=True, filtered=False))
+        return self._store.within(blob, radius, read_attributes(self.spec, attributes, ranged=True, filtered=False))
 
     def _check_size(self, blob: bytes) -> None:
         if len(blob) != self._size:

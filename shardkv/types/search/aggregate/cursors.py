@@ -1,0 +1,66 @@
+"""Open cursors: pipelines that FT.CURSOR READ continues."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from shardkv.module import Context, Keyspace, ReplyError, Service
+from shardkv.resp.replies import Reply
+
+from ..arguments import Steps
+from ..options import SearchOptions
+from .clauses import Paging
+from .pipeline import Pipeline
+
+
+@dataclass
+class Cursor:
+    """``expires`` is in Unix milliseconds. ``busy``: a client is reading it."""
+
+    pipeline: Pipeline
+    paging: Paging
+    expires: int
+    busy: bool = False
+
+
+class Cursors(Service):
+    """The cursors of this node, by id."""
+
+    def __init__(self, keyspace: Keyspace) -> None:
+        super().__init__(keyspace)
+        self.open: dict[int, Cursor] = {}
+
+    def add(self, ctx: Context, pipeline: Pipeline, paging: Paging) -> int:
+        """Open a cursor and return its id."""
+        self.tick()
+        index, most = pipeline.plan.index, ctx.options(SearchOptions).search_index_cursor_limit
+        if index.cursors >= most:
+            raise ReplyError(f"INDEX_CURSOR_LIMIT of {most} has been reached for an index")
+        while (number := ctx.rng.randrange(1, 1 << 31)) in self.open:
+            pass
+        self.open[number] = Cursor(pipeline, paging, ctx.now + paging.max_idle)
+        index.cursors += 1
+        return number
+
+    def close(self, number: int) -> None:
+        """Delete a cursor, if it is open."""
+        if cursor := self.open.pop(number, None):
+            cursor.pipeline.plan.index.cursors -= 1
+
+    def read(self, number: int, resp3: bool) -> Steps[Reply]:
+        """The next rows, and the id or 0. An error, or a client that leaves in the middle, closes the cursor."""
+        cursor = self.open[number]
+        cursor.busy = True
+        try:
+            rows = yield from cursor.pipeline.reply(cursor.paging.count, resp3)
+            cursor.busy, cursor.expires = False, self.keyspace.now + cursor.paging.max_idle
+        finally:
+            if cursor.busy or cursor.pipeline.finished:
+                self.close(number)
+        return [rows, number if number in self.open else 0]
+
+    def tick(self) -> None:
+        """Delete the cursors that have been idle for too long."""
+        for number, cursor in list(self.open.items()):
+            if cursor.expires <= self.keyspace.now and not cursor.busy:
+                self.close(number)

@@ -1,0 +1,103 @@
+"""The stages that read the index and the keys. In a cluster they always run on the shards."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from operator import attrgetter, methodcaller
+from typing import Any, Final
+
+from ..arguments import Steps
+from ..documents import Source
+from ..expressions.parser import MATCHED_TERMS
+from ..expressions.values import Value
+from ..index import Index
+from ..query.nodes import Node
+from ..query.options import QueryOptions
+from ..query.running import Matches, run_query
+from .batches import ALL_FIELDS, DOCUMENT, Batch, Name, displayed
+from .stages import Origin, Transform, in_slices
+
+KEY: Final = b"__key"
+SCORE: Final = b"__score"
+_LOADS_PER_SLICE: Final = 128
+
+
+class Matching(Origin):
+    """The documents that match a query, with their vector distances and, on request, scores and matched terms."""
+
+    title = "Index"
+    matches: Matches
+
+    def __init__(self, index: Index, root: Node, options: QueryOptions) -> None:
+        super().__init__()
+        self.with_scores = self.with_terms = False
+        self._index, self._root, self._options = index, root, options
+        self._read = 0
+
+    def start(self) -> Steps[None]:
+        """See Origin."""
+        self.matches = yield from run_query(self._index, self._root, self._options)
+        self.found, self.warnings = len(self.matches.ids), self.matches.warnings
+
+    def _next(self, wanted: int) -> Steps[Batch | None]:
+        if self._read >= self.found:
+            return None
+        matches = self.matches
+        docs = (matches.ids[self._read : self._read + wanted] & self._index.live).to_array()
+        self._read += wanted
+        columns: dict[Name, Sequence[Value]] = {DOCUMENT: docs.tolist()}
+        for name, distances in matches.distances.items():
+            columns[name] = list(map(distances.get, docs))
+        if self.with_scores:
+            columns[SCORE] = list(matches.scores(docs))
+        if self.with_terms:
+            columns[MATCHED_TERMS] = yield from in_slices(map(tuple, map(matches.terms, docs)), _LOADS_PER_SLICE)
+        return Batch(len(docs), columns)
+
+
+class Load(Transform):
+    """Adds properties to rows. A row whose document has been removed since the query ran is dropped.
+
+    ``sortables`` come from the index. ``fields`` maps names to what is read from the key; ``everything`` is LOAD *.
+    """
+
+    title = "Loader"
+
+    def __init__(self, index: Index, options: QueryOptions) -> None:
+        self.sortables: list[bytes] = []
+        self.fields: dict[bytes, bytes] = {}
+        self.everything = False
+        self._index, self._options = index, options
+
+    def _transform(self, batch: Batch) -> Steps[Batch]:
+        index, docs = self._index, batch.columns[DOCUMENT]
+        for name in self.sortables:
+            batch.columns[name] = list(map(index.columns.get(name, {}).get, docs))
+        if any(None in batch.columns[name] for name in self.sortables):
+            batch = batch.select([at for at, doc in enumerate(docs) if doc in index.keys])
+        readers = dict(self._readers())
+        if not readers:
+            return batch
+        sources = map(index.open, batch.columns[DOCUMENT])
+        loading = (None if source is None else [read(source) for read in readers.values()] for source in sources)
+        rows = yield from in_slices(loading, _LOADS_PER_SLICE // len(readers))
+        if None in rows:
+            batch = batch.select([at for at, row in enumerate(rows) if row])
+        batch.columns |= Batch.of_rows(list(readers), list(filter(None, rows))).columns
+        return batch
+
+    def _readers(self) -> Iterator[tuple[Name, Callable[[Source], Any]]]:
+        options = self._options
+        if self.everything and options.expand:
+            yield ALL_FIELDS, lambda source: {b"$": source.expanded(b"$")}
+        elif self.everything:
+            yield ALL_FIELDS, methodcaller("load_all", options.dialect)
+        for name, path in self.fields.items():
+            if path == KEY:
+                yield name, attrgetter("key")
+                continue
+            yield name, methodcaller("load", path, 2)
+            if options.expand:
+                yield displayed(name), methodcaller("expanded", path)
+            elif options.dialect >= 3 and self._index.schema.on_json:
+                yield displayed(name), methodcaller("load", path, options.dialect)

@@ -1,0 +1,123 @@
+"""A running plan: reads its rows within the time limit and formats them for replies."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+from shardkv.module import Keyspace, ReplyError, Simple
+from shardkv.resp.encoder import encode
+from shardkv.resp.replies import Encoded, Reply
+
+from ..arguments import Steps, number_text
+from ..expressions.values import NULL, Value
+from ..options import SearchOptions
+from .batches import ALL_FIELDS, BATCH, Batch, displayed
+from .plan import Plan
+from .stages import Collector, Limit, connect, in_slices
+
+TIMED_OUT: Final = "Timeout limit was reached"
+_VALUES_PER_SLICE: Final = 256
+
+
+class Pipeline:
+    """Each ``read`` has the whole time limit. ``finished``: no rows are left."""
+
+    def __init__(self, plan: Plan, keyspace: Keyspace) -> None:
+        self.plan = plan
+        self.finished = False
+        self.last = plan.stages[-1] if plan.stages else plan.origin
+        self._timer = _Timer(keyspace, plan.options.timeout)
+        self._replies = 0
+        connect([plan.origin, *plan.stages], self._timer.expired)
+
+    @property
+    def warnings(self) -> list[str]:
+        """Why the result may be incomplete."""
+        return list(dict.fromkeys([*self.plan.origin.warnings, *[TIMED_OUT] * self._timer.has_expired]))
+
+    def read(self, count: float, convert: Callable[[Batch], Iterator[Any]]) -> Steps[list[Any]]:
+        """What ``convert`` makes of the next ``count`` rows; of fewer at the end, or after a timeout."""
+        found: list[Any] = []
+        self._timer.restart()
+        while count > 0:
+            batch = yield from self.last.pull(int(min(count, BATCH)))
+            if batch is None:
+                self.finished = True
+                break
+            count -= batch.size
+            found += yield from in_slices(convert(batch), _VALUES_PER_SLICE // (len(self.plan.names) + 4))
+            if count > 0 and self.last.streams and self._timer.expired():
+                break
+            yield
+        return found
+
+    def properties(self, batch: Batch) -> Iterator[dict[bytes, Reply]]:
+        """The rows as replies show them."""
+        names, expand = list(self.plan.names), self.plan.options.expand
+        columns = [displayed(name) if displayed(name) in batch.columns else name for name in names]
+        for row, everything in zip(batch.rows(columns), batch.column(ALL_FIELDS), strict=True):
+            named = {name: _shown(value, expand) for name, value in zip(names, row, strict=True) if value is not None}
+            yield named | everything | named if everything else named
+
+    def reply(self, count: float, resp3: bool) -> Steps[Reply]:
+        """The reply of FT.AGGREGATE with the next ``count`` rows."""
+
+        def encoded(batch: Batch) -> Iterator[Encoded]:
+            for row in self.properties(batch):
+                yield Encoded(encode(labelled(extra_attributes=row, values=[]) if resp3 else row, resp3))
+
+        rows = yield from self.read(count, encoded)
+        total = self._total(bool(rows))
+        self._replies += 1
+        if not resp3:
+            return [total, *rows]
+        return labelled(
+            attributes=[],
+            total_results=total,
+            format=Simple("EXPAND" if self.plan.options.expand else "STRING"),
+            results=rows,
+            warning=list(map(Simple, self.warnings)),
+        )
+
+    def _total(self, has_rows: bool) -> int:
+        """Redis reports how many documents or groups it had read when it produced the first row of the reply."""
+        stages = self.plan.stages
+        if any(isinstance(stage, Collector) for stage in stages):
+            return 0 if self._replies else self.last.total
+        if self._replies:
+            return int(has_rows)
+        return 1 + sum(stage.offset for stage in stages if isinstance(stage, Limit)) if has_rows else self.last.total
+
+
+class _Timer:
+    def __init__(self, keyspace: Keyspace, milliseconds: int) -> None:
+        self.has_expired = False
+        self._keyspace = keyspace
+        self._seconds = self._end = milliseconds / 1000 or math.inf
+
+    def restart(self) -> None:
+        self.has_expired, self._end = False, self._keyspace.stopwatch() + self._seconds
+
+    def expired(self) -> bool:
+        self.has_expired = self._keyspace.stopwatch() > self._end
+        if self.has_expired and self._keyspace.options(SearchOptions).search_on_timeout == "fail":
+            raise ReplyError(TIMED_OUT)
+        return self.has_expired
+
+
+def labelled(**fields: Reply) -> dict[Simple, Reply]:
+    """A map whose keys are simple strings."""
+    return {Simple(name): value for name, value in fields.items()}
+
+
+def _shown(value: Value, expand: bool) -> Reply:
+    kind = type(value)
+    if kind is float and expand:
+        return int(value) if value.is_integer() and abs(value) < 1 << 63 else value
+    if kind is float:
+        return b"-nan" if value != value and math.copysign(1, value) < 0 else number_text(value)
+    if kind is tuple:
+        return [_shown(item, expand) for item in value]
+    return None if value is NULL else value

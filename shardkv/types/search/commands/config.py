@@ -1,0 +1,94 @@
+"""FT.CONFIG: the ``search-*`` options under their names from before Redis 8."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from shardkv.config.kinds import BadValue
+from shardkv.config.schema import IMMUTABLE
+from shardkv.module import OK, Context, Flag, Flags, Integer, Option, ReplyError, Simple
+from shardkv.resp.replies import Reply
+
+from ..arguments import MISSING, NOT_CONVERTIBLE, OUT_OF_BOUNDS, shown, to_integer
+from ..declaration import module
+from ..options import UNLIMITED, SearchOptions
+
+#: Old names that are not simply the new one in upper case.
+_IRREGULAR: Final = {
+    "NOGC": SearchOptions.search_no_gc,
+    "MINPREFIX": SearchOptions.search_min_prefix,
+    "MINSTEMLEN": SearchOptions.search_min_stem_len,
+    "MAXDOCTABLESIZE": SearchOptions.search_max_doctablesize,
+    "MAXSEARCHRESULTS": SearchOptions.search_max_search_results,
+    "MAXAGGREGATERESULTS": SearchOptions.search_max_aggregate_results,
+    "MAXEXPANSIONS": SearchOptions.search_max_prefix_expansions,
+    "MAXPREFIXEXPANSIONS": SearchOptions.search_max_prefix_expansions,
+    "GCSCANSIZE": SearchOptions.search_gc_scan_size,
+    "FORKGC_SLEEP_BEFORE_EXIT": SearchOptions.search_fork_gc_sleep_before_exit,
+}
+_OPTIONS: Final[dict[str, Any]] = _IRREGULAR | {
+    option.attribute.removeprefix("search_").upper(): option
+    for option in SearchOptions.options.values()
+    if option not in _IRREGULAR.values()
+}
+_LIMITS: Final = ("MAXSEARCHRESULTS", "MAXAGGREGATERESULTS")
+
+
+@module.command("FT.CONFIG", since="1.0.0", flags=Flags.READONLY, category="", acl=("search", "admin"))
+def config(ctx: Context, action: bytes, option: bytes, *value: bytes) -> Reply:
+    """Reads (GET), describes (HELP) or changes (SET) a search option of this node. Deprecated: use CONFIG."""
+    settings, name, action = ctx.options(SearchOptions), shown(option).upper(), action.upper()
+    if action == b"SET":
+        if name not in _OPTIONS:
+            raise ReplyError("Invalid option")
+        if _OPTIONS[name].mutable is IMMUTABLE:
+            raise ReplyError("Not modifiable at runtime")
+        if not value:
+            raise ReplyError(MISSING)
+        settings.assign(_OPTIONS[name], _parsed(name, _OPTIONS[name], value[0]))
+        return OK if len(value) == 1 else Simple("EXCESSARGS")
+    values = {Simple(each): _text(settings, each) for each in _OPTIONS if name in ("*", each)}
+    if action == b"GET":
+        return values if ctx.resp3 else list(values.items())
+    if action != b"HELP":
+        return Simple("No such configuration action")
+    rows = [(each, Simple("Description"), _help(_OPTIONS[each]), Simple("Value"), values[each]) for each in values]
+    return {row[0]: dict((row[1:3], row[3:])) for row in rows} if ctx.resp3 else rows
+
+
+def _help(option: Option[Any]) -> Simple:
+    return Simple(f"{option.doc} ({option.effect})" if option.effect else option.doc)
+
+
+def _text(settings: SearchOptions, name: str) -> bytes:
+    value = getattr(settings, _OPTIONS[name].attribute)
+    if isinstance(value, bool):
+        return b"true" if value else b"false"
+    return b"unlimited" if name in _LIMITS and value == UNLIMITED else str(value).encode()
+
+
+def _parsed(name: str, option: Option[Any], word: bytes) -> Any:
+    kind = option.kind
+    if isinstance(kind, Flag):
+        if word.lower() not in (b"true", b"false"):
+            raise ReplyError(NOT_CONVERTIBLE)
+        return word.lower() == b"true"
+    if isinstance(kind, Integer):
+        return _integer(name, kind, word)
+    try:
+        return option.parse([shown(word)])
+    except BadValue:
+        raise ReplyError(f"Invalid {name} value") from None
+
+
+def _integer(name: str, kind: Integer, word: bytes) -> int:
+    number = to_integer(word)
+    if number is None:
+        raise ReplyError(NOT_CONVERTIBLE)
+    if kind.least <= number <= kind.most:
+        return number
+    if name in _LIMITS:
+        return UNLIMITED
+    if name == "DEFAULT_DIALECT" and number > kind.most:
+        raise ReplyError(f"Default dialect version cannot be higher than {kind.most}")
+    raise ReplyError(OUT_OF_BOUNDS)

@@ -1,0 +1,92 @@
+"""FT.SUGADD, FT.SUGGET, FT.SUGDEL and FT.SUGLEN."""
+
+from __future__ import annotations
+
+from math import isnan
+from typing import Final
+
+from shardkv.module import Changes, Context, Flags, Reads, ReplyError
+from shardkv.resp.replies import Reply
+
+from ..arguments import MISSING, NOT_CONVERTIBLE, OUT_OF_BOUNDS, Arguments, Steps, shown, to_integer, to_number
+from ..declaration import module
+from ..suggestions import MAX_LENGTH, Suggestions, folded
+
+_MAX_PREFIX: Final = 100
+#: TRIM drops completions whose score is less than this share of the best.
+_TRIM_BELOW: Final = 0.1
+
+
+@module.command("FT.SUGADD", since="1.0.0", flags=Flags.WRITE | Flags.DENYOOM, category="", acl=("search", "write"))
+def sugadd(ctx: Context, key: Changes, string: bytes, score: bytes, *options: bytes) -> int:
+    """Adds a string to a suggestion dictionary and returns its size. Options: INCR, PAYLOAD payload."""
+    args, increment, payload = Arguments(options), False, b""
+    while args:
+        if args.accept(b"INCR"):
+            increment = True
+        elif args.accept(b"PAYLOAD"):
+            payload = args.required(f"Invalid payload: {MISSING}")
+        else:
+            raise ReplyError(f"Unknown argument `{shown(args.word())}`")
+    held = ctx.edit(key, Suggestions)
+    old_score, old_payload = (held.entries if held else {}).get(string, (0.0, b""))
+    number = to_number(score)
+    if number is None or isnan(total := number + old_score if increment else number):
+        raise ReplyError("ERR invalid score")
+    if number and 0 < len(folded(string)) <= MAX_LENGTH:
+        held = ctx.edit(key, Suggestions, Suggestions)
+        held.put(string, total, payload or old_payload)
+        ctx.touch(key, None)
+    return len(held or ())
+
+
+@module.command("FT.SUGGET", since="1.0.0", complexity="O(N) for N completions", category="", acl=("search", "read"))
+def sugget(ctx: Context, key: Reads, prefix: bytes, *options: bytes) -> Reply:
+    """Returns the best completions of a prefix. Options: FUZZY, MAX count, WITHSCORES, WITHPAYLOADS, TRIM."""
+    if len(folded(prefix)) > _MAX_PREFIX:
+        raise ReplyError("Invalid query length")
+    args, most, flags = Arguments(options), 5, set()
+    while args:
+        if args.accept(b"MAX"):
+            given = to_integer(args.required(f"MAX: {MISSING}"))
+            if given is None or not 0 < given < 1 << 32:
+                raise ReplyError(f"MAX: {NOT_CONVERTIBLE if given is None else OUT_OF_BOUNDS}")
+            most = given
+        elif args.peek() in (b"FUZZY", b"WITHSCORES", b"WITHPAYLOADS", b"TRIM", b"OPTIMIZE"):
+            flags.add(args.word().upper())
+        else:
+            raise ReplyError(f"Unrecognized argument: {shown(args.word())}")
+    held = ctx.read(key, Suggestions)
+    return None if held is None else ctx.run_steps(_completions(held, prefix, most, flags))
+
+
+def _completions(held: Suggestions, prefix: bytes, most: int, flags: set[bytes]) -> Steps[Reply]:
+    found = yield from held.complete(prefix, most, b"FUZZY" in flags)
+    reply: list[Reply] = []
+    for text, score, payload in found:
+        if b"TRIM" in flags and reply and score < found[0][1] * _TRIM_BELOW:
+            break
+        reply.append(text)
+        if b"WITHSCORES" in flags:
+            reply.append(score)
+        if b"WITHPAYLOADS" in flags:
+            reply.append(payload or None)
+    return reply
+
+
+@module.command("FT.SUGDEL", since="1.0.0", flags=Flags.WRITE, category="", acl=("search", "write"))
+def sugdel(ctx: Context, key: Changes, string: bytes) -> int:
+    """Deletes a string from a suggestion dictionary. Returns 1 if it was there."""
+    held = ctx.edit(key, Suggestions)
+    if held is None or not held.remove(string):
+        return 0
+    if not held:
+        ctx.delete(key)
+    ctx.touch(key, None)
+    return 1
+
+
+@module.command("FT.SUGLEN", since="1.0.0", flags=Flags.READONLY, category="", acl=("search", "read"))
+def suglen(ctx: Context, key: Reads) -> int:
+    """Returns the number of strings in a suggestion dictionary."""
+    return len(ctx.read(key, Suggestions) or ())
