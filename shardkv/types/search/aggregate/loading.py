@@ -42,8 +42,12 @@ class Matching(Origin):
     def _next(self, wanted: int) -> Steps[Batch | None]:
         if self._read >= self.found:
             return None
-        matches = self.matches
-        docs = (matches.ids[self._read : self._read + wanted] & self._index.live).to_array()
+        matches, index = self.matches, self._index
+        ids = matches.ids[self._read : self._read + wanted]
+        for doc in ids - index.live:
+            if index.retired.get(doc) not in index.ids:  # deleted, not just written again
+                ids.remove(doc)
+        docs = ids.to_array()
         self._read += wanted
         columns: dict[Name, Sequence[Value]] = {DOCUMENT: docs.tolist()}
         for name, distances in matches.distances.items():
@@ -74,7 +78,7 @@ class Load(Transform):
         for name in self.sortables:
             batch.columns[name] = list(map(index.columns.get(name, {}).get, docs))
         if any(None in batch.columns[name] for name in self.sortables):
-            batch = batch.select([at for at, doc in enumerate(docs) if doc in index.keys])
+            batch = batch.select([at for at, doc in enumerate(docs) if doc in index.keys or doc in index.retired])
         readers = dict(self._readers())
         if not readers:
             return batch
