@@ -78,11 +78,16 @@ def target(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> I
         yield started
 
 
+@pytest.mark.parametrize("target", ["process", "node", "proxy"], indirect=True)  # it cannot use a RedisCluster
 def test_redis_om_finds_its_models(target: Target) -> None:
     client = target.client(decode_responses=True)
 
     class Address(EmbeddedJsonModel):
         city: str = Field(index=True)
+
+        class Meta:
+            database = client
+            embedded = True
 
     class Person(JsonModel, index=True):
         name: str = Field(index=True)
@@ -100,7 +105,7 @@ def test_redis_om_finds_its_models(target: Target) -> None:
         class Meta:
             database = client
 
-    Migrator().run()
+    Migrator(conn=client).run()
     for age, bio in enumerate(TEXTS, 30):
         Person(name=f"p{age}", age=age, bio=bio, skills=bio.split(), address=Address(city=f"Town {age % 2}")).save()
         Order(email=f"p-{age}@example.com").save()
