@@ -18,6 +18,8 @@ def _size(words: set[bytes]) -> int:
 class Dictionaries(Service, name="scdtype00", version=1):
     """Sets of words by name. A dictionary exists while it has words."""
 
+    after_keys = True
+
     def __init__(self, keyspace: Keyspace) -> None:
         super().__init__(keyspace)
         self.words: dict[bytes, set[bytes]] = {}

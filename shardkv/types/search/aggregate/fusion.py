@@ -19,7 +19,6 @@ from ..query.running import run_query
 from ..vectors.index import VectorIndex
 from .batches import DOCUMENT, Batch, Name
 from .hybrid_request import HybridRequest
-from .loading import SCORE
 from .stages import Collector, Prepared
 
 TEXT_SCORE: Final = "text score"
@@ -50,12 +49,12 @@ class Candidates(Prepared):
         if not isinstance(vectors, VectorIndex):
             raise ReplyError(f"Expected a VECTOR field `{shown(request.field)}`")
         self._index, self._request, self._vectors = index, request, vectors
-        self.root = _parsed(request.text, index, request, "SEARCH")
+        self._root = _parsed(request.text, index, request, "SEARCH")
         self._filter = _parsed(request.filter or b"*", index, request, "VSIM FILTER")
 
     def start(self) -> Steps[None]:
         """See Origin."""
-        matches = yield from run_query(self._index, self.root, self._request.options)
+        matches = self.matches = yield from run_query(self._index, self._root, self._request.options)
         scores = dict((yield from matches.best(self._request.window)))
         self.warnings += matches.warnings
         nearest = nsmallest(_vector_window(self._request), (yield from self._distances()).items(), itemgetter(1, 0))
@@ -86,6 +85,7 @@ class Fuse(Collector):
 
     def __init__(self, request: HybridRequest, only: str | None = None) -> None:
         self._request, self._only = request, only
+        self.score_names = [] if request.combined_alias is None else [request.combined_alias]
         self._candidates: dict[Name, list[Value]] = defaultdict(list)
         self._ranked: Batch | None = None
         self._on_shard = False
@@ -129,6 +129,6 @@ class Fuse(Collector):
             elif self._only is None:
                 for rank, (at, score) in enumerate(best.items(), 1):
                     combined[at] += request.weights[side] * score if request.weights else 1 / (request.constant + rank)
-        batch.columns[SCORE] = list(map(combined.get, range(batch.size)))
-        batch.columns[request.combined_alias or SCORE] = batch.columns[SCORE]
+        for name in self.score_names:
+            batch.columns[name] = list(map(combined.get, range(batch.size)))
         return batch.select(sorted(combined, key=lambda at: (-combined[at], at)))

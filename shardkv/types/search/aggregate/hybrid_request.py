@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable, Sequence
 from typing import Final
 
-from shardkv.module import Context, ReplyError
+from shardkv.module import ReplyError
 
 from ..arguments import Arguments, shown, to_integer, to_number
 from ..options import SearchOptions
@@ -30,11 +31,10 @@ _SECTIONS: Final = {
 class HybridRequest:
     """A text query, a vector query, how their results are combined, and the steps after that."""
 
-    def __init__(self, ctx: Context, words: list[bytes]) -> None:
-        settings = ctx.options(SearchOptions)
+    def __init__(self, words: Sequence[bytes], settings: SearchOptions, random: Callable[[], float]) -> None:
         self.options = QueryOptions(settings)
         self.options.dialect = max(2, self.options.dialect)
-        self.clauses = Clauses(settings, ctx.rng.random)
+        self.clauses = Clauses(settings, random)
         self.text_alias: bytes | None = None
         self.vector_alias: bytes | None = None
         self.combined_alias: bytes | None = None

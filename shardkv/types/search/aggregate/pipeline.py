@@ -16,26 +16,26 @@ from ..options import SearchOptions
 from .batches import ALL_FIELDS, BATCH, Batch, displayed
 from .plan import Plan
 from .stages import Collector, Limit, connect, in_slices
+from .timer import Timer
 
-TIMED_OUT: Final = "Timeout limit was reached"
 _VALUES_PER_SLICE: Final = 256
 
 
 class Pipeline:
     """Each ``read`` has the whole time limit. ``finished``: no rows are left."""
 
-    def __init__(self, plan: Plan, keyspace: Keyspace) -> None:
+    def __init__(self, plan: Plan) -> None:
         self.plan = plan
         self.finished = False
         self.last = plan.stages[-1] if plan.stages else plan.origin
-        self._timer = _Timer(keyspace, plan.options.timeout)
+        self._timer = Timer(plan.index, plan.options)
         self._replies = 0
-        connect([plan.origin, *plan.stages], self._timer.expired)
+        connect([plan.origin, *plan.stages], self._timer)
 
     @property
     def warnings(self) -> list[str]:
         """Why the result may be incomplete."""
-        return list(dict.fromkeys([*self.plan.origin.warnings, *[TIMED_OUT] * self._timer.has_expired]))
+        return list(dict.fromkeys([*self.plan.origin.warnings, *self._timer.warnings]))
 
     def read(self, count: float, convert: Callable[[Batch], Iterator[Any]]) -> Steps[list[Any]]:
         """What ``convert`` makes of the next ``count`` rows; of fewer at the end, or after a timeout."""
@@ -89,22 +89,6 @@ class Pipeline:
         if self._replies:
             return int(has_rows)
         return 1 + sum(stage.offset for stage in stages if isinstance(stage, Limit)) if has_rows else self.last.total
-
-
-class _Timer:
-    def __init__(self, keyspace: Keyspace, milliseconds: int) -> None:
-        self.has_expired = False
-        self._keyspace = keyspace
-        self._seconds = self._end = milliseconds / 1000 or math.inf
-
-    def restart(self) -> None:
-        self.has_expired, self._end = False, self._keyspace.stopwatch() + self._seconds
-
-    def expired(self) -> bool:
-        self.has_expired = self._keyspace.stopwatch() > self._end
-        if self.has_expired and self._keyspace.options(SearchOptions).search_on_timeout == "fail":
-            raise ReplyError(TIMED_OUT)
-        return self.has_expired
 
 
 def labelled(**fields: Reply) -> dict[Simple, Reply]:

@@ -34,11 +34,11 @@ def _packed(batch: Batch) -> Iterator[bytes]:
         yield msgpack.packb((batch.size, batch.columns), default=lambda null: _PACKED_NULL)
 
 
-def answer_shard(plan: Plan, keyspace: Keyspace, paged: bool) -> Steps[list[bytes]]:
+def answer_shard(plan: Plan, paged: bool) -> Steps[list[bytes]]:
     """This shard's reply: the total and the warnings, then batches. No timeout ends the rows of a cursor."""
     plan.split(on_shard=True)
     yield from plan.origin.start()
-    pipeline = Pipeline(plan, keyspace)
+    pipeline = Pipeline(plan)
     batches = yield from pipeline.read(BATCH if paged else math.inf, _packed)
     warnings = plan.origin.warnings if paged and pipeline.last.streams else pipeline.warnings
     while paged and not pipeline.finished:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import compress, islice
 from typing import ClassVar, Final
 
@@ -11,6 +11,7 @@ from ..arguments import Steps
 from ..expressions.parser import Expression
 from ..expressions.values import Value
 from .batches import BATCH, Batch, displayed
+from .timer import Timer
 
 _TOKENS_PER_SLICE: Final = 2000
 
@@ -21,12 +22,15 @@ class Stage(ABC):
     #: The name in FT.PROFILE.
     title: ClassVar[str]
     upstream: Stage
-    timed_out: Callable[[], bool]
+    timer: Timer
     produced = 0
+    seconds = 0.0  #: including those of the stages before it
 
     def pull(self, wanted: int) -> Steps[Batch | None]:
         """At most ``wanted`` more rows, possibly none; None at the end."""
+        started = self.timer.stopwatch()
         batch = yield from self._next(wanted)
+        self.seconds += self.timer.stopwatch() - started
         if batch is not None:
             self.produced += batch.size
         return batch
@@ -107,7 +111,7 @@ class Collector(Stage):
             batch = yield from self.upstream.pull(BATCH)
             if batch is not None and batch.size:
                 yield from self._collect(batch)
-            self._collected = batch is None or (self.upstream.streams and self.timed_out())
+            self._collected = batch is None or (self.upstream.streams and self.timer.expired())
             yield
         return (yield from self._emit(wanted))
 
@@ -203,9 +207,9 @@ class Limit(Stage):
         return batch and batch.cut(skipped, batch.size)
 
 
-def connect(stages: Sequence[Stage], timed_out: Callable[[], bool]) -> None:
+def connect(stages: Sequence[Stage], timer: Timer) -> None:
     """Make each stage read from the one before it."""
     for at, stage in enumerate(stages):
-        stage.timed_out = timed_out
+        stage.timer = timer
         if at:
             stage.upstream = stages[at - 1]

@@ -1,0 +1,100 @@
+"""FT.AGGREGATE and FT.HYBRID requests as plans. In a cluster, the asked node and each shard build the same plan."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from shardkv.module import Context, ReplyError
+
+from ..arguments import Arguments, shown
+from ..options import SearchOptions
+from ..query.nodes import Knn, distance_names
+from ..query.options import QueryOptions
+from ..query.parser import parse_query
+from ..service import open_index
+from .clauses import Clauses, Loading, Paging
+from .fusion import Candidates, Fuse
+from .hybrid_request import HybridRequest
+from .loading import KEY, SCORE, Matching
+from .plan import Plan
+from .sorting import Nearest
+from .stages import Filter
+
+
+class Request(NamedTuple):
+    """``scored`` is the text of the query whose scores the plan needs, if any."""
+
+    plan: Plan
+    paging: Paging | None
+    scored: bytes | None
+
+
+def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOptions, sharded: bool) -> Request:
+    """The plan of FT.AGGREGATE."""
+    index, args = open_index(ctx, words[1]), Arguments(words, 2)
+    text = args.required("No query string provided")
+    options, clauses, flags = QueryOptions(settings), Clauses(settings, ctx.rng.random), set()
+    while args:
+        if args.peek() in (b"ADDSCORES", b"WITHCOUNT", b"WITHOUTCOUNT"):
+            flags.add(args.word().upper())
+        elif not clauses.take(args) and not options.take(args):
+            raise ReplyError(f"Unknown argument `{shown(args.word())}` at position {args.at - 3} for <main>")
+    options.check_format(index.schema, ctx.resp3)
+    root = parse_query(text, index.schema, options)
+    origin = Matching(index, root, options)
+    origin.with_scores = b"ADDSCORES" in flags
+    plan = Plan(index, options, origin, [*distance_names(root), *[SCORE] * origin.with_scores])
+    if sharded and isinstance(root, Knn) and root.alias is not None:
+        plan.stages.append(Nearest(root.alias, min(root.k, 1 << 32)))
+    if b"WITHCOUNT" in flags:
+        _count_exactly(clauses)
+    for step in clauses.steps:
+        plan.add(step)
+    origin.with_terms = plan.uses_terms
+    return Request(plan, clauses.paging, text if origin.with_scores else None)
+
+
+def _count_exactly(clauses: Clauses) -> None:
+    """A sort without keys makes the pipeline read all rows before the total is reported."""
+    last = clauses.arrange()
+    if last.keys is None:
+        last.keys = []
+        last.count = clauses.settings.search_max_aggregate_results if last.count is None else last.count
+    for step in clauses.steps:
+        if isinstance(step, Filter):
+            step.exact = True
+
+
+def hybrid_request(ctx: Context, words: Sequence[bytes], settings: SearchOptions, only: str | None = None) -> Request:
+    """The plan of FT.HYBRID; see Fuse for ``only``."""
+    index = open_index(ctx, words[1], f"No such index {shown(words[1])}")
+    request = HybridRequest(words, settings, ctx.rng.random)
+    request.options.check_format(index.schema, ctx.resp3)
+    clauses = request.clauses
+    loads = [step for step in clauses.steps if isinstance(step, Loading)]
+    aliases = [name for name in (request.text_alias, request.vector_alias, request.combined_alias) if name is not None]
+    for alias in aliases:
+        if alias in index.schema.fields or aliases.count(alias) > 1:
+            raise ReplyError(f"Property `{shown(alias)}` specified more than once")
+    if not loads:
+        loads = [Loading({KEY: KEY} if request.combined_alias else {KEY: KEY, SCORE: SCORE})]
+    plan = Plan(index, request.options, Candidates(index, request), ())
+    plan.stages.append(fuse := Fuse(request, only))
+    for load in loads:
+        for name, path in (load.fields or {}).items():
+            if path == SCORE:
+                fuse.score_names.append(name)
+            if path == SCORE or name in aliases:
+                plan.names[name] = None
+            else:
+                plan.add(Loading({name: path}))
+        if load.fields is None:
+            plan.add(load)
+    plan.names |= dict.fromkeys(aliases)
+    if clauses.paging is None:
+        clauses.arrange()
+    for step in clauses.steps:
+        if not isinstance(step, Loading):
+            plan.add(step)
+    return Request(plan, clauses.paging, request.text)

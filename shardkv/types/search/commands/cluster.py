@@ -1,0 +1,99 @@
+"""How commands reach all shards, and how every node of a cluster gets the same definitions.
+
+A change of an index, alias, synonym or dictionary is sent to all primaries as ``_FT.DEFINE``. A primary without slots
+may have missed some, so it fetches ``_FT.DEFINITIONS`` when it joins and before it imports slots, and runs
+``_FT.ADOPT``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import wraps
+from typing import Any, Final, TypeAlias
+
+from msgpack import packb, unpackb
+
+from shardkv.module import OK, AskShards, Context, Flags, ReplyError
+from shardkv.resp.replies import Reply
+
+from ..arguments import Steps, shown
+from ..declaration import READS, WRITES, module
+from ..dictionaries import Dictionaries
+from ..service import Indexes
+
+Body: TypeAlias = Callable[[Context, list[bytes]], Reply]
+
+#: For the body of each command that changes definitions, the function that changes them on this node only.
+_LOCAL_BODIES: Final[dict[Body, Body]] = {}
+
+
+def of_all_shards(ctx: Context, request: list[bytes], own: Steps[Any]) -> Steps[list[Any]]:
+    """The ``packed`` result of each shard; without other shards, just that of ``own``."""
+    return list(map(unpackb, (yield AskShards(request)))) if ctx.sharded else [(yield from own)]
+
+
+def packed(steps: Steps[Any]) -> Steps[Reply]:
+    """A shard's reply for ``of_all_shards``."""
+    return packb((yield from steps))
+
+
+def on_all_nodes(body: Body) -> Body:
+    """Make a client's command run on all primaries. Internal forms (FT._CREATEIFNX) and replicated ones stay local."""
+
+    @wraps(body)
+    def run(ctx: Context, words: list[bytes]) -> Reply:
+        if ctx.obeying or ctx.command.internal or not ctx.sharded:
+            return body(ctx, words)
+        return ctx.run_steps(_broadcast([ctx.command.name.upper().encode(), *words[1:]]))
+
+    _LOCAL_BODIES[run] = body
+    return run
+
+
+def _broadcast(words: list[bytes]) -> Steps[Reply]:
+    replies = yield AskShards([b"_FT.DEFINE", *words])
+    return max(replies) if isinstance(replies[0], int) else OK
+
+
+def _between_nodes(name: str, flags: Flags, arity: int) -> Callable[[Body], Body]:
+    """These can do what any definition command can, so +@search alone does not allow them."""
+    acl = ("admin", "dangerous", "slow", *["write"] * (Flags.WRITE in flags))
+    return module.command(name, flags=flags, arity=arity, raw=True, internal=True, category="", acl=acl)
+
+
+@_between_nodes("_FT.DEFINE", WRITES, -3)
+def define(ctx: Context, words: list[bytes]) -> Reply:
+    """Runs a command that changes definitions on this node only."""
+    request = words[1:]
+    command = module.commands.get(shown(request[0]).lower())
+    if command is None or command.body not in _LOCAL_BODIES:
+        raise ReplyError(f"ERR '{shown(request[0])}' does not change search definitions")
+    if len(request) < command.fewest or len(request) > command.arity > 0:
+        raise command.miscounted()
+    return _LOCAL_BODIES[command.body](ctx, request)
+
+
+def _requests(ctx: Context) -> list[list[bytes]]:
+    return [*ctx.service(Indexes).rewrite(), *ctx.service(Dictionaries).rewrite()]
+
+
+@_between_nodes("_FT.DEFINITIONS", READS, 1)
+def definitions(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the requests that recreate this node's definitions, for _FT.ADOPT."""
+    return packb(_requests(ctx))
+
+
+@_between_nodes("_FT.ADOPT", WRITES, 2)
+def adopt(ctx: Context, words: list[bytes]) -> Reply:
+    """Replaces this node's definitions with those of another. No key is deleted."""
+    try:
+        wanted = [[bytes(memoryview(word)) for word in (name, first, *rest)] for name, first, *rest in unpackb(words[1])]
+    except (ValueError, TypeError):
+        raise ReplyError("ERR invalid definitions") from None
+    if wanted != _requests(ctx):
+        drops = [[b"FT.DROPINDEX", name, b"_FORCEKEEPDOCS"] for name in ctx.service(Indexes).indexes]
+        drops += [[b"FT.DICTDEL", *request[1:]] for request in ctx.service(Dictionaries).rewrite()]
+        for request in drops + wanted:
+            if isinstance(reply := ctx.call([b"_FT.DEFINE", *request]), ReplyError):
+                raise reply
+    return OK
