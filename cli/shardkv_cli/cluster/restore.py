@@ -1,4 +1,4 @@
-"""``shardkv-admin restore``: all functions and keys of a backup into a cluster.
+"""``shardkv-admin restore``: all functions, search indexes and keys of a backup into a cluster.
 
 The cluster needs no layout like the old one: each key goes to whoever serves its slot now, functions to all primaries.
 """
@@ -17,7 +17,7 @@ import click
 from shardkv.config import Config
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
-from shardkv.persist.rdb.events import Library, Repaired, Select
+from shardkv.persist.rdb.events import Library, ModuleAux, Repaired, Select
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.payload import dump
 from shardkv.persist.rdb.reader import RdbReader
@@ -27,6 +27,7 @@ from ..address import Address, address_word
 from ..client import Client, connect, each
 from ..exits import Failure, run
 from ..files.rdb_walk import readable
+from ..module_data import requests_for
 from ..render import Progress, told_as_json
 from .change_options import changing_options, confirmed, look, primaries_of, tell
 from .members import finish
@@ -48,6 +49,7 @@ class Contents:
     keys: int = 0
     database: int = 0  #: the highest with keys
     libraries: list[bytes] = field(default_factory=list)
+    module_data: list[ModuleAux] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)
 
 
@@ -72,6 +74,8 @@ def restores_of(path: Path, contents: Contents | None = None) -> Iterator[tuple[
                         database = event.index
                     elif isinstance(event, Library):
                         found.libraries.append(event.code)
+                    elif isinstance(event, ModuleAux):
+                        found.module_data.append(event)
                     elif isinstance(event, Repaired):
                         found.remarks.append(f"{path.name}: {readable(event.key[:64])}: {event.reason}")
         for _ in reader.finish():
@@ -156,6 +160,7 @@ def restore(
         found = [contents_of(path) for path in files]  # every file is proven before anything is written
         keys, highest = sum(contents.keys for contents in found), max(contents.database for contents in found)
         libraries = list(dict.fromkeys(code for contents in found for code in contents.libraries))
+        definitions = requests_for([record for contents in found for record in contents.module_data], replace=replace)
         tell(as_json, *(f"  {path.name}: {contents.keys} key(s)" for path, contents in zip(files, found, strict=True)))
         tell(as_json, *(f"  only what is sound: {remark}" for contents in found for remark in contents.remarks))
         run(lambda: refuse_too_many_databases(seen, highest, access))
@@ -165,6 +170,7 @@ def restore(
         functions = f" and {len(libraries)} library(s) of functions" if libraries else ""
         confirmed(f"Restore {keys} key(s){functions}?", yes=yes)
         loaded = run(lambda: load_functions(seen, libraries, replace, access))
+        run(lambda: define(seen, definitions, access))
         sent = run(lambda: bring_back(seen, files, keys, replace, access, quiet=as_json))
     line = f"{sent.restored} key(s) restored" + (f", {sent.kept} kept as they were." if sent.kept else ".")
     if libraries:
@@ -205,6 +211,16 @@ async def load_functions(seen: Survey, libraries: Sequence[bytes], replace: bool
             raise loaded
         everywhere |= loaded
     return len(everywhere)
+
+
+async def define(seen: Survey, requests: Sequence[list[bytes]], access: Access) -> None:
+    """Give every primary the search indexes and dictionaries. Raises Failure."""
+    async with AsyncExitStack() as stack:
+        nodes = primaries_of(seen) if requests else []
+        clients = [await stack.enter_async_context(connect(node.address, access)) for node in nodes]
+        for request in requests:
+            for client in clients:
+                await client.ask(*request)
 
 
 async def bring_back(

@@ -12,6 +12,7 @@ from shardkv.keyspace.slots import key_slot
 
 from ..access import Access
 from ..exits import Failure
+from ..module_data import requests_for
 from .changes import Change, Cutter, Name, NotUnderstood, Place, Way, written_by
 from .doubts import Doubts
 from .feed import PAUSE, Feed, Snapshot
@@ -165,6 +166,8 @@ class Carrier:
             self._others = {name for name in before if name not in self._doubts}
         for code in restores.libraries:
             await self._target.everywhere((0, [b"FUNCTION", b"LOAD", b"REPLACE", code]))
+        for request in requests_for(restores.module_data, replace=False):
+            await self._target.everywhere((0, request))
         for change in self._later:
             await self._apply_apart(change)
         self.copying = False

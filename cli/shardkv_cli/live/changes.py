@@ -13,6 +13,8 @@ from shardkv.engine.modules.tables import tables_with
 from shardkv.resp.parser import RequestParser
 from shardkv.resp.request_bytes import pack_request
 
+from ..module_data import DEFINITION_COMMANDS
+
 #: A place in a stream: an offset, and the database that is selected there.
 Place: TypeAlias = tuple[int, int]
 #: A key with its database.
@@ -26,7 +28,7 @@ class Way(Enum):
 
     AS_IT_IS = auto()
     READ_ANEW = auto()  #: the keys are read, for what the command does depends on keys that may have expired there
-    EVERYWHERE = auto()  #: functions: every node has them
+    EVERYWHERE = auto()  #: functions and search indexes: every node has them
     EMPTIES = auto()  #: FLUSHALL, FLUSHDB
     TOO_MUCH = auto()  #: SWAPDB: nothing is where it was
 
@@ -37,7 +39,7 @@ _MADE_OF_OTHERS: Final = frozenset(
     b"ZINTERSTORE ZRANGESTORE ZUNIONSTORE EVAL EVALSHA FCALL".split()
 )
 _WAYS: Final = {
-    b"FUNCTION": Way.EVERYWHERE,
+    **dict.fromkeys((b"FUNCTION", *DEFINITION_COMMANDS), Way.EVERYWHERE),
     b"FLUSHALL": Way.EMPTIES,
     b"FLUSHDB": Way.EMPTIES,
     b"SWAPDB": Way.TOO_MUCH,

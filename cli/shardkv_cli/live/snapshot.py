@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import IO, Final
 
 from shardkv.config import Config
-from shardkv.persist.rdb.events import Aux, Library, Select
+from shardkv.persist.rdb.events import Aux, Library, ModuleAux, Select
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.packing import Packing
 from shardkv.persist.rdb.payload import dump_packed
@@ -26,6 +26,7 @@ class Restores:
         self._valkey = valkey
         self._file = file
         self.libraries: list[bytes] = []
+        self.module_data: list[ModuleAux] = []
         self.selected = 0
 
     def __iter__(self) -> Iterator[tuple[Name, list[bytes]]]:
@@ -55,6 +56,8 @@ class Restores:
                         database = event.index
                     elif isinstance(event, Library):
                         self.libraries.append(event.code)
+                    elif isinstance(event, ModuleAux):
+                        self.module_data.append(event)
                     elif isinstance(event, Aux) and event.name == b"repl-stream-db" and event.text.isdigit():
                         self.selected = int(event.text)
             for _ in reader.finish():

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
-from typing import TypeVar
+from typing import Final, TypeVar
 
 import trio
 
@@ -17,6 +18,9 @@ from .sending import over_the_old
 from .servers import Answer, Parcel, Servers, error_in, passes
 
 T = TypeVar("T")
+
+#: The errors of a change that arrives again, from another shard of the source or after an interruption.
+_REPEATED: Final = re.compile("ibrary not found|Unknown index name|Alias already exists")
 
 
 def _about_key(step: Step) -> str:
@@ -66,11 +70,12 @@ class Target:
         await self.servers.look_again()
 
     async def everywhere(self, step: Step) -> None:
-        """Functions are the business of every primary."""
-        step = step[0], over_the_old(step[1])
+        """Send a change of functions or of search indexes to every primary."""
+        if step[1][0].upper() == b"FUNCTION":
+            step = step[0], over_the_old(step[1])
         while True:
             answers = await self.servers.everywhere([step])
-            wrong = [answer for answer in answers if error_in(answer) and "ibrary not found" not in error_in(answer)]
+            wrong = [answer for answer in answers if error_in(answer) and not _REPEATED.search(error_in(answer))]
             if not wrong:
                 self._trouble_since = None
                 return

@@ -22,7 +22,9 @@ _RETRY_SECONDS: Final = 0.1
 class SearchDefinitions:
     """Fetches them when the node first sees another shard, and again when it starts to import slots."""
 
-    def __init__(self, engine: Engine, courier: Courier, views: Callable[[], ClusterView], flush: Callable[[], None]) -> None:
+    def __init__(
+        self, engine: Engine, courier: Courier, views: Callable[[], ClusterView], flush: Callable[[], None]
+    ) -> None:
         self._engine, self._courier, self._views, self._flush = engine, courier, views, flush
         self._state = (False, False)
         self._wanted = trio.Event()

@@ -1,6 +1,6 @@
 """Search: indexes over hashes and JSON documents, and the FT.* commands."""
 
-from .commands import definitions, legacy, queries
+from .commands import aggregation, config, definitions, legacy, queries, spelling, suggestions
 from .declaration import module
 
-__all__ = ["definitions", "legacy", "module", "queries"]
+__all__ = ["aggregation", "config", "definitions", "legacy", "module", "queries", "spelling", "suggestions"]

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final, TypeVar
 
-from shardkv.commands.declaration.grammar import Arg
+from shardkv.commands.declaration.grammar import Arg, block, integer, maybe, value
 from shardkv.module import Flags, Module
 
+from .dictionaries import Dictionaries
 from .options import SearchOptions
 from .service import Indexes
+from .suggestions import Suggestions
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -17,7 +19,19 @@ READS: Final = Flags.READONLY
 WRITES: Final = Flags.WRITE
 GROWS: Final = Flags.WRITE | Flags.DENYOOM
 
-module = Module("search", version="8.2.0", category="search", options=SearchOptions, services=[Indexes])
+module = Module(
+    "search",
+    version="8.2.0",
+    category="search",
+    options=SearchOptions,
+    types=[Suggestions],
+    services=[Indexes, Dictionaries],
+)
+
+
+def counted(token: str, item: str) -> Arg:
+    """The grammar of an optional ``TOKEN count item ...``."""
+    return maybe(block(token.lower(), integer("count"), value(item, many=True), token=token))
 
 
 def command(name: str, flags: Flags, *grammar: Arg, acl: str = "", **details: Any) -> Callable[[F], F]:

@@ -6,13 +6,12 @@ import math
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from shardkv.module import Keyspace, ReplyError, Simple
+from shardkv.module import Simple
 from shardkv.resp.encoder import encode
 from shardkv.resp.replies import Encoded, Reply
 
 from ..arguments import Steps, number_text
 from ..expressions.values import NULL, Value
-from ..options import SearchOptions
 from .batches import ALL_FIELDS, BATCH, Batch, displayed
 from .plan import Plan
 from .stages import Collector, Limit, connect, in_slices

@@ -108,7 +108,9 @@ def answer_coordinator(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     args, settings = Arguments(words, 2), SearchOptions()
     for option in SearchOptions.options.values():
         settings.assign(option, getattr(ctx.options(SearchOptions), option.attribute))
-    settings.set([(name, args.word()) for name in (b"search-default-dialect", b"search-timeout", b"search-default-scorer")])
+    settings.set(
+        [(name, args.word()) for name in (b"search-default-dialect", b"search-timeout", b"search-default-scorer")]
+    )
     original = [words[0], *words[args.at :]]
     if words[0].upper() == b"_FT.HYBRID":
         request = hybrid_request(ctx, original, settings)

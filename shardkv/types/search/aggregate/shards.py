@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import msgpack
 
-from shardkv.module import AskShards, Keyspace
+from shardkv.module import AskShards
 
 from ..arguments import Steps
 from ..expressions.values import NULL

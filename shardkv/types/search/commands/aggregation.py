@@ -41,7 +41,9 @@ _AGGREGATE: Final = (
 _METHOD: Final = maybe(block("method", one_of("kind", flag("KNN"), flag("RANGE")), *_ARGUMENTS))
 _HYBRID: Final = (
     block("search", value("query"), _SCORER, _YIELD, token="SEARCH"),
-    block("vsim", value("field"), value("vector"), _METHOD, maybe(value("query", token="FILTER")), _YIELD, token="VSIM"),
+    block(
+        "vsim", value("field"), value("vector"), _METHOD, maybe(value("query", token="FILTER")), _YIELD, token="VSIM"
+    ),
     maybe(block("combine", one_of("kind", flag("RRF"), flag("LINEAR")), *_ARGUMENTS, token="COMBINE")),
     *_STEPS,
 )

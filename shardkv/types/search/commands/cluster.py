@@ -68,7 +68,7 @@ def define(ctx: Context, words: list[bytes]) -> Reply:
     command = module.commands.get(shown(request[0]).lower())
     if command is None or command.body not in _LOCAL_BODIES:
         raise ReplyError(f"ERR '{shown(request[0])}' does not change search definitions")
-    if len(request) < command.fewest or len(request) > command.arity > 0:
+    if not command.fewest <= len(request) <= command.most:
         raise command.miscounted()
     return _LOCAL_BODIES[command.body](ctx, request)
 
@@ -87,7 +87,9 @@ def definitions(ctx: Context, words: list[bytes]) -> Reply:
 def adopt(ctx: Context, words: list[bytes]) -> Reply:
     """Replaces this node's definitions with those of another. No key is deleted."""
     try:
-        wanted = [[bytes(memoryview(word)) for word in (name, first, *rest)] for name, first, *rest in unpackb(words[1])]
+        wanted = [
+            [bytes(memoryview(word)) for word in (name, first, *rest)] for name, first, *rest in unpackb(words[1])
+        ]
     except (ValueError, TypeError):
         raise ReplyError("ERR invalid definitions") from None
     if wanted != _requests(ctx):

@@ -14,6 +14,7 @@ from shardkv.resp.replies import Reply, SetReply
 from ..arguments import Arguments, Steps, shown, simple
 from ..declaration import GROWS, READS, WRITES, command
 from ..service import UNKNOWN_INDEX, Indexes, check_rights, open_index
+from .cluster import on_all_nodes
 
 _INDEX: Final = value("index")
 _ALIAS: Final = value("alias")
@@ -57,6 +58,7 @@ def _done(ctx: Context, *words: bytes) -> Reply:
 
 @command("FT._CREATEIFNX", GROWS, *_CREATE, internal=True)
 @command("FT.CREATE", GROWS, *_CREATE, complexity="O(K) for K fields; existing keys are indexed in the background")
+@on_all_nodes
 def create(ctx: Context, words: list[bytes]) -> Reply:
     """Creates an index over the hashes or JSON documents whose keys have one of the prefixes."""
     from ..schema_parser import parse_create
@@ -76,6 +78,7 @@ def create(ctx: Context, words: list[bytes]) -> Reply:
 
 @command("FT._ALTERIFNX", WRITES, *_ALTER, arity=-5, internal=True)
 @command("FT.ALTER", WRITES, *_ALTER, arity=-5, complexity="O(N) in the background, for N keys")
+@on_all_nodes
 def alter(ctx: Context, words: list[bytes]) -> Reply:
     """Adds fields to an index."""
     from ..schema_parser import parse_fields
@@ -98,6 +101,7 @@ def alter(ctx: Context, words: list[bytes]) -> Reply:
 
 @command("FT._DROPINDEXIFX", WRITES, _INDEX, maybe(flag("DD")), acl=_DROP_ACL, internal=True)
 @command("FT.DROPINDEX", WRITES, _INDEX, maybe(flag("DD")), acl=_DROP_ACL, since="2.0.0", complexity="O(N) with DD")
+@on_all_nodes
 def drop_index(ctx: Context, words: list[bytes]) -> Reply:
     """Drops an index; with DD, or if it is temporary, also the keys of its documents."""
     return ctx.run_steps(_drop(ctx, words, deletes=False))
@@ -105,6 +109,7 @@ def drop_index(ctx: Context, words: list[bytes]) -> Reply:
 
 @command("FT._DROPIFX", WRITES, _INDEX, maybe(flag("KEEPDOCS")), acl=_DROP_ACL, internal=True)
 @command("FT.DROP", WRITES, _INDEX, maybe(flag("KEEPDOCS")), acl=_DROP_ACL, complexity="O(N)")
+@on_all_nodes
 def drop(ctx: Context, words: list[bytes]) -> Reply:
     """Drops an index and, without KEEPDOCS, the keys of its documents. Deprecated: use FT.DROPINDEX."""
     return ctx.run_steps(_drop(ctx, words, deletes=True))
@@ -152,6 +157,7 @@ def _aliases_for(ctx: Context, name: bytes) -> dict[bytes, bytes]:
 
 @command("FT._ALIASADDIFNX", GROWS, _ALIAS, _INDEX, internal=True)
 @command("FT.ALIASADD", GROWS, _ALIAS, _INDEX)
+@on_all_nodes
 def add_alias(ctx: Context, words: list[bytes]) -> Reply:
     """Gives an index another name."""
     _, alias, name = words
@@ -163,6 +169,7 @@ def add_alias(ctx: Context, words: list[bytes]) -> Reply:
 
 
 @command("FT.ALIASUPDATE", GROWS, _ALIAS, _INDEX)
+@on_all_nodes
 def update_alias(ctx: Context, words: list[bytes]) -> Reply:
     """Adds an alias, or moves it to another index."""
     _, alias, name = words
@@ -174,6 +181,7 @@ def update_alias(ctx: Context, words: list[bytes]) -> Reply:
 
 @command("FT._ALIASDELIFX", WRITES, _ALIAS, internal=True)
 @command("FT.ALIASDEL", WRITES, _ALIAS)
+@on_all_nodes
 def delete_alias(ctx: Context, words: list[bytes]) -> Reply:
     """Removes an alias."""
     aliases = ctx.service(Indexes).aliases
@@ -187,6 +195,7 @@ def delete_alias(ctx: Context, words: list[bytes]) -> Reply:
 
 
 @command("FT.SYNUPDATE", GROWS, _INDEX, value("group"), _SKIP, value("term", many=True), since="1.2.0")
+@on_all_nodes
 def update_synonyms(ctx: Context, words: list[bytes]) -> Reply:
     """Adds terms to a synonym group. Without SKIPINITIALSCAN the existing keys are indexed again."""
     from ..text.words import fold

@@ -5,23 +5,18 @@ from __future__ import annotations
 from heapq import merge
 from typing import TYPE_CHECKING, Any, Final
 
-from msgpack import packb, unpackb
-
-from shardkv.commands.declaration.grammar import Arg, block, flag, integer, maybe, one_of, value
-from shardkv.module import AskShards, Context, ReplyError
+from shardkv.commands.declaration.grammar import block, flag, integer, maybe, one_of, value
+from shardkv.module import Context, ReplyError
 from shardkv.resp.replies import Reply, SetReply
 
 from ..arguments import Arguments, Steps, simple
-from ..declaration import READS, command
+from ..declaration import READS, command, counted
 from ..options import SearchOptions
 from ..service import UNKNOWN_INDEX, Indexes, open_index
+from .cluster import of_all_shards, packed
 
 if TYPE_CHECKING:
     from ..index import Index
-
-
-def _counted(token: str, item: str) -> Arg:
-    return maybe(block(token.lower(), integer("count"), value(item, many=True), token=token))
 
 
 _INDEX: Final = value("index")
@@ -31,18 +26,18 @@ _MORE: Final = maybe(value("option", many=True))
 _SEARCH: Final = (
     *(maybe(flag(token)) for token in ("NOCONTENT", "VERBATIM", "NOSTOPWORDS", "INORDER")),
     *(maybe(flag(token)) for token in ("WITHSCORES", "WITHPAYLOADS", "WITHSORTKEYS", "EXPLAINSCORE")),
-    _counted("INKEYS", "name"),
-    _counted("INFIELDS", "field"),
-    _counted("RETURN", "identifier"),
+    counted("INKEYS", "name"),
+    counted("INFIELDS", "field"),
+    counted("RETURN", "identifier"),
     *(
-        maybe(block(token.lower(), flag(token), _counted("FIELDS", "field"), _MORE))
+        maybe(block(token.lower(), flag(token), counted("FIELDS", "field"), _MORE))
         for token in ("SUMMARIZE", "HIGHLIGHT")
     ),
     *(maybe(integer(token.lower(), token=token)) for token in ("SLOP", "TIMEOUT")),
     *(maybe(value(token.lower(), token=token)) for token in ("LANGUAGE", "SCORER", "PAYLOAD")),
     maybe(block("sortby", value("field"), maybe(one_of("order", flag("ASC"), flag("DESC"))), token="SORTBY")),
     maybe(block("limit", integer("offset"), integer("num"), token="LIMIT")),
-    _counted("PARAMS", "name-and-value"),
+    counted("PARAMS", "name-and-value"),
     _DIALECT,
 )
 _PROFILE: Final = (
@@ -98,11 +93,12 @@ def profile(ctx: Context, words: list[bytes]) -> Reply:
 
 
 def _profile(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+    from ..aggregate.running import aggregate, hybrid
     from ..results.profile import Profile
     from ..results.search import search
 
     args = Arguments(words, 2)
-    run = {b"SEARCH": search}.get(args.word().upper())
+    run = {b"SEARCH": search, b"AGGREGATE": aggregate, b"HYBRID": hybrid}.get(args.word().upper())
     if run is None:
         raise ReplyError("No `SEARCH` or `AGGREGATE` provided")
     report = Profile(ctx.service(Indexes).keyspace, args.accept(b"LIMITED"))
@@ -110,14 +106,6 @@ def _profile(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         raise ReplyError("The QUERY keyword is expected")
     results = yield from run(ctx, [b"FT." + words[2], words[1], *words[args.at :]], report)
     return report.reply(results, ctx.resp3)
-
-
-def _of_all_shards(ctx: Context, request: list[bytes], own: Steps[Any]) -> Steps[list[Any]]:
-    return list(map(unpackb, (yield AskShards(request)))) if ctx.sharded else [(yield from own)]
-
-
-def _packed(steps: Steps[Any]) -> Steps[Reply]:
-    return packb((yield from steps))
 
 
 def _own_info(ctx: Context, index: Index) -> Steps[dict[str, Any]]:
@@ -134,7 +122,7 @@ def info(ctx: Context, words: list[bytes]) -> Reply:
     def steps() -> Steps[Reply]:
         from ..results.info import info_reply
 
-        parts = yield from _of_all_shards(ctx, [b"_FT.INFO", words[1]], _own_info(ctx, index))
+        parts = yield from of_all_shards(ctx, [b"_FT.INFO", words[1]], _own_info(ctx, index))
         return info_reply(index, parts, ctx.resp3)
 
     return ctx.run_steps(steps())
@@ -143,7 +131,7 @@ def info(ctx: Context, words: list[bytes]) -> Reply:
 @command("_FT.INFO", READS, _INDEX, internal=True)
 def info_of_shard(ctx: Context, words: list[bytes]) -> Reply:
     """This shard's part of FT.INFO."""
-    return ctx.run_steps(_packed(_own_info(ctx, open_index(ctx, words[1], UNKNOWN_INDEX))))
+    return ctx.run_steps(packed(_own_info(ctx, open_index(ctx, words[1], UNKNOWN_INDEX))))
 
 
 def _own_tags(ctx: Context, words: list[bytes]) -> Steps[list[bytes]]:
@@ -157,7 +145,7 @@ def tag_values(ctx: Context, words: list[bytes]) -> Reply:
     """Returns the distinct values of a TAG field."""
 
     def steps() -> Steps[Reply]:
-        parts = yield from _of_all_shards(ctx, [b"_FT.TAGVALS", *words[1:]], _own_tags(ctx, words))
+        parts = yield from of_all_shards(ctx, [b"_FT.TAGVALS", *words[1:]], _own_tags(ctx, words))
         return SetReply(list(dict.fromkeys(merge(*parts))))
 
     return ctx.run_steps(steps())
@@ -166,4 +154,4 @@ def tag_values(ctx: Context, words: list[bytes]) -> Reply:
 @command("_FT.TAGVALS", READS, _INDEX, value("field"), acl="read slow dangerous", internal=True)
 def tag_values_of_shard(ctx: Context, words: list[bytes]) -> Reply:
     """This shard's part of FT.TAGVALS."""
-    return ctx.run_steps(_packed(_own_tags(ctx, words)))
+    return ctx.run_steps(packed(_own_tags(ctx, words)))

@@ -117,8 +117,7 @@ def _ask_shards(request: SearchRequest, words: Sequence[bytes], profile: Profile
     arguments = [*words[1:], b"DIALECT", b"%d" % options.dialect, b"SCORER", options.scorer.encode()]
     statistics = b""
     if request.needs_scores and (request.root.children or not isinstance(request.root, Knn)):
-        replies = yield AskShards([b"_FT.SEARCH", b"STATISTICS", b"", *arguments])
-        statistics = packb(merge_statistics(map(unpackb, replies)))
+        statistics = yield from cluster_statistics(arguments)
     mode = b"ROWS" if profile is None else b"LIMITED" if profile.limited else b"PROFILE"
     parts = []
     for reply in (yield AskShards([b"_FT.SEARCH", mode, statistics, *arguments])):
@@ -128,6 +127,12 @@ def _ask_shards(request: SearchRequest, words: Sequence[bytes], profile: Profile
             profile.shards.append(report)
         yield
     return parts
+
+
+def cluster_statistics(arguments: Sequence[bytes]) -> Steps[bytes]:
+    """What the scores of an FT.SEARCH with these arguments depend on, over all shards and packed."""
+    replies = yield AskShards([b"_FT.SEARCH", b"STATISTICS", b"", *arguments])
+    return bytes(packb(merge_statistics(map(unpackb, replies))))
 
 
 def answer_coordinator(ctx: Context, mode: bytes, statistics: bytes, arguments: Sequence[bytes]) -> Steps[Reply]:
@@ -140,13 +145,14 @@ def answer_coordinator(ctx: Context, mode: bytes, statistics: bytes, arguments: 
         scored = next(iter(root.children), Nothing()) if isinstance(root, Knn) else root
         return packb((yield from run_query(index, scored, request.options)).statistics())
     if statistics:
-        request.options.statistics = _unpacked_statistics(statistics)
+        request.options.statistics = unpacked_statistics(statistics)
     count = request.count and (min(root.k, 1 << 32) if isinstance(root, Knn) else request.offset + request.count)
     part = yield from _find(index, request, 0, count, profile)
     return packb([part, profile and profile.report()])
 
 
-def _unpacked_statistics(packed: bytes) -> Statistics:
+def unpacked_statistics(packed: bytes) -> Statistics:
+    """The result of ``cluster_statistics``, checked."""
     try:
         documents, length, frequencies = unpackb(packed)
         return Statistics(abs(int(documents)), abs(int(length)), {k: max(1, int(n)) for k, n in frequencies.items()})
