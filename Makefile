@@ -128,7 +128,7 @@ docs: setup ## write the generated references: commands, options, metrics, redis
 
 .PHONY: cluster
 cluster: setup ## start a local cluster: three primaries, three replicas, ports 7000 to 7005
-	@$(BIN)/python -m shardkv_cli.local start --dir cluster --port 7000
+	@$(BIN)/python -m shardkv_cli.local start --dir cluster --port 7000 $(ARGS)
 
 .PHONY: cluster-stop
 cluster-stop: setup ## stop the local cluster

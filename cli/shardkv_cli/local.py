@@ -47,7 +47,7 @@ def addresses(ports: Sequence[int]) -> list[Address]:
     return [Address("127.0.0.1", port) for port in ports]
 
 
-def start_launcher(folder: Path, port: int, node_command: str | None) -> subprocess.Popen[bytes]:
+def start_launcher(folder: Path, port: int, node_command: str | None, modules: Sequence[str] = ()) -> subprocess.Popen[bytes]:
     """Starts the launcher in the background. Raises Failure if a port is taken."""
     command = tuple(shlex.split(node_command)) if node_command else NODE_COMMAND
     try:
@@ -69,6 +69,8 @@ def start_launcher(folder: Path, port: int, node_command: str | None) -> subproc
     ]
     if node_command:
         words += ["--node-command", node_command]
+    for name in modules:
+        words += ["--loadmodule", name]
     words += ["--repl-diskless-sync-delay", "0"]  # no other replica will come that could be fed together with the first
     try:
         introduce(folder, range(port, port + NODES))
@@ -177,18 +179,21 @@ def main() -> None:
 @main.command("start")
 @local_options
 @click.option("--port", type=click.IntRange(1, HIGHEST_PORT), default=7000, show_default=True, help="The first port.")
+@click.option("--loadmodule", "modules", multiple=True, metavar="NAME", help="A module for every node; may be repeated.")
 @click.option("--node-command", hidden=True)
-def start(folder: Path, port: int, node_command: str | None) -> None:
+def start(folder: Path, port: int, node_command: str | None, modules: Sequence[str] = ()) -> None:
     """Start the cluster, unless it runs, and show it."""
     folder = folder.absolute()
     record = read_record(folder)
     if record is not None and record.launcher.alive and record.nodes:
+        if modules:
+            raise Failure("the local cluster already runs; stop it first to load modules")
         show("The local cluster already runs.")
         tell(record.ports, folder)
         return
     if record is not None and record.living:
         raise Failure("nodes of an earlier start still run without their launcher; stop ends them")
-    launcher = start_launcher(folder, port, node_command)
+    launcher = start_launcher(folder, port, node_command, modules)
     places = addresses(range(port, port + NODES))
 
     async def bring_up() -> None:

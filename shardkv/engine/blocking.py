@@ -178,10 +178,10 @@ class Waiting:
             reply = engine.access.refuse(session, blocked.command, blocked.words) or blocked.attempt(ctx)
         except ReplyError as error:
             reply = error.as_reply()
+        seconds = engine.stopwatch() - started
+        blocked.spent += seconds
         if reply is not None:
-            seconds = engine.stopwatch() - started
             engine.observer.held_up("command-unblocking", seconds)
-            blocked.spent += seconds
             self.end(session, reply)
             engine.messages.remember_read(session, blocked.command, blocked.words)
         else:

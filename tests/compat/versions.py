@@ -29,11 +29,6 @@ def _line_break(case: Case) -> bool:
     return case.both_refuse and case.our_refusal == " ".join(case.refusal.split("\n"))
 
 
-def _vector_sets(case: Case) -> bool:
-    """The module that is built in."""
-    return case.name in ("INFO", "MODULE|LIST", "EXEC", "EVAL") and "vectorset" in repr(case.theirs)
-
-
 def _revived(case: Case) -> bool:
     """HEXPIRE and its kin, which found a field that is none any more here."""
     found = leaves(case.ours, case.theirs)
@@ -71,6 +66,20 @@ SINCE_7_0: Final[Mapping[bytes, str]] = {
 }
 
 
+#: Differences from every version.
+MODULES: Final = (
+    Difference(
+        "built-in modules",
+        "we list those that Redis 8 ships with; the binaries at hand have none, or only vector sets",
+        lambda case: case.name in ("INFO", "MODULE|LIST", "EXEC") and "vectorset" in repr(case.ours),
+    ),
+    Difference(
+        "refused modules",
+        "we name the cause, where Redis refers to its log",
+        texts((".*Error loading the extension.*|.*syntax error", ".*Error loading the extension.*")),
+    ),
+)
+
 CHANGES: Final[Mapping[Version, tuple[Difference, ...]]] = {
     (8, 0): (
         *NEWER,
@@ -88,7 +97,6 @@ CHANGES: Final[Mapping[Version, tuple[Difference, ...]]] = {
             after=lambda case: True,
         ),
         Difference("line breaks", "an error of a script keeps its line breaks", _line_break),
-        Difference("vector sets", "they are a module that is always there", _vector_sets),
         Difference(
             "samples",
             "maxmemory-samples has a bound",
@@ -182,4 +190,4 @@ def meant(server: Server, words: Sequence[bytes], ours: bytes, theirs: bytes) ->
     if not isinstance(server, Redis):
         return isinstance(server, Valkey) and any(change.fits(case) for change in BEFORE_8_8)
     earlier = (NOT_IN_SCRIPTS, GETKEYS_OF_A_WORD) if server.version() < (7, 2) else ()
-    return any(change.fits(case) for change in (*earlier, *changes(server.version())))
+    return any(change.fits(case) for change in (*earlier, *MODULES, *changes(server.version())))

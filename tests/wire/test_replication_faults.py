@@ -61,7 +61,7 @@ BROKEN: dict[str, tuple[bytes, str]] = {
     "too-short": (FULL + sized(SNAPSHOT[:2000]), ""),
     "newer-redis": (FULL + sized(make_file(b"\x00\x01k\x01v", 99)), "an RDB file of version 99"),
     "newer-valkey": (FULL + marked(make_file(b"\x00\x01k\x01v", 90, magic=b"VALKEY")), "an RDB file of version 90"),
-    "module": (FULL + sized(make_file(b"\x00\x01k\x01v" + make_key(7, b"m", b"\x01"))), "a value of a module"),
+    "module": (FULL + sized(make_file(b"\x00\x01k\x01v" + make_key(7, b"m", b"\x01"))), "data of the module type"),
     "other-database": (FULL + sized(make_file(b"\xfe\x3f\x00\x01k\x01v")), "there is no database 63"),
     "function": (FULL + sized(make_file(b"\xf5\x0f#!lua name=m\nno")), "a library of functions in it cannot be loaded"),
 }
