@@ -7,10 +7,14 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any, Final
 
+import redis.connection
+
 #: They choose a transport, as do all that start with ``ssl``. An engine in this process has none.
 _TRANSPORT: Final = frozenset({"unix_socket_path", "path", "connection_class"})
 _CLIENT_ONLY: Final = frozenset({"single_connection_client", "auto_close_connection_pool", "connection_pool"})
 _CLIENT_TOO: Final = frozenset({"event_dispatcher", "credential_provider"})
+#: Since redis-py 7. An engine announces no maintenance, and asking it to costs each connection a request.
+_MAINTENANCE: Final = "maint_notifications_config"
 #: Libraries read these from ``connection_kwargs``.
 _DEFAULTS: Final = {"host": "localhost", "port": 6379, "db": 0}
 
@@ -58,9 +62,11 @@ def for_client(arguments: Mapping[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in arguments.items() if name in _CLIENT_ONLY or name in _CLIENT_TOO}
 
 
-def for_pool(arguments: Mapping[str, Any]) -> dict[str, Any]:
+def for_pool(arguments: Mapping[str, Any], pool_class: type) -> dict[str, Any]:
     """What ``redis.ConnectionPool`` takes."""
     kept = {name: value for name, value in without_transport(arguments).items() if name not in _CLIENT_ONLY}
     if not kept.get("retry_on_error"):
         kept.pop("retry_on_error", None)  # a client takes None, a connection does not
+    if _MAINTENANCE in parameters(pool_class) and not kept.get(_MAINTENANCE):
+        kept[_MAINTENANCE] = vars(redis.connection)["MaintNotificationsConfig"](enabled=False)
     return with_defaults(kept)

@@ -79,6 +79,7 @@ class EngineHost:
         self.clients: dict[Session, Client] = {}
         self._seed = seed
         self._expired_at = 0  #: when the expire cycle last ran
+        self._passed_at = 0  #: when ``_pass_time`` last had work
         self._timer: Thread | None = None
         self._running = False  #: the thread that holds the lock is inside the engine
         self._leaving: list[Client] = []  #: closed meanwhile, by the garbage collector or a signal handler
@@ -88,7 +89,7 @@ class EngineHost:
     def _begin(self) -> None:
         config = load_config(self._lines)
         self._world = _World(self)
-        self.engine = self._world.engine = Engine(config, self._world, Random(self._seed), monotonic)
+        self.engine = self._world.engine = _ShortLivedEngine(config, self._world, Random(self._seed), monotonic)
         self._timeouts = RealTimeouts(self.engine)
         self.engine.begin(self.clock.milliseconds)
         if config.cluster_enabled:
@@ -100,7 +101,7 @@ class EngineHost:
         with self.lock:
             self.set_reachable(False)
             self.reachable = True
-            self._expired_at = 0
+            self._expired_at = self._passed_at = 0
             self.log.clear()
             if _changed_beyond_keys(self.engine):
                 self._begin()
@@ -228,7 +229,7 @@ class EngineHost:
     def moved(self) -> None:
         """The clock was moved: what is over by now ends, and those who wait look again."""
         with self.lock:
-            self._expired_at = 0
+            self._expired_at = self._passed_at = 0
             self._timeouts = RealTimeouts(self.engine)
             self.look()
             for session in list(self.clients):
@@ -243,8 +244,11 @@ class EngineHost:
     def _pass_time(self) -> None:
         engine, now = self.engine, self.clock.milliseconds
         deadline = engine.deadline
+        if deadline is None and now == engine.now == self._passed_at:
+            return
         if deadline is not None and now >= deadline:
             engine.tick(now)
+        self._passed_at = now
         elapsed = abs(now - self._expired_at) / 1000  # a patched time may jump back
         if elapsed * engine.config.hz >= 1:
             engine.expiring.step(now, CATCH_UP_SECONDS if elapsed >= CATCH_UP_SECONDS else EXPIRE_SECONDS)
@@ -305,6 +309,12 @@ def _changed_beyond_keys(engine: Engine) -> bool:
     """Whether an engine may hold state that flushing its keys does not remove."""
     counted = engine.stats.by_command
     return bool(engine.services) or any(stats.calls and name in _SETTINGS for name, stats in counted.items())
+
+
+class _ShortLivedEngine(Engine):
+    """Tests make many engines and send few commands to each."""
+
+    short_lived = True
 
 
 class _World(NoWorld):

@@ -245,7 +245,7 @@ def _prepare(
         server = settings.get("server") or getattr(pool.connection_class, "server", None) or _implicit_engine(settings)
     else:  # a pool of real connections only lends its settings
         server = server or _implicit_engine(settings)
-        pool = pool_class(connection_class=server._bound(connection), **redis_arguments.for_pool(settings))
+        pool = pool_class(connection_class=server._bound(connection), **redis_arguments.for_pool(settings, pool_class))
     if not connected:
         server.connected = False
     owner.server, owner.clock = server, server.clock

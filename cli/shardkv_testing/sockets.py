@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from typing import Any, Final
 
 from .clock import monotonic
@@ -106,12 +105,11 @@ class EngineSocket:
                 self._host.keep_time_for(self._client)
             return self._pipe[0]
 
-    @contextmanager
-    def looked_at(self) -> Iterator[None]:
-        """Somebody polls who comes again: ``fileno`` need not be true."""
+    def can_read(self, timeout: float | None, check: Callable[[float], object]) -> bool:
+        """Wait here rather than in redis-py's ``check``, which then needs no true descriptor to poll."""
         self._looking = True
         try:
-            yield
+            return bool(check(0) or (timeout != 0 and self.wait(timeout) and check(0)))
         finally:
             self._looking = False
 
@@ -178,5 +176,4 @@ def can_read(connection: Any, timeout: float | None, check: Any) -> bool:
     sock: Any = connection._sock
     if not isinstance(sock, EngineSocket):
         return bool(check(timeout))
-    with sock.looked_at():
-        return bool(check(0)) or (timeout != 0 and sock.wait(timeout) and bool(check(0)))
+    return sock.can_read(timeout, check)

@@ -32,7 +32,7 @@ class Databases(list[Database | None]):
         engine = self._engine
         database = self[index]
         if database is None:
-            database = self[index] = Database(index, engine.served, engine.hidden)
+            database = self[index] = Database(index, engine.served, engine.hidden, sparse=engine.short_lived)
             database.attended = self.attended
             database.feed = engine.services.feed
             self.opened.append(database)

@@ -75,6 +75,9 @@ REDIRECTIONS: Final = frozenset({"MOVED", "ASK", "CROSSSLOT", "CLUSTERDOWN", "TR
 class Engine:
     """Sessions, databases and commands. ``stopwatch`` returns seconds that only ever grow, for durations."""
 
+    #: For a subclass that must be cheap to create, and never gets a lane: sparse databases, no fast path set up.
+    short_lived = False
+
     def __init__(self, config: Config, world: World, rng: Random, stopwatch: Callable[[], float]) -> None:
         self.config = config
         self.world = world
@@ -144,7 +147,8 @@ class Engine:
         self.commands = self._names.commands
         self.look_up = self._names.look_up
         self._names.use(self.table)
-        self.short_way.learn_all(self.commands)
+        if not self.short_lived:
+            self.short_way.learn_all(self.commands)
         self.replication = Replication(self)
         self.memory = MemoryLimit(self)
         self.stopping = Stopping(self)

@@ -21,6 +21,7 @@ _FEW: Final = 2
 
 def give_up(database: Database, accounting: MemoryAccounting, keys: Iterable[bytes]) -> Sequence[bytes]:
     """Delete keys for good: those that were there. All that there is must be in the accounting."""
+    database.make_dense()
     usage = database.usage
     gone, slots, values, emptied, weight = take_out(database.values, None if usage is None else usage.slots, list(keys))
     database.size -= len(gone)

@@ -24,6 +24,7 @@ from .feed import ChangeFeed
 from .key_usage import LFU_START, Frequency, Recency, Usage
 from .lazy_free import LONG, Freeing
 from .slots import SLOT_COUNT, SLOT_MASK, key_slot
+from .sparse_slots import sparse_tables
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -76,15 +77,19 @@ class Database:
         "values",
     )
 
-    def __init__(self, index: int, served: bytearray, hidden: dict[int, bool] | None = None) -> None:
+    def __init__(
+        self, index: int, served: bytearray, hidden: dict[int, bool] | None = None, *, sparse: bool = False
+    ) -> None:
+        """``sparse``: see ``sparse_slots``; not for the compiled data plane."""
         self.index = index
         #: Slots whose keys are not this node's any more (True) or not yet: no walk comes to them. Shared by all
         #: databases.
         self.hidden = {} if hidden is None else hidden
-        self.values: list[Slot] = [{} for _ in range(SLOT_COUNT)]
-        self.expires: list[dict[bytes, int] | None] = [None] * SLOT_COUNT
+        tables = sparse_tables() if sparse else ([{} for _ in range(SLOT_COUNT)], [None] * SLOT_COUNT, [0] * SLOT_COUNT)
+        self.values: list[Slot] = tables[0]
+        self.expires: list[dict[bytes, int] | None] = tables[1]
         self.served = served  #: 1 where a plain request for the slot is answered here; shared by all databases
-        self.access: list[int] = [0] * SLOT_COUNT  #: when the slot was last used, in seconds
+        self.access: list[int] = tables[2]  #: when the slot was last used, in seconds
         self.size = 0
         self.expiring = 0
         self.filled = 0  #: the largest slot seen, for weighing random picks
@@ -266,6 +271,12 @@ class Database:
 
     # ---- many keys
 
+    def make_dense(self) -> None:
+        """Turn the tables of a sparse database into lists."""
+        if type(self.values) is not list:
+            self.values = [self.values[slot] for slot in range(SLOT_COUNT)]
+            self.expires, self.access = list(self.expires), list(self.access)
+
     def clear(self) -> None:
         """Forget every key; what they held is freed in the background."""
         values, expires = self.values, self.expires
@@ -275,7 +286,8 @@ class Database:
             for slot in slots:
                 values[slot], expires[slot] = {}, None
         else:  # the lists go as they are: only to touch each slot takes longer than others should wait
-            self.freeing.give_all(values, expires, self.size)
+            self.make_dense()
+            self.freeing.give_all(self.values, self.expires, self.size)
             self.values, self.expires = [{} for _ in range(SLOT_COUNT)], [None] * SLOT_COUNT
         self.size = self.expiring = self.filled = 0
         self.live = []

@@ -101,6 +101,7 @@ class Drawing:
     def _judge(self, database: Database, count: int, keys: list[bytes], worths: list[int]) -> None:
         """Draw about so many keys of a database; they and those of its pool are added to ``keys``, and to ``worths``
         how much each is worth as things are now (not where chance decides)."""
+        database.make_dense()
         mean = self._eligible(database) / max(1, len(database.live))
         if mean <= PORTION and database.filled <= LARGE_SLOT and not self._volatile:
             # All keys of some slots and their neighbours: which keys those are is chance enough.

@@ -1,0 +1,28 @@
+"""The tables of a database that is cheap to create: a slot's entries are made when it is first used.
+
+They are indexed and iterated like the lists of all slots. Slices and compiled code need ``Database.make_dense`` first.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from itertools import repeat
+from types import NoneType
+from typing import Any
+
+from .slots import SLOT_COUNT
+
+
+class _SparseTable(defaultdict[int, Any]):
+    __slots__ = ()
+
+    def __iter__(self) -> Iterator[Any]:
+        """The entry of every slot, for reading: unused slots share one."""
+        assert self.default_factory is not None
+        return map(self.get, range(SLOT_COUNT), repeat(self.default_factory()))
+
+
+def sparse_tables() -> Any:
+    """Stand-ins for ``values``, ``expires`` and ``access``."""
+    return _SparseTable(dict), _SparseTable(NoneType), _SparseTable(int)
