@@ -42,6 +42,7 @@ from .driver import ClusterDriver
 from .name_servers import NameServers
 from .nodes_file import NodesFile
 from .proxy import Courier
+from .search_definitions import SearchDefinitions
 from .slot_deletion import Dropping
 from .slot_migration import SlotJob, SlotJobs
 
@@ -160,6 +161,7 @@ class ClusterNode:
             tls=lambda: self._tls if self._config.tls_cluster else None,
             log=self._log,
         )
+        self._search = SearchDefinitions(self._engine, self._courier, lambda: self.view, self.flush_woken)
         self._engine.proxy = Proxying(self._engine, self._courier)
         self._engine.proxy.on = self._config.cluster_proxy
         self._engine.cluster = self
@@ -232,6 +234,7 @@ class ClusterNode:
             nursery.start_soon(self._dropping.run)
             nursery.start_soon(self._courier.run)
             nursery.start_soon(self._names.run)
+            nursery.start_soon(self._search.run)
             task_status.started()
 
     def _tell_progress(self) -> None:
@@ -294,6 +297,7 @@ class ClusterNode:
         # A replica serves the shard channels of its primary's slots; who subscribed after ASKING came early.
         shard = view.my_shard_primary.id
         self._engine.end_shard_channels(lambda slot: view.owners[slot] == shard or slot in view.importing)
+        self._search.view_changed(view)
 
     def _follow(self, primary: NodeId | None) -> None:
         """Copy this node, where it is now, or nobody any more."""
@@ -497,6 +501,7 @@ class ClusterNode:
 
     def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
         self._jobs.begin_import(session, name, source, slots)
+        self._search.view_changed(self.view, importing=True)
 
     def import_of(self, session: Session) -> SlotJob:
         return self._jobs.import_of(session)

@@ -49,7 +49,7 @@ class SearchDefinitions:
         view = self._views()
         others = (node.slots for node in view.nodes.values() if node.id != view.myself)
         largest = max(others, key=int.bit_count, default=0)
-        if not largest or view.me.is_replica:
+        if not largest or view.me.is_replica or self._engine.look_up(_DEFINITIONS) is None:
             return True
         own = self._call(_DEFINITIONS)
         reply = await self._fetch(largest.bit_length() - 1)
