@@ -64,13 +64,22 @@ class LoneCluster:
     def settle(self) -> None:
         """There is no disk."""
 
-    def migrate_slots(self, groups: list[tuple[int, str]]) -> None:
+    def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
         raise ReplyError("ERR an engine in this process has no other nodes")
 
     def slot_migrations(self) -> list[Any]:
         return []
 
     def cancel_slot_migrations(self) -> bool:
+        return False
+
+    def import_slots(self, slots: int, source: str) -> str:
+        raise ReplyError("ERR an engine in this process has no other nodes")
+
+    def migration_tasks(self) -> list[Any]:
+        return []
+
+    def cancel_migration_task(self, id: str) -> bool:
         return False
 
     def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:

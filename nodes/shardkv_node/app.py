@@ -260,7 +260,7 @@ class Node:
         self.engine.begin(clock.unix_ms())
         self.engine.snapshots.last_save = self.world.started // 1000
         self._show_who_this_is()
-        if config.appendonly:
+        if config.appendonly or config.preload_file:
             self.append_only.open()
         else:
             self.snapshots.open()
@@ -337,6 +337,8 @@ class Node:
             if self.config.appendonly:
                 await self.append_only.load()
                 self.append_only.start()
+            elif self.config.preload_file:
+                await self.append_only.load()
             else:
                 await self.snapshots.load()
             if self.cluster is not None:

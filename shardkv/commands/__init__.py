@@ -5,7 +5,7 @@ from __future__ import annotations
 from .arrays import aggregating, searching, writing
 from .arrays import reading as array_reading
 from .clients import client, client_abilities, connection, listing, monitor, pubsub, tracking, transactions
-from .cluster import cluster, cluster_scan, slot_migration, slot_stats
+from .cluster import cluster, cluster_scan, migration, slot_migration, slot_stats
 from .hashes import expiry as hash_expiry
 from .hashes import extended, hashes, importing
 from .keys import dump, keys, migrate, object, scan, sort
@@ -16,10 +16,12 @@ from .scripting import functions, scripts
 from .server import (
     acl,
     aof,
+    backup,
     command_info,
     commandlog,
     config,
     debug,
+    hot_keys,
     latency,
     lolwut,
     memory,

@@ -204,13 +204,33 @@ class Choice(Kind[str]):
         return " \\| ".join(self.choices)
 
     def parse(self, words: Sequence[str]) -> str:
-        word = words[0].lower()
-        if word not in self.choices:
-            raise BadValue(f"argument(s) must be one of the following: {', '.join(self.choices)}")
-        return word
+        for choice in self.choices:
+            if choice.lower() == words[0].lower():
+                return choice
+        raise BadValue(f"argument(s) must be one of the following: {', '.join(self.choices)}")
 
     def render(self, value: str) -> str:
         return value
+
+
+class Switches(Kind[tuple[str, ...]]):
+    """``no`` (the empty tuple), or any of a few words."""
+
+    many = True
+
+    def __init__(self, *choices: str) -> None:
+        self._word = Choice("no", *choices)
+
+    @property
+    def label(self) -> str:
+        return f"no, or any of {' '.join(self._word.choices[1:])}"
+
+    def parse(self, words: Sequence[str]) -> tuple[str, ...]:
+        given = {self._word.parse([word]) for word in words}
+        return tuple(choice for choice in self._word.choices[1:] if choice in given)
+
+    def render(self, value: tuple[str, ...]) -> str:
+        return " ".join(value) or "no"
 
 
 class Text(Kind[str]):

@@ -64,7 +64,7 @@ class Access:
         for user in declared.values():
             self.users.settle(user)
         self.log = RefusalLog()
-        self.denied = dict.fromkeys((Reason.AUTH, Reason.COMMAND, Reason.KEY, Reason.CHANNEL), 0)
+        self.denied = dict.fromkeys((Reason.AUTH, Reason.COMMAND, Reason.KEY, Reason.CHANNEL, Reason.TLS_CERT), 0)
 
     def forget_counts(self) -> None:
         """CONFIG RESETSTAT."""
@@ -93,6 +93,17 @@ class Access:
         session.authenticated = True
         session.refresh()
         return True
+
+    def log_in_by_certificate(self, session: Session, names: list[bytes]) -> None:
+        """Authenticate a client as the first enabled user that its verified certificate names. If there is none, the
+        client stays as it is and the ACL log gets an entry."""
+        for user in map(self.users.get, names):
+            if user is not None and user.enabled:
+                session.user, session.authenticated = user, True
+                session.refresh()
+                return
+        if names:
+            self._note(session, Reason.TLS_CERT, b"", names[0])
 
     def knows(self, session: Session) -> bool:
         """Whether a client needs no password: it has given one, or the default user asks for none (any more)."""

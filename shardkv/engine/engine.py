@@ -133,6 +133,7 @@ class Engine:
         self._behind = False  #: a command has taken so long that it is later than ``now``
         self.observer = Observer(self)
         self.slow_log = self.observer.slow_log
+        self.hot_keys = self.observer.hot_keys
         self.slot_counts: SlotCounts | None = None
         self.command_logs = {
             b"slow": self.slow_log,
@@ -559,6 +560,8 @@ class Engine:
             database.accounting.changed(database, key_slot(key), key, sum(map(len, self.context.words)))
         if database.feed.prefixes:
             database.feed.changed(database.index, key)
+        if database.usage is not None and not database.usage.counts_reads and database.get(key) is not None:
+            database.usage.used(key_slot(key), key)
         self.watches.touched(database, key)
         if self.waiting and wakes:
             self.waiting.touched(database, key)

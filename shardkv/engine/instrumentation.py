@@ -19,6 +19,7 @@ from ..commands.context.session import Blocked, Session
 from ..commands.declaration.flags import Flags
 from ..commands.declaration.redaction import redacted
 from ..commands.declaration.spec import TABLE, Command
+from ..commands.server.hot_key_tracker import HotKeyTracker
 from ..observation.commandlog import CommandLog
 from ..observation.latency import LatencyMonitor
 from ..observation.monitor_line import line
@@ -40,9 +41,11 @@ class Observer:
 
     __slots__ = (
         "_engine",
+        "_large_reply",
         "_large_request",
         "_latency_ms",
         "_slow_us",
+        "hot_keys",
         "large_replies",
         "large_reply",
         "large_requests",
@@ -65,7 +68,8 @@ class Observer:
         self.large_reply = inf  #: bytes from which a reply is
         self.long_output = inf  #: bytes from which all is that is about to be sent to a client
         self.tracks = True  #: durations are counted
-        self._large_request = inf
+        self.hot_keys = HotKeyTracker(engine)
+        self._large_request = self._large_reply = inf
         self._slow_us = inf
         self._latency_ms = inf
 
@@ -93,10 +97,23 @@ class Observer:
         self.slow = min(self._slow_us / 1e6, self._latency_ms / 1e3)
         request, reply = config.commandlog_request_larger_than, config.commandlog_reply_larger_than
         self._large_request = request if request >= 0 else inf
-        self.large_reply = reply if reply >= 0 else inf
+        self.large_reply = self._large_reply = reply if reply >= 0 else inf
         classes = config.client_output_buffer_limit
         self.long_output = min(self.large_reply, classes["normal"][0] or inf, classes["pubsub"][0] or inf)
         self.tracks = config.latency_tracking
+        if self.hot_keys.active:
+            self.slow = self.large_reply = 0.0
+
+    def _count_for_keys(self, command: Command, words: Sequence[bytes], amount: float, *, net: bool) -> None:
+        """Add microseconds or bytes to HOTKEYS. A script counts as a whole, a transaction command by command."""
+        engine = self._engine
+        running = self.hot_keys.running(engine.now)
+        if running is None or engine.in_script or command.name == "exec" or command.parent == "hotkeys":
+            return
+        started = engine.stopwatch()
+        keys = [words[position] for position in command.key_positions(list(words))]
+        running.add(running.net if net else running.cpu, keys, amount, engine.rng)
+        running.overhead += engine.stopwatch() - started
 
     # ---- commands that are slow
 
@@ -120,7 +137,10 @@ class Observer:
         """A command took so long, from the time on at which it had what it waited for, if it did; noted if that is
         slow."""
         microseconds = int(seconds * 1e6)
-        if microseconds >= self._slow_us:
+        if self.hot_keys.active:
+            self._count_for_keys(command, words, seconds * 1e6, net=False)
+        if microseconds >= self._slow_us and not command.flags & Flags.SKIP_SLOWLOG:
+            self._engine.stats.slow_command(command.name, microseconds / 1000)
             self._note(self.slow_log, session, command, words, microseconds, self._engine.config.slowlog_max_len)
 
     def took_by_name(self, session: Session, name: str, words: Sequence[bytes], seconds: float) -> None:
@@ -140,7 +160,8 @@ class Observer:
             return
         engine = self._engine
         address, name = ("?:0", b"") if engine.in_script else (session.address, session.name)
-        log.note(redacted(command.name, words), amount, engine.now // 1000, address, name, most)
+        limits = engine.config.slowlog_entry_max_argc, engine.config.slowlog_entry_max_string_len
+        log.note(redacted(command.name, words), amount, engine.now // 1000, address, name, most, limits)
 
     # ---- requests and replies that are large
 
@@ -199,7 +220,9 @@ class Observer:
                     self._note_reply(session, command, words, size)
 
     def _note_reply(self, session: Session, command: Command, words: Sequence[bytes], size: int) -> None:
-        if size >= self.large_reply:
+        if self.hot_keys.active:
+            self._count_for_keys(command, words, request_size(words) + size, net=True)
+        if size >= self._large_reply:
             most = self._engine.config.commandlog_large_reply_max_len
             self._note(self.large_replies, session, command, words, size, most)
 

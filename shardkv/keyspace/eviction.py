@@ -30,6 +30,7 @@ class Policy:
 
     order: str
     volatile: bool  #: only keys that expire may go
+    writes_only: bool = False  #: LRM: the order is lru, but reading a key does not count as a use
 
     @classmethod
     def named(cls, name: str) -> Policy:
@@ -37,7 +38,7 @@ class Policy:
         if name == "noeviction":
             return cls("", volatile=False)
         scope, _, order = name.partition("-")
-        return cls(order, scope == "volatile")
+        return cls("lru" if order == "lrm" else order, scope == "volatile", writes_only=order == "lrm")
 
 
 class Eviction(Protocol):

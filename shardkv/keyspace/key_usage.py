@@ -64,6 +64,8 @@ class Usage:
 
     __slots__ = ("clock", "slots", "widths")
 
+    counts_reads = True  #: if not, callers report only writes to ``used``
+
     def __init__(self, clock: Clock) -> None:
         self.clock = clock
         self.slots: list[Uses] = []  #: the room that each slot's keys are in
@@ -244,6 +246,14 @@ class Recency(Usage):
     def set_idle(self, slot: int, key: bytes, seconds: int) -> None:
         """Have a key be used last so long ago."""
         self.keep(slot, key, self.fresh() - (-(-seconds * 1000 >> SHIFT)))
+
+
+class Modification(Recency):
+    """When each key was last written, for the LRM policies."""
+
+    __slots__ = ()
+
+    counts_reads = False
 
 
 class Frequency(Usage):

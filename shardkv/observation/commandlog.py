@@ -26,6 +26,7 @@ class Entry:
     words: list[bytes]
     address: str
     name: bytes
+    word_count: int = 0  #: before the words were cut
 
 
 class CommandLog:
@@ -40,9 +41,18 @@ class CommandLog:
     def __len__(self) -> int:
         return len(self._entries)
 
-    def note(self, words: Sequence[bytes], amount: int, at: int, address: str, name: bytes, most: int) -> None:
-        """Remember a command, and forget the oldest beyond ``most``."""
-        self._entries.appendleft(Entry(self._next, at, amount, shortened(words), address, name))
+    def note(
+        self,
+        words: Sequence[bytes],
+        amount: int,
+        at: int,
+        address: str,
+        name: bytes,
+        most: int,
+        limits: tuple[int, int] = (WORDS_MAX, WORD_MAX),
+    ) -> None:
+        """Remember a command, and forget the oldest beyond ``most``. ``limits``: see ``shortened``."""
+        self._entries.appendleft(Entry(self._next, at, amount, shortened(words, *limits), address, name, len(words)))
         self._next += 1
         while len(self._entries) > most:
             self._entries.pop()
@@ -56,13 +66,14 @@ class CommandLog:
         self._entries.clear()
 
 
-def shortened(words: Sequence[bytes]) -> list[bytes]:
-    """The words as they are remembered."""
+def shortened(words: Sequence[bytes], most: int = WORDS_MAX, longest: int = WORD_MAX) -> list[bytes]:
+    """At most ``most`` words, each cut to ``longest`` bytes."""
     kept = list(words)
-    if len(kept) > WORDS_MAX:
-        more = len(kept) - WORDS_MAX + 1
-        kept[WORDS_MAX - 1 :] = [b"... (%d more arguments)" % more]
-    return [
-        word if len(word) <= WORD_MAX else b"%b... (%d more bytes)" % (word[:WORD_MAX], len(word) - WORD_MAX)
+    if len(kept) > most:
+        kept[most - 1 :] = []
+    more = [b"... (%d more arguments)" % (len(words) - len(kept))] if len(kept) < len(words) else []
+    cut = [
+        word if len(word) <= longest else b"%b... (%d more bytes)" % (word[:longest], len(word) - longest)
         for word in kept
     ]
+    return cut + more

@@ -42,6 +42,7 @@ class Replica:
     takes_mark: bool = False  #: REPLCONF capa eof
     speaks_psync2: bool = False
     reads_redis: bool = False  #: REPLCONF capa rdb-12: field times in the form of Redis
+    reads_extended: bool = field(default=False, kw_only=True)  #: REPLCONF capa rdb-14
     version: str = ""
     snapshot_only: bool = False  #: REPLCONF rdb-only: nothing follows the snapshot
     without_data: bool = False  #: REPLCONF rdb-filter-only leaves the data out

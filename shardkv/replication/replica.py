@@ -44,6 +44,8 @@ MARK_SIZE: Final = 40
 SPEAKS: Final = b"9.0.0"
 #: What a primary of our own kind is told: that Redis's form of these times is read, too.
 READS: Final = b"rdb-12"
+#: It also knows the data and commands of Redis 8.8, which earlier releases do not.
+READS_EXTENDED: Final = b"rdb-14"
 #: No snapshot is larger than this.
 SIZE_MAX: Final = 1 << 50
 
@@ -364,7 +366,8 @@ class ReplicaLink:
         requests.append(("REPLCONF listening-port", (b"REPLCONF", b"listening-port", b"%d" % settings.announce_port)))
         if settings.announce_ip:
             requests.append(("REPLCONF ip-address", (b"REPLCONF", b"ip-address", settings.announce_ip)))
-        requests.append(("REPLCONF capa", (b"REPLCONF", b"capa", b"eof", b"capa", b"psync2", b"capa", READS)))
+        abilities = [word for ability in (b"eof", b"psync2", READS, READS_EXTENDED) for word in (b"capa", ability)]
+        requests.append(("REPLCONF capa", (b"REPLCONF", *abilities)))
         requests.append(("REPLCONF version", (b"REPLCONF", b"version", SPEAKS)))
         self._expected = [name for name, _ in requests]
         self.state = State.GREETING

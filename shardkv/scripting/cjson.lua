@@ -17,13 +17,15 @@ local null = ...
 local byte, char, find, format, gsub, match, sub = string.byte, string.char, string.find, string.format, string.gsub, string.match, string.sub
 local concat, floor, error, next, pcall, tonumber, type = table.concat, math.floor, error, next, pcall, tonumber, type
 
+local getmetatable, rawget, setmetatable = getmetatable, rawget, setmetatable
+
 local STACK = 8000
 local INT_MAX = 2147483647
 
 local settings = {
   sparse_convert = false, sparse_ratio = 2, sparse_safe = 10,
   encode_depth = 1000, decode_depth = 1000, precision = 14,
-  encode_invalid = "off", decode_invalid = true, keep_buffer = true,
+  encode_invalid = "off", decode_invalid = true, keep_buffer = true, mark_arrays = false,
 }
 
 -- ---- encode
@@ -156,6 +158,10 @@ function encode_table(t, depth, slots)
   depth = depth + 1
   if depth > max_depth or slots + 3 > STACK then
     error("Cannot serialise, excessive nesting (" .. depth .. ")", 0)
+  end
+  local meta = getmetatable(t)
+  if meta and type(meta) == "table" and rawget(meta, "__is_cjson_array") then
+    return encode_array(t, #t, depth, slots)
   end
   -- Most arrays are met in their order, and then nothing else needs to be asked.
   local length, ordered = 0, true
@@ -379,6 +385,9 @@ readers[78] = number
 
 readers[91] = function(place)
   local t, count, value, next_byte = {}, 0, nil, nil
+  if settings.mark_arrays then
+    setmetatable(t, {__is_cjson_array = true})  -- not shared: a script could change it for later ones
+  end
   descend(place, 2)
   slots = slots + 1
   place, next_byte = skip(place + 1)

@@ -31,6 +31,7 @@ class JsonLibrary:
             b"encode_keep_buffer": partial(self._switch, b"keep_buffer"),
             b"encode_invalid_numbers": self.encode_invalid_numbers,
             b"decode_invalid_numbers": partial(self._switch, b"decode_invalid"),
+            b"decode_array_with_array_mt": partial(self._switch, b"mark_arrays"),
         }
         for name, function in functions.items():
             crossing.define(self.table, name, function)

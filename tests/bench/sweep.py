@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from tests.support.oracle import Redis
+from tests.support.oracle import Redis, Redis88
 from tests.support.processes import Node, Server
 from tests.support.wire import Client, Word, request
 
@@ -34,6 +34,10 @@ REQUESTS: Final = tuple(
 )
 
 
+#: Commands that only a recent Redis has; they are measured beside 8.8.
+RECENT: Final = tuple(Path(__file__).with_name("sweep-8.8.txt").read_text().splitlines())
+
+
 @dataclass(frozen=True, slots=True)
 class Cost:
     """Microseconds of server CPU for one request."""
@@ -55,12 +59,19 @@ class Cost:
 
 def measure(rounds: int, tell: Callable[[str], None]) -> list[Cost]:
     """Every kind of request, on both servers in turns."""
+    costs = _measure(Redis, REQUESTS, rounds, tell) + _measure(Redis88, RECENT, rounds, tell)
+    return sorted(costs, key=lambda cost: -cost.ratio)
+
+
+def _measure(other: type[Redis], kinds: Sequence[str], rounds: int, tell: Callable[[str], None]) -> list[Cost]:
     costs = []
-    with Node(**SETTINGS) as node, Redis(**SETTINGS) as redis, node.client() as ours, redis.client() as theirs:
+    with Node(**SETTINGS) as node, other(**SETTINGS) as redis, node.client() as ours, redis.client() as theirs:
         for client in (ours, theirs):
             _prepare(client)
-        tell(f"{len(REQUESTS)} kinds of requests")
-        for kind in REQUESTS:
+            if other is Redis88:
+                _prepare_recent(client)
+        tell(f"{len(kinds)} kinds of requests")
+        for kind in kinds:
             words = [word.replace("_", " ") for word in kind.split()]
             count = _SLOW_COUNT if words[0] in _SLOW else _COUNT
             taken: list[tuple[float, float]] = []
@@ -69,7 +80,7 @@ def measure(rounds: int, tell: Callable[[str], None]) -> list[Cost]:
                     break
                 taken.append((_cost(node, ours, words, count), _cost(redis, theirs, words, count)))
             costs.append(_median(kind, taken))
-    return sorted(costs, key=lambda cost: -cost.ratio)
+    return costs
 
 
 def _median(kind: str, taken: Sequence[tuple[float, float]]) -> Cost:
@@ -121,6 +132,13 @@ def _prepare(client: Client) -> None:
     for number in range(500):
         must("XADD", "x", "*", "f", number)
     must("XGROUP", "CREATE", "x", "grp", 0)
+
+
+def _prepare_recent(client: Client) -> None:
+    client.must("ARINSERT", "a", *range(5000))
+    client.must("XADD", "jobs", "1-1", "f", "v")
+    client.must("XGROUP", "CREATE", "jobs", "grp", 0)
+    client.must("XREADGROUP", "GROUP", "grp", "c", "STREAMS", "jobs", ">")
 
 
 def missed(costs: Sequence[Cost]) -> list[str]:

@@ -102,6 +102,18 @@ CHANGED.update(
             (name, "syntax"): (ROWS[name]["syntax"].replace("MAX]", "MAX|COUNT]"), "8.8 counts")
             for name in ("zunion", "zinter", "zunionstore", "zinterstore")
         },
+        **{
+            (name, "flags"): (",".join(sorted([*ROWS[name]["flags"].split(","), flag])), f"{version} adds {flag}")
+            for version, flag, names in (
+                ("8.8", "denyoom", "subscribe psubscribe ssubscribe"),
+                ("8.8", "loading", "cluster|count-failure-reports cluster|keyslot cluster|links"),
+                ("8.8", "loading", "cluster|replicas cluster|slaves"),
+                ("8.10", "script_runner", "eval eval_ro evalsha evalsha_ro fcall fcall_ro"),
+            )
+            for name in names.split()
+        },
+        ("backup", "arity"): ("-2", "as for every container"),
+        ("hotkeys|help", "since"): ("8.6.0", "HELP is as old as its container here"),
         ("msetnx", "tips"): ("", _TIPS),
         ("randomkey", "tips"): ("request_policy:all_shards,response_policy:special,nondeterministic_output", _TIPS),
         ("scan", "tips"): ("nondeterministic_output,request_policy:special,response_policy:special", _TIPS),
@@ -185,7 +197,9 @@ def test_a_command_that_came_later_is_declared_as_there(name: str) -> None:
         ("arity", "flags", "acl_categories", "group", "since", "syntax") if row["server"] == "redis" else ("arity",)
     )
     for column in columns:
-        if row[column] or row["server"] == "redis":
+        if (name, column) in CHANGED:
+            assert ours[column] == CHANGED[name, column][0]
+        elif row[column] or row["server"] == "redis":
             assert ours[column] == row[column], column
 
 

@@ -69,6 +69,14 @@ LATER = {
     "cluster-compatibility-sample-ratio": "Redis 8",
     **dict.fromkeys(("stream-idmp-duration", "stream-idmp-maxsize"), "Redis 8.6"),
     **dict.fromkeys(("array-slice-size", "array-sparse-kmax", "array-sparse-kmin"), "Redis 8.8"),
+    **dict.fromkeys(("aof-load-corrupt-tail-max-size", "lookahead"), "Redis 8.4"),
+    "cluster-slot-migration-handoff-max-lag-bytes": "Redis 8.4",
+    "cluster-slot-migration-write-pause-timeout": "Redis 8.4",
+    "key-memory-histograms": "Redis 8.6",
+    **dict.fromkeys(("slowlog-entry-max-argc", "slowlog-entry-max-string-len"), "Redis 8.8"),
+    **dict.fromkeys(("backupdirname", "backup-sealed-ttl", "preload-file"), "Redis 8.10"),
+    **{f"hash-{limit}-template-entries": "Redis 8.10" for limit in ("min", "max", "rdb-load-min", "rdb-load-max")},
+    "hash-rdb-load-template-disassembly-threshold": "Redis 8.10",
     "cluster-auth-secret": "shardkv",
     "cluster-proxy": "shardkv",
     "cluster-seeds": "shardkv",
@@ -84,7 +92,11 @@ DIFFERENT_DEFAULT = {
     "cluster-replica-validity-factor": "a replica that lacks more than a node timeout of writes is not to take over",
     "cluster-slave-validity-factor": "an alias of it",
 }
-DIFFERENT_VALUES = {"loglevel": "7.2 added nothing", "repl-diskless-load": "Valkey 8 added flush-before-load"}
+DIFFERENT_VALUES = {
+    "maxmemory-policy": "8.6 added lrm",
+    "loglevel": "7.2 added nothing",
+    "repl-diskless-load": "Valkey 8 added flush-before-load",
+}
 BOUNDS = {
     "INT_MIN": INT_MIN,
     "INT_MAX": INT_MAX,

@@ -10,7 +10,15 @@ import pytest
 from tests.compat.machine.cases import Case, Difference
 from tests.compat.machine.differences import OURS, REDIS
 from tests.compat.machine.play import contest, play
-from tests.compat.machine.profiles import LEFT_OUT, Profile, drawn, redis_profile, redis_profiles, valkey_profile
+from tests.compat.machine.profiles import (
+    LEFT_OUT,
+    Profile,
+    drawn,
+    redis88_profile,
+    redis_profile,
+    redis_profiles,
+    valkey_profile,
+)
 from tests.compat.machine.sequences import draw
 from tests.compat.machine.shrink import shrunk
 from tests.compat.machine.valkey import VALKEY
@@ -25,6 +33,7 @@ SECONDS = 60.0  # more than the sequences need; a slow machine plays fewer
     ("profile", "process", "most"),
     [
         *(pytest.param(profile, False, 250, id=profile.name) for profile in redis_profiles()),
+        pytest.param(redis88_profile(), False, 100, id="redis-8.8"),
         pytest.param(valkey_profile(), False, 150, id="valkey"),
         pytest.param(redis_profile(), True, 70, id="redis-and-a-node"),
     ],

@@ -31,6 +31,11 @@ OURS: Final = {
     "acl_access_denied_cmd": "Redis 7.2",
     "acl_access_denied_key": "Redis 7.2",
     "acl_access_denied_channel": "Redis 7.2",
+    "acl_access_denied_tls_cert": "Redis 8.6",
+    "slowlog_commands_count": "Redis 8.8",
+    "slowlog_commands_time_ms_max": "Redis 8.8",
+    "slowlog_commands_time_ms_sum": "Redis 8.8",
+    "backup_in_progress": "Redis 8.10",
     "evicted_scripts": "Redis 7.4",
     "used_memory_peak_time": "Redis 8.0",
     "expired_subkeys": "Redis 8.0",
@@ -83,4 +88,4 @@ def test_fields_that_redis_always_has_are_those_of_no_state() -> None:
 
 
 def test_every_section_of_redis_is_there() -> None:
-    assert {row["section"] for row in ROWS} - {"Sentinel"} == set(SECTIONS)
+    assert {row["section"] for row in ROWS} - {"Sentinel"} == set(SECTIONS) - {"Hotkeys"}

@@ -1,4 +1,4 @@
-"""What versions of redis-server answer otherwise than shardkv, which follows 8.2: each by name, with its reason.
+"""What versions of redis-server answer otherwise than shardkv, which follows 8.10: each by name, with its reason.
 
 This is the one place that knows. A change stands under the first version that was seen with it: with ``CHANGES`` a
 server of that version or a later one may differ so, with ``BEFORE`` one that is older.
@@ -142,6 +142,13 @@ VECTOR_SETS: Final = frozenset(
 
 #: Commands that COMMAND INFO and ACL CAT describe otherwise than we do, up to a version and from one on.
 DESCRIBED_BEFORE: Final[Mapping[Version, frozenset[str]]] = {
+    (8, 10): frozenset({"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"}),  # script_runner
+    (8, 8): frozenset(
+        (
+            *("subscribe", "psubscribe", "ssubscribe"),  # denyoom
+            *(f"cluster|{name}" for name in ("count-failure-reports", "keyslot", "links", "replicas", "slaves")),
+        )
+    ),
     (7, 2): frozenset({"zrank", "zrevrank"}),  # WITHSCORE
     (8, 0): frozenset(
         (
@@ -158,6 +165,7 @@ DESCRIBED_SINCE: Final[Mapping[Version, frozenset[str]]] = {
     # tell of the cluster while they load, here as in Valkey
     (7, 0): frozenset(f"cluster|{told}" for told in ("info", "nodes", "slots", "shards", "myid")),
     (8, 0): frozenset({"cluster|myshardid"} | VECTOR_SETS),
+    (8, 4): frozenset({"cluster|syncslots"}),  # between nodes, in a protocol of our own
 }
 
 

@@ -61,6 +61,10 @@ class Port:
         """None go on."""
         return []
 
+    def migration_tasks(self) -> list[Any]:
+        """None go on."""
+        return []
+
     def cancel_slot_migrations(self) -> bool:
         """There is nothing to cancel."""
         return False

@@ -127,4 +127,4 @@ def test_every_command_that_writes_is_drawn_or_played() -> None:
     writing = {
         command.name for command in SERVER_COMMANDS.values() if command.is_write and command.group != "scripting"
     }
-    assert writing - names - {"migrate"} <= {"restore", "restore-asking"}  # MIGRATE needs another node
+    assert writing - names - {"migrate", "trimslots"} <= {"restore", "restore-asking"}  # those need other nodes

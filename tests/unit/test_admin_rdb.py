@@ -81,7 +81,7 @@ def _newer(data: bytes) -> bytes:
         (_flipped, "RDB CRC error, the check sum of the file is wrong"),
         (_longer, "4 bytes behind the end of the file"),
         (_twice, "the key 'a' is there twice in database 0"),
-        (_newer, "an RDB file of version 99, and only 1 to 14 can be read"),
+        (_newer, "an RDB file of version 99, and only 1 to 15 can be read"),
     ],
 )
 def test_a_damaged_file_is_told_with_place_and_reason_and_left_alone(file: Path, damage: Any, reason: str) -> None:

@@ -6,6 +6,7 @@ import errno
 import secrets
 import socket
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from shardkv.resp.parser import RequestParser
@@ -162,7 +163,15 @@ class Reception:
                 return
         parser = RequestParser(max_bulk=self._config.proto_max_bulk_len, probe=self._probe)
         parser.authenticated = session.authenticated
+        if not isinstance(taken, socket.socket):
+            taken.on_established = partial(self._log_in_by_certificate, session, parser)
         self._take(Connection(taken, session, parser))
+
+    def _log_in_by_certificate(self, session: Session, parser: RequestParser, secure: SecureSocket) -> None:
+        field = self._config.tls_auth_clients_user
+        if field != "off":
+            self._engine.access.log_in_by_certificate(session, secure.peer_names(field))
+            parser.authenticated = session.authenticated
 
     def _open(self, sock: socket.socket, peer: object) -> Session:
         if sock.family == socket.AF_UNIX:

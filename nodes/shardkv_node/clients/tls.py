@@ -10,7 +10,7 @@ import socket
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import trio
 
@@ -54,7 +54,7 @@ class SecureSocket:
     carry forward. A failed handshake is an OSError.
     """
 
-    __slots__ = ("_log", "_secure", "fileno", "getpeername", "getsockname", "setsockopt")
+    __slots__ = ("_log", "_secure", "fileno", "getpeername", "getsockname", "on_established", "setsockopt")
 
     def __init__(self, secure: ssl.SSLSocket, log: Say) -> None:
         self._secure = secure
@@ -63,6 +63,16 @@ class SecureSocket:
         self.getpeername = secure.getpeername
         self.getsockname = secure.getsockname
         self.setsockopt = secure.setsockopt
+        #: called once after the handshake, before the first bytes are returned
+        self.on_established: Callable[[SecureSocket], None] | None = None
+
+    def peer_names(self, field: str) -> list[bytes]:
+        """The first common name (``CN``) or the URIs (``URI``) of the peer's certificate, if it was verified."""
+        certificate: dict[str, Any] = self._secure.getpeercert() or {}
+        if field == "URI":
+            return [name.encode() for kind, name in certificate.get("subjectAltName", ()) if kind == "URI"]
+        subject = certificate.get("subject", ())
+        return [name.encode() for part in subject for kind, name in part if kind == "commonName"][:1]
 
     def recv(self, most: int) -> bytes:
         """What has arrived, up to about ``most`` bytes; empty at the end."""
@@ -83,6 +93,9 @@ class SecureSocket:
                 break  # the end; a plain recv finds it again
             pieces.append(piece)
             got += len(piece)
+        if pieces and self.on_established is not None:
+            established, self.on_established = self.on_established, None
+            established(self)
         return pieces[0] if len(pieces) == 1 else b"".join(pieces)
 
     def send(self, data: bytes | memoryview) -> int:

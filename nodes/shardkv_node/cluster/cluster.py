@@ -17,6 +17,7 @@ from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import KeysLeft, Progress, Received, Reconfigured, Resolved, Strayed, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.messages import OffsetReply, OffsetRequest
+from shardkv.cluster.migration_tasks import MigrationTask
 from shardkv.cluster.nodes import MASTER, Node, NodeId, bitmap_of, slots_of
 from shardkv.cluster.orders import Order, ResetNode
 from shardkv.cluster.orphan_slots import claims_of
@@ -44,6 +45,7 @@ from .nodes_file import NodesFile
 from .proxy import Courier
 from .search_definitions import SearchDefinitions
 from .slot_deletion import Dropping
+from .slot_imports import SlotImports
 from .slot_migration import SlotJob, SlotJobs
 
 if TYPE_CHECKING:
@@ -151,6 +153,7 @@ class ClusterNode:
             clock=self._clock,
         )
         self._jobs = SlotJobs(self, self._engine, self._log)
+        self._imports = SlotImports(self, self._jobs, self._engine.config)
         if view.newborn:
             self._file.write(self.machine.view, urgent=True)  # it is that only once
         self._dropping = Dropping(self._engine, self.hide)
@@ -231,6 +234,7 @@ class ClusterNode:
             nursery.start_soon(repeat, PROGRESS_SECONDS, self._tell_progress)
             nursery.start_soon(self._tell_progress_often)
             nursery.start_soon(self._jobs.run)
+            nursery.start_soon(self._imports.run)
             nursery.start_soon(self._dropping.run)
             nursery.start_soon(self._courier.run)
             nursery.start_soon(self._names.run)
@@ -489,9 +493,18 @@ class ClusterNode:
         """Send what clients get by what a task has done."""
         self._reactor.flush_woken()
 
-    def migrate_slots(self, groups: list[tuple[int, str]]) -> None:
+    def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
         """See ``ClusterPort``, as for those that follow."""
-        self._jobs.begin(groups)
+        self._jobs.begin(groups, name)
+
+    def import_slots(self, slots: int, source: str) -> str:
+        return self._imports.start(slots, source)
+
+    def migration_tasks(self) -> list[MigrationTask]:
+        return self._imports.tasks()
+
+    def cancel_migration_task(self, id: str) -> bool:
+        return self._imports.cancel(id)
 
     def slot_migrations(self) -> list[SlotJob]:
         return list(self._jobs.jobs)
@@ -500,7 +513,7 @@ class ClusterNode:
         return self._jobs.cancel()
 
     def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
-        self._jobs.begin_import(session, name, source, slots)
+        self._jobs.begin_import(session, self._imports.admit(name, slots), source, slots)
         self._search.view_changed(self.view, importing=True)
 
     def import_of(self, session: Session) -> SlotJob:

@@ -10,7 +10,8 @@ target deletes what it got.
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
@@ -43,11 +44,16 @@ AHEAD: Final = 3
 FEW: Final = 200
 #: Rounds after which it is given up: the slots change faster than they can be sent.
 ROUNDS_MAX: Final = 100
-#: One answer of the target, and the whole of the last step, may take this long (seconds).
+#: One answer of the target, and its answer to TAKE, may take this long (seconds).
 ANSWER_SECONDS: Final = 30.0
 PAUSE_SECONDS: Final = 5.0
 
 _EMPTIED: Final = frozenset({b"FLUSHALL", b"FLUSHDB"})
+
+
+def ranges_word(slots: int) -> bytes:
+    """Slots as SYNCSLOTS takes them: ``0-5,9-9``."""
+    return b",".join(b"%d-%d" % ends for ends in ranges_of(slots))
 
 
 class JobFault(Exception):
@@ -71,6 +77,9 @@ class SlotJob:
     session: Session | None = None
     changed: dict[tuple[int, bytes], None] = field(default_factory=dict)
     scope: trio.CancelScope = field(default_factory=trio.CancelScope)
+    created_ms: int = field(default_factory=clock.unix_ms)
+    ended_ms: int = -1
+    paused_ms: int = 0
 
     @property
     def over(self) -> bool:
@@ -85,6 +94,7 @@ class SlotJob:
     def enter(self, state: str, message: str = "") -> None:
         """Go on to another state."""
         self.state, self.message, self.updated = state, message, clock.unix_ms() // 1000
+        self.ended_ms = clock.unix_ms() if self.over else -1
 
 
 class SlotJobs:
@@ -115,7 +125,7 @@ class SlotJobs:
 
     # ---- what the commands ask
 
-    def begin(self, groups: list[tuple[int, str]]) -> None:
+    def begin(self, groups: list[tuple[int, str]], name: str = "") -> None:
         """CLUSTER MIGRATESLOTS. Raises ReplyError before anything has begun."""
         view = self._node.machine.view
         for slots, target in groups:
@@ -135,7 +145,20 @@ class SlotJobs:
             if any(job.slots & slots for job in self.jobs if not job.over):
                 raise ReplyError("ERR I am already migrating slots in one of these ranges.")
         for slots, target in groups:
-            self._orders.send_nowait(self._job("EXPORT", slots, view.myself, target, "connecting"))
+            self._orders.send_nowait(self._job("EXPORT", slots, view.myself, target, "connecting", name))
+
+    def named(self, name: str) -> SlotJob | None:
+        """The latest migration of this name."""
+        return next((job for job in self.jobs if job.name == name), None)
+
+    def cancel_named(self, name: str) -> bool:
+        """Cancel one migration, in either direction. False if it has ended, or the target is taking the slots."""
+        job = self.named(name)
+        if job is None or job.over or job.state == "failover-granted":
+            return False
+        job.enter("cancelled", "Cancelled by the operator")
+        job.scope.cancel()
+        return True
 
     def cancel(self) -> bool:
         """CLUSTER CANCELSLOTMIGRATIONS."""
@@ -197,34 +220,39 @@ class SlotJobs:
         """One migration from here, from its beginning to its end."""
         with job.scope:
             try:
-                async with await self._dial(job) as stream:
-                    await self._transfer(job, _Target(stream))
+                async with self.connected(job.target, job.name, "target") as target:
+                    await self._transfer(job, target)
             except (JobFault, KeyError) as fault:
                 self._fail(job, str(fault))
             except (OSError, trio.BrokenResourceError, trio.TooSlowError) as error:
                 self._fail(job, f"Connection to the target: {str(error) or type(error).__name__}")
         self._listen()
 
-    async def _dial(self, job: SlotJob) -> Stream:
-        """A connection to the target. Raises KeyError if it is gone, OSError and trio's errors."""
-        node, tls = self._node.machine.view.nodes[job.target], self._node.tls
+    @asynccontextmanager
+    async def connected(self, node_id: str, name: str, role: str) -> AsyncIterator[_Peer]:
+        """An authenticated connection to the other side of a migration, whose ``role`` is source or target."""
+        config = self._engine.config
+        async with await self._dial(node_id, f"{name} {'to' if role == 'target' else 'from'}") as stream:
+            peer = _Peer(stream, role)
+            if config.masterauth:
+                user = [config.masteruser.encode()] if config.masteruser else []
+                await peer.ask([b"AUTH", *user, config.masterauth])
+            yield peer
+
+    async def _dial(self, node_id: str, title: str) -> Stream:
+        """A connection to a node. Raises KeyError if it is gone, OSError and trio's errors."""
+        node, tls = self._node.machine.view.nodes[node_id], self._node.tls
         secure = tls is not None and bool(node.tls_port)
         with trio.fail_after(ANSWER_SECONDS):
             port = node.tls_port if secure else node.port or node.tls_port
             source = self._engine.config.bind_source_addr or None
             connection = await trio.open_tcp_stream(node.ip, port, local_address=source)
         way = " by TLS" if secure else ""
-        self._log("notice", f"Slot migration {job.name} to {node.ip}:{port}{way} begins")
+        self._log("notice", f"Slot migration {title} {node.ip}:{port}{way} begins")
         return tls.dialled(connection) if tls is not None and secure else connection
 
-    async def _transfer(self, job: SlotJob, target: _Target) -> None:
-        config = self._engine.config
-        if config.masterauth:
-            user = [config.masteruser.encode()] if config.masteruser else []
-            await target.ask([b"AUTH", *user, config.masterauth])
-        if needed := self._engine.modules.added:
-            await target.require_modules(needed)
-        name = ",".join(f"{first}-{last}" for first, last in ranges_of(job.slots)).encode()
+    async def _transfer(self, job: SlotJob, target: _Peer) -> None:
+        name = ranges_word(job.slots)
         await target.ask([b"CLUSTER", b"SYNCSLOTS", b"BEGIN", job.name.encode(), job.source.encode(), name])
         job.enter("snapshotting")
         places = self._places(job)
@@ -262,12 +290,12 @@ class SlotJobs:
             self._node.when_lasting(lasts.set)
             await lasts.wait()
 
-    async def _send_changes(self, job: SlotJob, target: _Target) -> None:
+    async def _send_changes(self, job: SlotJob, target: _Peer) -> None:
         changed, job.changed = list(job.changed), {}
         for start in range(0, len(changed), BATCH):
             await self._send(job, target, changed[start : start + BATCH])
 
-    async def _send(self, job: SlotJob, target: _Target, places: list[tuple[int, bytes]]) -> None:
+    async def _send(self, job: SlotJob, target: _Peer, places: list[tuple[int, bytes]]) -> None:
         """What these keys hold now, or that they are gone."""
         self._still_mine(job)
         restore, delete = [b"CLUSTER", b"SYNCSLOTS", b"RESTORE"], [b"CLUSTER", b"SYNCSLOTS", b"DEL"]
@@ -293,14 +321,14 @@ class SlotJobs:
         if view.me.is_replica or job.slots & ~view.me.slots:
             raise JobFault("The slots are no longer this node's")
 
-    async def _hand_over(self, job: SlotJob, target: _Target) -> None:
+    async def _hand_over(self, job: SlotJob, target: _Peer) -> None:
         """The short pause: the last changes, and the slots are the target's."""
         engine, slots, began = self._engine, slots_of(job.slots), trio.current_time()
         job.enter("failover-paused")
         engine.migrating_keys.shut(slots)
         engine.refresh_calm()
         try:
-            with trio.fail_after(PAUSE_SECONDS):
+            with trio.fail_after(engine.config.cluster_slot_migration_write_pause_timeout / 1000):
                 # The target must have all, or say why not, before it is asked to take the slots.
                 await self._send_changes(job, target)
                 await target.settled()
@@ -315,9 +343,10 @@ class SlotJobs:
             engine.refresh_calm()
             self._node.flush_woken()
             waited = 1000 * (trio.current_time() - began)
+            job.paused_ms = round(waited)
             self._log("notice", f"Slot migration {job.name}: writes to its slots waited for {waited:.1f} ms")
 
-    async def _take(self, job: SlotJob, target: _Target) -> None:
+    async def _take(self, job: SlotJob, target: _Peer) -> None:
         try:
             with trio.fail_after(PAUSE_SECONDS):
                 await target.ask([b"CLUSTER", b"SYNCSLOTS", b"TAKE"])
@@ -391,10 +420,11 @@ class SlotJobs:
         job.session = None
 
 
-class _Target:
-    """The connection to a target: requests in order, each answered with OK or an error."""
+class _Peer:
+    """The connection to the other side: requests in order, each answered with OK or an error."""
 
-    def __init__(self, stream: Stream) -> None:
+    def __init__(self, stream: Stream, role: str) -> None:
+        self._role = role
         self._stream = stream
         self._reader = Reader(replyError=TargetError)
         self._unanswered = 0
@@ -432,9 +462,9 @@ class _Target:
         while (reply := self._reader.gets()) is False:
             data = await self._stream.receive_some(65536)
             if not data:
-                raise OSError("closed by the target")
+                raise OSError(f"closed by the {self._role}")
             self._reader.feed(bytes(data))
         self._unanswered -= 1
         self._last_reply = reply
         if isinstance(reply, TargetError):
-            raise JobFault(f"The target answered: {reply}")
+            raise JobFault(f"The {self._role} answered: {reply}")

@@ -28,9 +28,10 @@ from shardkv.persist.loading import LoadProgress
 
 from ..process import clock
 from ..process.periodic import repeat
-from .aof_files import AofFolder
+from .aof_files import AofFolder, preload_source
 from .aof_loading import AofLoader
 from .aof_writer import AofWriter
+from .backup import Backup
 from .durable_files import Disk
 from .loading import LoadFault
 from .saving_child import Children, Outcome, Report
@@ -79,6 +80,8 @@ class AppendOnly:
         self.writer = AofWriter(self._config, self.state, self._disk, log, engine.refresh_calm, give_up, self._held_up)
         self.writer.child_is_working = lambda: children.running is not None
         self._sink: Sink | None = None
+        self._preloaded: AofFolder | None = None
+        self.backup = self.state.backup = Backup(engine, snapshots, children, self._disk, log)
 
     def _make_folder(self) -> AofFolder:
         config = self._config
@@ -89,10 +92,16 @@ class AppendOnly:
     def open(self) -> None:
         """Find out what is to be loaded; from then on, and until ``load`` has ended, clients are answered LOADING.
         Raises LoadFault."""
-        self.folder.read()
-        self.folder.tidy()
-        if self.folder.manifest.parts:
-            self._engine.begin_loading(LoadProgress(clock.unix_ms() // 1000, self.folder.total_size))
+        config = self._config
+        if config.preload_file:
+            self._preloaded = preload_source(config.preload_file, Path(config.dir), self._disk, self._log)
+            self._log("warning", f"preload-file is set: {config.preload_file} replaces the data, at every start")
+        if config.appendonly or self._preloaded is None:
+            self.folder.read()
+            self.folder.tidy()
+        source = self._preloaded or self.folder
+        if source.manifest.parts:
+            self._engine.begin_loading(LoadProgress(clock.unix_ms() // 1000, source.total_size))
         elif self._snapshots.path.is_file():
             self._log(
                 "warning",
@@ -109,7 +118,8 @@ class AppendOnly:
         started = clock.stopwatch()
         gc.disable()  # all that is made now is meant to stay
         try:
-            for offset in AofLoader(engine, self.folder, self._disk, self._log, lane=engine.lane).steps():
+            loader = AofLoader(engine, self._preloaded or self.folder, self._disk, self._log, lane=engine.lane)
+            for offset in loader.steps(repair=self._preloaded is None):
                 progress.loaded = offset
                 await trio.lowlevel.checkpoint()
         finally:
@@ -130,8 +140,8 @@ class AppendOnly:
         folder = self.folder
         self._disk.make_folder(folder.folder)
         manifest = folder.manifest
-        if not manifest.parts:
-            manifest = manifest.with_base(preamble=self._config.aof_use_rdb_preamble)
+        if not manifest.parts or self._preloaded is not None:
+            manifest = manifest.rewritten(preamble=self._config.aof_use_rdb_preamble, appending=False)
             assert manifest.base is not None
             self._log("notice", f"Creating AOF base file {manifest.base.name} on server start")
             self._write_base(folder.path(manifest.base), self._base())
@@ -250,6 +260,7 @@ class AppendOnly:
     def begin_anew(self) -> None:
         """All data were replaced by others (a replica's full synchronisation): the log begins with them, as soon as
         there can be a child."""
+        self.backup.fail("a full synchronisation replaced the data")
         if self.state.enabled:
             self._switch_off()
             self.state.enabled = self.state.awaiting_base = self.state.scheduled = True
@@ -433,6 +444,7 @@ class AppendOnly:
     async def run(self) -> None:
         """Bring the log to disk, and write it anew when that is wanted, until cancelled."""
         async with trio.open_nursery() as nursery:
+            nursery.start_soon(self.backup.run)
             await repeat(LOOK_SECONDS, lambda: self._look(nursery))
 
     def _look(self, nursery: trio.Nursery) -> None:
@@ -509,4 +521,5 @@ class AppendOnly:
 
     def close(self) -> None:
         """The node ends: the last that was recorded."""
+        self.backup.fail("the node shut down")
         self.writer.close()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final
@@ -129,3 +130,20 @@ class AofFolder:
             self._log("warning", f"Could not remove {path}: {error.strerror}")
             return False
         return True
+
+
+def preload_source(option: str, directory: Path, disk: Disk, log: Callable[[str, str], None]) -> AofFolder:
+    """The files that ``preload-file`` names. A snapshot or a single AOF counts as a base file. Raises LoadFault."""
+    kind, _, name = option.partition(":")
+    path = directory / name
+    if not os.path.isfile(path):  # Path.is_file raises without permission
+        raise LoadFault(f"preload-file: {path} is not a readable file")
+    if kind == "aof" and path.suffix == ".manifest":
+        source = AofFolder(path.parent, path.stem, disk, log)
+        source.read()
+    else:
+        source = AofFolder(path.parent, path.name, disk, log)
+        source.manifest = source.manifest.adopting()
+    if not source.total_size:
+        raise LoadFault(f"preload-file: {path} is empty, or the files that it names are missing")
+    return source

@@ -2,7 +2,7 @@
 
 A file may begin with a snapshot. The last one may end within a command or a transaction, as a crash leaves it: it is
 cut there, if ``aof-load-truncated`` allows it. Anything else that is no command refuses to be loaded, and stays as it
-is.
+is, unless it lies within the last ``aof-load-corrupt-tail-max-size`` bytes.
 """
 
 from __future__ import annotations
@@ -56,8 +56,9 @@ class AofLoader:
         self.loaded = 0  #: bytes of the files before the one that is being loaded
         self.keys = 0  #: from snapshots
 
-    def steps(self) -> Iterator[int]:
-        """Load all files; after each step, the bytes that are loaded. Raises LoadFault."""
+    def steps(self, *, repair: bool = True) -> Iterator[int]:
+        """Load all files; after each step, the bytes that are loaded. Without ``repair`` no tail is cut off. Raises
+        LoadFault."""
         manifest = self._folder.manifest
         for part in manifest.parts:
             started = clock.stopwatch()
@@ -67,7 +68,7 @@ class AofLoader:
             except OSError as error:
                 raise LoadFault(f"The AOF file {path} cannot be read: {error.strerror}") from error
             with file:
-                yield from self._load(file, path, last=part is manifest.parts[-1], manifest=manifest)
+                yield from self._load(file, path, last=repair and part is manifest.parts[-1], manifest=manifest)
             self.loaded += self._folder.size(part)
             seconds = clock.stopwatch() - started
             what = "base file" if part is manifest.base else "incr file"
@@ -142,7 +143,21 @@ class AofLoader:
         name = path.name
         self._log("warning", f"!!! Warning: short read while loading the AOF file {name}!!!")
         self._log("warning", "AOF loaded anyway because aof-load-truncated is enabled")
-        self._log("warning", f"Truncating the AOF {name} at offset {size}")
+        self._truncate(path, size)
+
+    def cut_corrupt(self, path: Path, size: int) -> bool:
+        """Cut a corrupt tail off if it is short enough; whether it was. Raises LoadFault and OSError."""
+        tail = path.stat().st_size - size
+        if tail > self._engine.config.aof_load_corrupt_tail_max_size:
+            return False
+        self._log(
+            "warning", f"Discarding {tail} corrupt bytes of {path.name}, as aof-load-corrupt-tail-max-size allows"
+        )
+        self._truncate(path, size)
+        return True
+
+    def _truncate(self, path: Path, size: int) -> None:
+        self._log("warning", f"Truncating the AOF {path.name} at offset {size}")
         try:
             self._disk.truncate(path, size)
         except OSError as error:
@@ -175,10 +190,16 @@ class _Commands:
         try:
             yield from self._steps(file, rest)
         except AofFault as fault:
-            raise LoadFault(
-                self._advise(f"Bad file format reading the append only file {self._path}: {fault}")
-            ) from None
+            if not (self._last and self._loader.cut_corrupt(self._path, self._sound_size)):
+                told = f"Bad file format reading the append only file {self._path}: {fault}"
+                raise LoadFault(self._advise(told)) from None
+            self._replay.forget_transaction()
         self._loader.note(self._replay, self._path)
+
+    @property
+    def _sound_size(self) -> int:
+        """Where the last whole command or transaction ends."""
+        return self._reader.offset if self._transaction_at is None else self._transaction_at
 
     def _advise(self, told: str) -> str:
         manifest = self._path.with_name(self._manifest.file_name)
@@ -196,8 +217,10 @@ class _Commands:
         if reader.finish() and self._transaction_at is None:
             return
         if not self._last:
-            raise AofFault(reader.offset, "the file ends within a command, and is not the last one")
-        self._loader.cut(self._path, reader.offset if self._transaction_at is None else self._transaction_at)
+            raise AofFault(
+                reader.offset, "the file ends within a command, and is not the last one of the node's own AOF"
+            )
+        self._loader.cut(self._path, self._sound_size)
         self._replay.forget_transaction()
 
     def _feed(self, data: bytes) -> None:

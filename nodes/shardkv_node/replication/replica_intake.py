@@ -231,7 +231,7 @@ def intake_for(
     config = engine.config
     empty = not any(database.size for database in engine.databases.opened)
     choice = config.repl_diskless_load
-    if choice in ("swapdb", "flush-before-load") or (choice == "on-empty-db" and empty):
+    if choice in ("swapdb", "flush-before-load", "flushdb") or (choice == "on-empty-db" and empty):
         log("notice", "MASTER <-> REPLICA sync: Loading DB in memory")
         return DirectIntake(engine, size, serving=same_history and choice == "swapdb")
     persists = bool(config.save) or config.appendonly

@@ -10,6 +10,7 @@ from ...resp.numbers import parse_int_or
 from ...resp.replies import BigNumber
 from ...values.arrays import MAX_INDEX, ArrayValue
 from ..context.context import Context
+from ..context.upgrades import require_current_replicas
 from ..declaration.flags import Flags, KeyUse
 from ..declaration.grammar import block, integer, key, value
 from .indexes import RANGE, array_command, index_reply, parse_index
@@ -21,13 +22,18 @@ _ADDS: Final = Flags.WRITE | Flags.DENYOOM
 _EACH: Final = "O(log N) for each element"
 
 
+def _writable(ctx: Context, name: bytes) -> ArrayValue:
+    require_current_replicas(ctx, "arrays")
+    return ctx.write(name, ArrayValue, ArrayValue)
+
+
 @array_command("ARSET", _UPDATE, integer("index"), _VALUES, flags=_ADDS | Flags.FAST, complexity=_EACH)
 def arset(ctx: Context, words: list[bytes]) -> int:
     """Sets consecutive elements of an array, starting at an index. Returns how many of the indexes were empty."""
     start, values = parse_index(words[2]), words[3:]
     if start + len(values) - 1 > MAX_INDEX:
         raise ReplyError("ERR array index overflow")
-    added = ctx.write(words[1], ArrayValue, ArrayValue).set_from(start, values)
+    added = _writable(ctx, words[1]).set_from(start, values)
     ctx.touch(words[1], "arset", len(values))
     return added
 
@@ -44,7 +50,7 @@ def armset(ctx: Context, words: list[bytes]) -> int:
     if len(words) % 2:
         raise ctx.command.miscounted()
     indexes = [parse_index(word) for word in words[2::2]]
-    added = sum(map(ctx.write(words[1], ArrayValue, ArrayValue).set, indexes, words[3::2]))
+    added = sum(map(_writable(ctx, words[1]).set, indexes, words[3::2]))
     ctx.touch(words[1], "armset", len(indexes))
     return added
 
@@ -52,7 +58,7 @@ def armset(ctx: Context, words: list[bytes]) -> int:
 @array_command("ARINSERT", _UPDATE, _VALUES, flags=_ADDS | Flags.FAST, complexity=_EACH)
 def arinsert(ctx: Context, words: list[bytes]) -> int | BigNumber:
     """Writes values at an array's cursor and advances it. Returns the index of the last value."""
-    held, values = ctx.write(words[1], ArrayValue, ArrayValue), words[2:]
+    held, values = _writable(ctx, words[1]), words[2:]
     if held.cursor + len(values) - 1 > MAX_INDEX:
         raise ReplyError("ERR insert index overflow")
     held.set_from(held.cursor, values)
@@ -67,7 +73,7 @@ def arring(ctx: Context, words: list[bytes]) -> int:
     size = parse_int_or(words[2], "ERR invalid size")
     if size <= 0:
         raise ReplyError("ERR size must be positive")
-    held = ctx.write(words[1], ArrayValue, ArrayValue)
+    held = _writable(ctx, words[1])
     held.ring(size, words[3:])
     ctx.touch(words[1], "arring", len(words) - 3)
     return held.cursor - 1

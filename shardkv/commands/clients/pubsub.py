@@ -74,7 +74,7 @@ def _unsubscribe(ctx: Context, names: Iterable[bytes], way: Way) -> Reply:
 @command(
     "SUBSCRIBE",
     value("channel", many=True),
-    flags=_LISTEN,
+    flags=_LISTEN | Flags.DENYOOM,
     group="pubsub",
     since="2.0.0",
     complexity="O(N) where N is the number of channels to subscribe to",
@@ -87,7 +87,7 @@ def subscribe(ctx: Context, *channels: bytes) -> Reply:
 @command(
     "PSUBSCRIBE",
     pattern("pattern", many=True),
-    flags=_LISTEN,
+    flags=_LISTEN | Flags.DENYOOM,
     group="pubsub",
     since="2.0.0",
     complexity="O(N) where N is the number of patterns to subscribe to",
@@ -100,7 +100,7 @@ def psubscribe(ctx: Context, *patterns: bytes) -> Reply:
 @command(
     "SSUBSCRIBE",
     value("shardchannel", many=True),
-    flags=_LISTEN,
+    flags=_LISTEN | Flags.DENYOOM,
     group="pubsub",
     since="7.0.0",
     complexity="O(N) where N is the number of shard channels to subscribe to",

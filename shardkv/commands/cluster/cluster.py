@@ -140,7 +140,7 @@ def cluster_shards(ctx: Context) -> Reply:
 
 @command(
     "CLUSTER LINKS",
-    flags=_STALE,
+    flags=_LOADING,
     group="cluster",
     since="7.0.0",
     complexity="O(N) for N nodes",
@@ -182,7 +182,7 @@ def _replicas(ctx: Context, node: bytes) -> Reply:
 @command(
     "CLUSTER REPLICAS",
     value("node-id"),
-    flags=_ADMIN & ~Flags.NO_ASYNC_LOADING,
+    flags=Flags.ADMIN | _LOADING,
     group="cluster",
     since="5.0.0",
     complexity="O(N) for N replicas",
@@ -196,7 +196,7 @@ def cluster_replicas(ctx: Context, node: bytes) -> Reply:
 @command(
     "CLUSTER SLAVES",
     value("node-id"),
-    flags=_ADMIN & ~Flags.NO_ASYNC_LOADING,
+    flags=Flags.ADMIN | _LOADING,
     group="cluster",
     since="3.0.0",
     complexity="O(N) for N replicas",
@@ -213,7 +213,7 @@ def cluster_slaves(ctx: Context, node: bytes) -> Reply:
 @command(
     "CLUSTER COUNT-FAILURE-REPORTS",
     value("node-id"),
-    flags=_ADMIN & ~Flags.NO_ASYNC_LOADING,
+    flags=Flags.ADMIN | _LOADING,
     group="cluster",
     since="3.0.0",
     complexity="O(N) for N reports",
@@ -227,7 +227,7 @@ def cluster_count_failure_reports(ctx: Context, node: bytes) -> Reply:
 # ---- keys and slots
 
 
-@command("CLUSTER KEYSLOT", value("key"), flags=_STALE, group="cluster", since="3.0.0", complexity="O(N) for N bytes")
+@command("CLUSTER KEYSLOT", value("key"), flags=_LOADING, group="cluster", since="3.0.0", complexity="O(N) for N bytes")
 def cluster_keyslot(ctx: Context, key: bytes) -> Reply:
     """Returns the hash slot of a key."""
     cluster_port(ctx)

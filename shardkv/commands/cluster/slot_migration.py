@@ -4,6 +4,7 @@ The work is the node's (``shardkv_node.cluster.slot_migration``); here are the w
 themselves:
 ``BEGIN name source slots...`` empties the slots and takes keys for them, ``RESTORE key ttl payload ...`` and ``DEL key
 ...`` bring what they hold, ``TAKE`` makes the sender's slots this node's, under a new epoch.
+``EXPORT name target slots`` goes the other way: it asks the source to begin (CLUSTER MIGRATION IMPORT).
 """
 
 from __future__ import annotations
@@ -148,6 +149,9 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
     if word == b"BEGIN" and len(rest) == 3:
         port.begin_import(ctx.session, rest[0].decode("latin-1"), rest[1].decode("latin-1"), _bitmap(rest[2]))
         return lasting(ctx, OK)
+    if word == b"EXPORT" and len(rest) == 3:
+        port.migrate_slots([(_bitmap(rest[2]), rest[1].decode("latin-1"))], rest[0].decode("latin-1"))
+        return OK
     job = port.import_of(ctx.session)
     if word == b"RESTORE" and len(rest) % 4 == 0:
         for at in range(0, len(rest), 4):

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
+from itertools import islice
+from typing import Final, TypeAlias
 
 from ...cluster import orders
 from ...cluster.nodes import ranges_of
 from ...errors import ReplyError, SyntaxFault
+from ...keyspace.size_estimate import weight
 from ...observation.slot_stats import METRICS
 from ...resp.replies import Reply
 from ..context.context import Context
@@ -14,6 +18,11 @@ from ..declaration.flags import Flags
 from ..declaration.grammar import block, flag, integer, maybe, one_of, value
 from ..declaration.spec import command
 from .cluster import cluster_port, count_in_slot
+
+Metrics: TypeAlias = dict[bytes, Callable[[int], float]]
+
+#: Keys of a slot, and elements of each, from which its memory is estimated.
+_SAMPLES: Final = 8
 
 
 @command(
@@ -42,34 +51,48 @@ def cluster_slot_stats(ctx: Context, words: list[bytes]) -> Reply:
     view = cluster_port(ctx).machine.view
     mine = view.my_shard_primary.slots
     mode = words[2].upper()
+    metrics = _metrics(ctx)
     if mode == b"SLOTSRANGE" and len(words) == 5:
         start, end = orders.slot_number(words[3]), orders.slot_number(words[4])
         if start > end:
             raise ReplyError(f"ERR Start slot number {start} is greater than end slot number {end}")
-        return [_stats(ctx, slot) for slot in range(start, end + 1) if mine >> slot & 1]
+        return [_stats(metrics, slot) for slot in range(start, end + 1) if mine >> slot & 1]
     if mode == b"ORDERBY":
-        metric, limit, descending = _order(ctx, words)
+        metric, limit, descending = _order(metrics, words)
         owned = [slot for first, last in ranges_of(mine) for slot in range(first, last + 1)]
         sign = -1 if descending else 1
         owned.sort(key=lambda slot: (sign * metric(slot), slot))
-        return [_stats(ctx, slot) for slot in owned[:limit]]
+        return [_stats(metrics, slot) for slot in owned[:limit]]
     said = words[1].decode("utf-8", "backslashreplace")[:128]
     raise ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{said}'. Try CLUSTER HELP.")
 
 
-def _metric(ctx: Context, word: bytes) -> Callable[[int], float]:
-    """What slots are ordered by. Raises ReplyError."""
-    counts = ctx.host.slot_counts
-    if word == b"key-count":
-        return lambda slot: count_in_slot(ctx.host, slot)
-    if counts is None or word not in METRICS:
-        raise ReplyError("ERR Unrecognized sort metric for ORDERBY.")
-    return counts.stats.counter(word)
+def _metrics(ctx: Context) -> Metrics:
+    """The metrics that are enabled, each as a function of the slot."""
+    enabled, counts = ctx.host.config.cluster_slot_stats_enabled, ctx.host.slot_counts
+    found: Metrics = {b"key-count": partial(count_in_slot, ctx.host)}
+    if "mem" in enabled:
+        found[b"memory-bytes"] = partial(_memory, ctx)
+    for name, switch in zip(METRICS, ("cpu", "net", "net"), strict=True):
+        if counts is not None and (switch in enabled or "yes" in enabled):
+            found[name] = counts.stats.counter(name)
+    return found
 
 
-def _order(ctx: Context, words: list[bytes]) -> tuple[Callable[[int], float], int, bool]:
+def _memory(ctx: Context, slot: int) -> float:
+    total = 0.0
+    for database in ctx.host.databases.opened:
+        held, times = database.values[slot], database.expires[slot] or ()
+        for key, stored in islice(held.items(), _SAMPLES):
+            total += weight(key, stored, expires=key in times, samples=_SAMPLES) * max(1, len(held) / _SAMPLES)
+    return total
+
+
+def _order(metrics: Metrics, words: list[bytes]) -> tuple[Callable[[int], float], int, bool]:
     """What to order by, LIMIT, and whether the most come first. Raises ReplyError."""
-    metric = _metric(ctx, words[3].lower())
+    metric = metrics.get(words[3].lower())
+    if metric is None:
+        raise ReplyError("ERR Unrecognized sort metric for ORDERBY.")
     limit, descending, at = 16384, True, 4
     seen: set[bytes] = set()
     while at < len(words):
@@ -92,7 +115,5 @@ def _order(ctx: Context, words: list[bytes]) -> tuple[Callable[[int], float], in
     return metric, limit, descending
 
 
-def _stats(ctx: Context, slot: int) -> Reply:
-    counts = ctx.host.slot_counts
-    counted = counts.stats.of(slot) if counts is not None else ()
-    return [slot, {b"key-count": count_in_slot(ctx.host, slot), **dict(counted)}]
+def _stats(metrics: Metrics, slot: int) -> Reply:
+    return [slot, {name: int(metric(slot)) for name, metric in metrics.items()}]

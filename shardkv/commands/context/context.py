@@ -93,7 +93,7 @@ class Context:
         """A key has been found where memory is accounted."""
         if db.accounting is not None:
             db.accounting.looked_at(db, slot, value, writes=writes)
-        if db.usage is not None and (writes or not self.session.no_touch):
+        if db.usage is not None and db.usage.counts_reads and (writes or not self.session.no_touch):
             db.usage.used(slot, key)
 
     def read(self, key: bytes, kind: type[V]) -> V | None:

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from ...persist.snapshots import SnapshotState
     from ..declaration.spec import Command
     from ..declaration.table import CommandTable
+    from ..server.hot_key_tracker import HotKeyTracker
     from .context import Context
     from .ports import (
         AccessPort,
@@ -56,6 +57,7 @@ class Host(Protocol):
     table: CommandTable
     commands: dict[bytes, Command]
     slow_log: CommandLog
+    hot_keys: HotKeyTracker
     command_logs: dict[bytes, CommandLog]  #: by the types of COMMANDLOG
     latency: LatencyMonitor
     snapshots: SnapshotState

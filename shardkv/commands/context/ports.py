@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from ...acl.selector import Reason
     from ...acl.user import User
     from ...acl.users import Users
+    from ...cluster.migration_tasks import MigrationTask
     from ...keyspace.database import Database
     from ...observation.slot_stats import SlotStats
     from ...pubsub.channels import Channels
@@ -78,7 +79,7 @@ class ClusterPort(Protocol):
     def settle(self) -> None:
         """Make it last now, while all others wait. Raises ReplyError if the disk refuses."""
 
-    def migrate_slots(self, groups: list[tuple[int, str]]) -> None:
+    def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
         """Begin atomic migrations: sets of slots with the nodes that get them. Raises ReplyError, and begins none."""
 
     def slot_migrations(self) -> list[Any]:
@@ -86,6 +87,15 @@ class ClusterPort(Protocol):
 
     def cancel_slot_migrations(self) -> bool:
         """Cancel those that go on; whether there were any."""
+
+    def import_slots(self, slots: int, source: str) -> str:
+        """Start a task that has the source migrate slots to this node; its ID. Raises ReplyError."""
+
+    def migration_tasks(self) -> list[MigrationTask]:
+        """The migrations in both directions that run or ended lately, the newest first."""
+
+    def cancel_migration_task(self, id: str) -> bool:
+        """Cancel one; False if it is too late for that."""
 
     def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
         """Take keys of these slots from a node that will give them. Raises ReplyError."""

@@ -10,5 +10,5 @@ from typing import Final
 
 from ... import __version__
 
-REDIS_VERSION: Final = "8.2.3"
+REDIS_VERSION: Final = "8.10.0"
 SHARDKV_VERSION: Final = __version__

@@ -36,6 +36,7 @@ class Flags(Flag):
     NO_MULTI = auto()  #: refused inside MULTI
     ALLOW_BUSY = auto()  #: allowed while a script runs too long
     MOVABLEKEYS = auto()  #: first/last/step do not tell all keys
+    SCRIPT_RUNNER = auto()  #: runs a script or a function
     PROTECTED = auto()  #: ours, not shown: needs an ``enable-*-command`` option
     ROAMING = auto()  #: not shown: comes to keys that nobody has named
 

@@ -5,12 +5,15 @@ from __future__ import annotations
 from typing import Final
 
 from ...errors import ReplyError, SyntaxFault
+from ...keyspace.extended_values import is_extended
 from ...persist.rdb.faults import RdbFault
+from ...persist.rdb.opcodes import VERSION_FIELD_TIMES, VERSION_VALKEY
 from ...persist.rdb.payload import dump, load, unsealed
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import OK, Simple
 from ...values.hashes import HashValue
 from ..context.context import Context
+from ..context.upgrades import require_current_replicas
 from ..declaration.flags import READ, Doc, Flags, KeyUse
 from ..declaration.grammar import flag, integer, key, maybe, value
 from ..declaration.spec import command
@@ -100,6 +103,11 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
     except RdbFault:
         raise ReplyError("ERR Bad data format") from None
 
+    if is_extended(held):
+        require_current_replicas(ctx, "arrays, idempotent producers and XNACK")
+    recent = VERSION_FIELD_TIMES < opened[1] < VERSION_VALKEY
+    if recent:  # replicas and the AOF get the lowest version that holds the value
+        words = [*words[:3], dump(held, ctx.host.config), *words[4:]]
     if expires_at and not absolute:
         expires_at += ctx.now
         if expires_at > INT64_MAX:
@@ -115,8 +123,10 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
     ctx.create(name, held)
     if expires_at:
         ctx.expire_at(name, expires_at)
-        if not absolute:
-            ctx.replicate(words[0], name, b"%d" % expires_at, *words[3:], b"ABSTTL")
+    if expires_at and not absolute:
+        ctx.replicate(words[0], name, b"%d" % expires_at, *words[3:], b"ABSTTL")
+    elif recent:
+        ctx.replicate(*words)
     if type(held) is HashValue:
         note_expiry(ctx.db, name, held)
     ctx.db.mark(name, ctx.now // 1000, idle, freq)

@@ -105,7 +105,7 @@ def touch(ctx: Context, *names: bytes) -> int:
             # Also for a client that said NO-TOUCH: it asks for it here.
             slot = key_slot(name)
             ctx.db.access[slot] = ctx.now // 1000
-            if ctx.session.no_touch and ctx.db.usage is not None:
+            if ctx.session.no_touch and ctx.db.usage is not None and ctx.db.usage.counts_reads:
                 ctx.db.usage.used(slot, name)
             count += 1
     return count

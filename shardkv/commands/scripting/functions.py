@@ -15,8 +15,9 @@ from ..declaration.flags import AtIndex, Flags, KeyNum, KeySpec, KeyUse
 from ..declaration.grammar import Arg, flag, integer, key, maybe, one_of, value
 from ..declaration.spec import command, container
 
-_CALL: Final = Flags.NOSCRIPT | Flags.SKIP_MONITOR | Flags.MAY_REPLICATE | Flags.NO_MANDATORY_KEYS | Flags.STALE
-_CALL_RO: Final = Flags.NOSCRIPT | Flags.SKIP_MONITOR | Flags.NO_MANDATORY_KEYS | Flags.STALE | Flags.READONLY
+_RUNS: Final = Flags.NOSCRIPT | Flags.SKIP_MONITOR | Flags.NO_MANDATORY_KEYS | Flags.STALE | Flags.SCRIPT_RUNNER
+_CALL: Final = _RUNS | Flags.MAY_REPLICATE
+_CALL_RO: Final = _RUNS | Flags.READONLY
 _GRAMMAR: Final[tuple[Arg, ...]] = (
     value("function"),
     integer("numkeys"),

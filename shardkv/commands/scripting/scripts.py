@@ -12,8 +12,9 @@ from ..declaration.grammar import Arg, flag, integer, key, maybe, one_of, value
 from ..declaration.spec import command, container
 from ..server.debug import debug
 
-_EVAL: Final = Flags.NOSCRIPT | Flags.SKIP_MONITOR | Flags.MAY_REPLICATE | Flags.NO_MANDATORY_KEYS | Flags.STALE
-_EVAL_RO: Final = Flags.NOSCRIPT | Flags.SKIP_MONITOR | Flags.NO_MANDATORY_KEYS | Flags.STALE | Flags.READONLY
+_RUNS: Final = Flags.NOSCRIPT | Flags.SKIP_MONITOR | Flags.NO_MANDATORY_KEYS | Flags.STALE | Flags.SCRIPT_RUNNER
+_EVAL: Final = _RUNS | Flags.MAY_REPLICATE
+_EVAL_RO: Final = _RUNS | Flags.READONLY
 _CHANGES: Final = (KeySpec(KeyUse.RW | KeyUse.ACCESS | KeyUse.UPDATE, AtIndex(2), KeyNum()),)
 _READS: Final = (KeySpec(KeyUse.RO | KeyUse.ACCESS, AtIndex(2), KeyNum()),)
 _COMPLEXITY: Final = "Depends on the script that is executed."

@@ -227,7 +227,7 @@ def acl_genpass(ctx: Context, words: list[bytes]) -> bytes:
 def _shown(entry: Entry, now: int) -> dict[bytes, Any]:
     return {
         b"count": entry.count,
-        b"reason": entry.reason.name.lower().encode(),
+        b"reason": entry.reason.name.lower().replace("_", "-").encode(),
         b"context": entry.context.encode(),
         b"object": entry.object,
         b"username": entry.user,

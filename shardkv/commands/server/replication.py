@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from ...errors import ReplyError, SyntaxFault
 from ...replication.primary import Phase, Replica
-from ...replication.replica import READS
+from ...replication.replica import READS, READS_EXTENDED
 from ...resp.numbers import parse_int, parse_int_or
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ..context.context import Context
@@ -215,6 +215,7 @@ def _set_ability(replica: Replica, text: bytes) -> None:
     replica.takes_mark = replica.takes_mark or text.lower() == b"eof"
     replica.speaks_psync2 = replica.speaks_psync2 or text.lower() == b"psync2"
     replica.reads_redis = replica.reads_redis or text.lower() == READS
+    replica.reads_extended = replica.reads_extended or text.lower() == READS_EXTENDED
 
 
 def _set_snapshot_only(replica: Replica, text: bytes) -> None:

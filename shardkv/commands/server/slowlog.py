@@ -25,7 +25,10 @@ container("SLOWLOG", group="server", since="2.2.12", doc="Tells which commands w
     group="server",
     since="2.2.12",
     complexity="O(N) where N is the number of entries returned",
-    history={"4.0.0": "Added client IP address and name to the reply."},
+    history={
+        "4.0.0": "Added client IP address and name to the reply.",
+        "8.10.0": "Added the number of arguments to the reply.",
+    },
     tips=("request_policy:all_nodes", "nondeterministic_output"),
     raw=True,  # any fault of the count has one answer
 )
@@ -35,7 +38,7 @@ def slowlog_get(ctx: Context, words: list[bytes]) -> list[Any]:
         asked = words[1].decode()
         raise ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{asked}'. Try SLOWLOG HELP.")
     count = count_of(words[2]) if len(words) == 3 else _DEFAULT
-    return [shown(entry) for entry in ctx.host.slow_log.newest(count)]
+    return [[*shown(entry), entry.word_count] for entry in ctx.host.slow_log.newest(count)]
 
 
 @command(

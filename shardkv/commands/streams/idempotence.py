@@ -10,6 +10,7 @@ from ...resp.replies import OK, Simple
 from ...values.stream_producers import MAX_DURATION, MAX_SIZE, Producers
 from ...values.streams import StreamValue
 from ..context.context import Context
+from ..context.upgrades import require_current_replicas
 from ..declaration.flags import Flags, KeyUse
 from ..declaration.grammar import block, integer, key, maybe, one_of, value
 from ..declaration.spec import command
@@ -41,6 +42,7 @@ def own_producers(ctx: Context, name: bytes, held: StreamValue) -> Producers:
 
 
 def _existing(ctx: Context, name: bytes) -> StreamValue:
+    require_current_replicas(ctx, "idempotent producers")
     held = find_stream(ctx, name)
     if held is None:
         raise ReplyError("ERR no such key")

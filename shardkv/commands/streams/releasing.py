@@ -9,6 +9,7 @@ from ...resp.numbers import parse_int, parse_int_or
 from ...values.stream_groups import MAX_DELIVERIES
 from ...values.stream_producers import DEFAULT_LIMITS
 from ..context.context import Context
+from ..context.upgrades import require_current_replicas
 from ..declaration.flags import Flags, KeyUse
 from ..declaration.grammar import flag, integer, key, maybe, one_of, value
 from ..declaration.spec import command
@@ -43,6 +44,7 @@ def xnack(ctx: Context, words: list[bytes]) -> int:
     if step is None:
         raise ReplyError("ERR mode must be SILENT, FAIL, or FATAL")
     ids, retries, force = _read_options(words)
+    require_current_replicas(ctx, "XNACK")
     forced = held.look_up(ids) if force else ()
     released = 0
     for id in ids:

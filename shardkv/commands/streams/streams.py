@@ -16,6 +16,7 @@ from ...values.stream_nodes import ENTRY_BYTES_MAX
 from ...values.stream_producers import content_id
 from ...values.streams import StreamValue
 from ..context.context import Context
+from ..context.upgrades import require_current_replicas
 from ..declaration.flags import READ, Flags, KeyUse
 from ..declaration.grammar import block, flag, integer, key, maybe, one_of, value
 from ..declaration.spec import command
@@ -78,6 +79,7 @@ def xadd(ctx: Context, words: list[bytes]) -> bytes | None:
     if held is None and options is not None and not options.make:
         return None
     if options is not None and options.producer:
+        require_current_replicas(ctx, "idempotent producers")
         options.iid = options.iid or content_id(data)
         if held is not None and options.id is None and (first := _duplicate_of(ctx, held, options)) is not None:
             return format_id(first)

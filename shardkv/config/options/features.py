@@ -9,13 +9,6 @@ from ..listkinds import EventClasses, Ignored, Lines, Percentiles, Refused, Rena
 from ..schema import IMMUTABLE, PROTECTED, Option, Table
 from .network import PORT
 
-_NO_USER: Final = "a certificate names no user: clients say AUTH"
-
-
-def _no_user(value: str) -> str | None:
-    return None if value == "off" else _NO_USER
-
-
 _SESSIONS: Final = "Python keeps the sessions of TLS as OpenSSL does by itself"
 
 
@@ -33,6 +26,15 @@ class Observation(Table, title="slow log, latency and events"):
         128,
         "How many slow commands are remembered.",
         aliases=("commandlog-slow-execution-max-len",),
+    )
+    slowlog_entry_max_argc = Option(Integer(2), 32, "The most arguments that an entry of these logs keeps.")
+    slowlog_entry_max_string_len = Option(Integer(1, LONG_MAX), 128, "The most bytes that it keeps of each argument.")
+    key_memory_histograms = Option(
+        Flag(),
+        False,
+        "Whether INFO keysizes has histograms of memory.",
+        mutable=IMMUTABLE,
+        no_effect="INFO has no keysizes section; shardkv-admin bigkeys finds large keys",
     )
     commandlog_request_larger_than = Option(
         Integer(-1, LONG_MAX), 2**20, "Bytes from which a request is large. -1: none is; 0: every one."
@@ -60,7 +62,8 @@ class Observation(Table, title="slow log, latency and events"):
     notify_keyspace_events = Option(
         EventClasses(),
         "",
-        "The classes of events that are published: K by key, E by event, and the letters of the classes.",
+        "The classes of events that are published: K by key, E by event, S, T, I and V with the fields of hashes, "
+        "and the letters of the classes.",
     )
     metrics_port = Option(
         PORT,
@@ -116,11 +119,10 @@ class Tls(Table, title="TLS"):
     tls_client_key_file = Option(Text(), "", "The private key of the certificate in tls-client-cert-file.")
     tls_client_key_file_pass = Option(Text(), "", "The password of that key.", sensitive=True)
     tls_auth_clients_user = Option(
-        Choice("cn", "uri", "off"),
+        Choice("CN", "URI", "off"),
         "off",
-        "Whether the certificate of a client says which user it is.",
-        check=_no_user,
-        no_effect=_NO_USER,
+        "The field of a verified client certificate that names its ACL user: the common name, or a URI among the "
+        "alternative names. If that user exists and is enabled, the client needs no AUTH.",
     )
     tls_auto_reload_interval = Option(
         Integer(0),

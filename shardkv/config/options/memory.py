@@ -9,6 +9,7 @@ from ..listkinds import OomScores
 from ..schema import IMMUTABLE, Option, Table
 
 _ALWAYS_LAZY: Final = "what is large is always freed in the background, step by step"
+_NO_TEMPLATES: Final = "each hash stores its own field names"
 _NO_DEFRAG: Final = "Python's allocator cannot move what it has given out"
 
 
@@ -26,14 +27,16 @@ class MemoryLimit(Table, title="memory"):
             "volatile-lfu",
             "volatile-random",
             "volatile-ttl",
+            "volatile-lrm",
             "allkeys-lru",
             "allkeys-lfu",
             "allkeys-random",
+            "allkeys-lrm",
             "noeviction",
         ),
         "noeviction",
         "What is given up when memory is full: nothing, or keys with an expiry (volatile) or any (allkeys), by last "
-        "use (lru), by rate of use (lfu), at random, or by the time they have left (ttl).",
+        "use (lru), by last write (lrm), by rate of use (lfu), at random, or by the time they have left (ttl).",
     )
     maxmemory_samples = Option(Integer(1), 5, "How many keys are compared to find one to give up.")
     maxmemory_eviction_tenacity = Option(
@@ -127,6 +130,19 @@ class Encodings(Table, title="encodings"):
     hash_max_listpack_value = Option(
         SIZE, 64, "The longest field or value of a packed hash.", aliases=("hash-max-ziplist-value",)
     )
+    hash_min_template_entries = Option(
+        COUNT, 0, "The fewest fields of a hash that shares its field names. 0: none does.", no_effect=_NO_TEMPLATES
+    )
+    hash_max_template_entries = Option(COUNT, 0, "The most fields of such a hash. 0: any.", no_effect=_NO_TEMPLATES)
+    hash_rdb_load_min_template_entries = Option(
+        COUNT, 0, "The same lower limit while a snapshot is loaded.", no_effect=_NO_TEMPLATES
+    )
+    hash_rdb_load_max_template_entries = Option(
+        COUNT, 0, "The same upper limit while a snapshot is loaded.", no_effect=_NO_TEMPLATES
+    )
+    hash_rdb_load_template_disassembly_threshold = Option(
+        COUNT, 0, "How many loaded hashes must have the same fields to share them.", no_effect=_NO_TEMPLATES
+    )
     list_max_listpack_size = Option(
         Integer(INT_MIN),
         -2,
@@ -183,6 +199,9 @@ class Kernel(Table, title="kernel and threads"):
     )
     prefetch_batch_max_size = Option(
         Integer(0, 128), 16, "Keys that those threads fetch ahead.", no_effect="there are no such threads"
+    )
+    lookahead = Option(
+        Integer(1), 16, "How many pipelined commands are parsed ahead.", no_effect="the data plane has a fixed window"
     )
     io_threads_do_reads = Option(
         Flag(), False, "Whether those threads read, too.", mutable=IMMUTABLE, no_effect="there are no such threads"

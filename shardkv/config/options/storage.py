@@ -9,6 +9,11 @@ from ..listkinds import SaveRules, ShutdownWords
 from ..schema import IMMUTABLE, PROTECTED, Option, Table
 
 
+def _preload_format(value: str) -> str | None:
+    kind, _, path = value.partition(":")
+    return None if not value or (kind in ("aof", "rdb") and path) else "preload-file must be aof:PATH or rdb:PATH"
+
+
 def _name_only(option: str, what: str, empty: bool = False) -> Callable[[str], str | None]:
     def check(value: str) -> str | None:
         if "/" in value:
@@ -106,6 +111,25 @@ class AppendOnly(Table, title="append only file"):
         Memory(0, LONG_MAX), 64 * 2**20, "The size below which no rewrite starts by itself."
     )
     aof_load_truncated = Option(Flag(), True, "Whether a file that ends within a command is loaded up to there.")
+    aof_load_corrupt_tail_max_size = Option(
+        Integer(0, LONG_MAX), 0, "A corrupt end of the last file is cut off at start if it has at most this many bytes."
+    )
+    backupdirname = Option(
+        Text(kept=True),
+        "backupdir",
+        "The directory that BACKUP writes to, inside dir.",
+        mutable=IMMUTABLE,
+        check=_name_only("backupdirname", "dirname"),
+    )
+    backup_sealed_ttl = Option(Integer(0), 0, "Seconds after which a sealed backup is deleted. 0: never.")
+    preload_file = Option(
+        Text(),
+        "",
+        "aof:MANIFEST, aof:FILE or rdb:FILE: what is loaded at start instead of the node's own data. Remove it after "
+        "a restore, or the next start restores again.",
+        mutable=IMMUTABLE,
+        check=_preload_format,
+    )
     aof_use_rdb_preamble = Option(Flag(), True, "Whether a rewrite begins with a snapshot.")
     aof_timestamp_enabled = Option(Flag(), False, "Whether the file holds the time of its commands.")
     aof_rewrite_incremental_fsync = Option(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from ..kinds import INT_MAX, LONG_MAX, Choice, Flag, Integer, Limit, Memory, Secret, Text
+from ..kinds import INT_MAX, LONG_MAX, Choice, Flag, Integer, Limit, Memory, Secret, Switches, Text
 from ..listkinds import PrimaryAddress
 from ..schema import IMMUTABLE, Option, Table
 from ..seeds import Seeds
@@ -116,10 +116,10 @@ class Replication(Table, title="replication"):
         Integer(0), 0, "How many of them end that wait. 0: it is always waited out."
     )
     repl_diskless_load = Option(
-        Choice("disabled", "on-empty-db", "swapdb", "flush-before-load"),
+        Choice("disabled", "on-empty-db", "swapdb", "flush-before-load", "flushdb"),
         "disabled",
-        "Whether a replica loads a snapshot as it arrives. With flush-before-load it does not serve its old data "
-        "meanwhile, but keeps them until the new ones are whole.",
+        "Whether a replica loads a snapshot as it arrives. With flushdb or flush-before-load it does not serve its "
+        "old data meanwhile, but keeps them until the new ones are whole.",
         awaits_data=True,
     )
     dual_channel_replication_enabled = Option(
@@ -249,10 +249,23 @@ class Cluster(Table, title="cluster"):
         "How many databases a cluster has, numbered from 0, each with keys in all slots.",
         mutable=IMMUTABLE,
     )
+    cluster_slot_migration_write_pause_timeout = Option(
+        Integer(0, LONG_MAX),
+        10_000,
+        "Milliseconds for which writes to migrating slots may be paused while their last changes are sent. After that "
+        "the attempt fails and writes resume.",
+    )
+    cluster_slot_migration_handoff_max_lag_bytes = Option(
+        Memory(0, LONG_MAX),
+        2**20,
+        "How far the target of a migration may lag when writes are paused.",
+        no_effect="the lag is counted in changed keys: writes pause when at most 200 are left",
+    )
     cluster_slot_stats_enabled = Option(
-        Flag(),
-        False,
-        "Whether processor time and traffic are counted for each slot; requests then take longer.",
+        Switches("yes", "cpu", "net", "mem"),
+        (),
+        "What CLUSTER SLOT-STATS reports besides key counts: CPU time, network traffic, estimated memory. yes is cpu "
+        "and net. Requests take longer while it is on.",
     )
     cluster_replica_no_failover = Option(
         Flag(),

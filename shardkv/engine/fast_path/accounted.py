@@ -59,7 +59,7 @@ def _changed(db: Database, key: bytes, written: int) -> None:
     slot = _slot_of(key)
     if db.accounting is not None:
         db.accounting.changed(db, slot, key, written)
-    if db.usage is not None and key in db.values[slot]:
+    if db.usage is not None and (written or db.usage.counts_reads) and key in db.values[slot]:
         db.usage.used(slot, key)
 
 
@@ -73,7 +73,7 @@ def reading(twin: Twin) -> Twin:
         reply = twin(db, words, nil)
         if reply is not None and reply is not nil:
             usage = db.usage
-            if usage is not None:
+            if usage is not None and usage.counts_reads:
                 key = words[1]
                 usage.used(key_slot(key) if 123 in key else crc_hqx(key, 0) & 16383, key)
         return reply
@@ -205,7 +205,7 @@ def read_run(run: Run) -> Run:
         misses = db.misses
         replies, count = run(db, columns, nil)
         usage = db.usage
-        if count and usage is not None:
+        if count and usage is not None and usage.counts_reads:
             keys = columns[1][:count]
             slots = slots_of(db, keys) or ()
             places: Iterable[tuple[int, bytes]] = zip(slots, keys, strict=True)

@@ -80,7 +80,13 @@ def _listeners(engine: Engine) -> Fields:
         yield f"listener{number}", f"name={name}{where}{port_shown}"
 
 
-_REASONS: Final = {Reason.AUTH: "auth", Reason.COMMAND: "cmd", Reason.KEY: "key", Reason.CHANNEL: "channel"}
+_REASONS: Final = {
+    Reason.AUTH: "auth",
+    Reason.COMMAND: "cmd",
+    Reason.KEY: "key",
+    Reason.CHANNEL: "channel",
+    Reason.TLS_CERT: "tls_cert",
+}
 
 
 def _stats(engine: Engine, facts: Facts) -> Fields:
@@ -148,6 +154,10 @@ def _stats(engine: Engine, facts: Facts) -> Fields:
     yield "reply_buffer_expands", 0
     for reason, count in engine.access.denied.items():
         yield f"acl_access_denied_{_REASONS[reason]}", count
+    counts, totals, longest = zip((0, 0.0, 0.0), *engine.stats.slow_commands.values(), strict=True)
+    yield "slowlog_commands_count", sum(counts)
+    yield "slowlog_commands_time_ms_max", f"{max(longest):.2f}"
+    yield "slowlog_commands_time_ms_sum", f"{sum(totals):.2f}"
 
 
 def _cpu(engine: Engine, facts: Facts) -> Fields:
@@ -172,8 +182,20 @@ def _commandstats(engine: Engine, facts: Facts) -> Fields:
             yield (
                 f"cmdstat_{name}",
                 f"calls={stats.calls},usec={round(stats.microseconds)},usec_per_call={each:.2f},"
-                f"rejected_calls={stats.rejected},failed_calls={stats.failed}",
+                f"rejected_calls={stats.rejected},failed_calls={stats.failed}{_slow_calls(engine, name)}",
             )
+
+
+def _slow_calls(engine: Engine, name: str) -> str:
+    slow = engine.stats.slow_commands.get(name)
+    return ",slowlog_count={},slowlog_time_ms_sum={:.2f},slowlog_time_ms_max={:.2f}".format(*slow) if slow else ""
+
+
+def _hotkeys(engine: Engine, facts: Facts) -> Fields:
+    tracker = engine.observer.hot_keys
+    if tracker.latest is not None:
+        yield "hotkeys-tracking-active", int(tracker.running(engine.now) is not None)
+        yield "hotkeys-cmd-cpu-time", round(1000 * tracker.latest.overhead)
 
 
 def _latencystats(engine: Engine, facts: Facts) -> Fields:
@@ -214,6 +236,7 @@ SECTIONS: Final[dict[str, Section]] = {
     "Stats": _stats,
     "Replication": replication,
     "CPU": _cpu,
+    "Hotkeys": _hotkeys,
     "Modules": _modules,
     "Commandstats": _commandstats,
     "Errorstats": _errorstats,
@@ -241,7 +264,7 @@ def render(engine: Engine, sections: Iterable[str]) -> str:
     facts = engine.world.facts()
     texts = []
     for title, section in SECTIONS.items():
-        if title.lower() in wanted:
+        if title.lower() in wanted and (section is not _hotkeys or engine.observer.hot_keys.latest is not None):
             lines = [f"{name}:{shown}\r\n" for name, shown in section(engine, facts)]
             texts.append(f"# {title}\r\n{''.join(lines)}")
     return "\r\n".join(texts)

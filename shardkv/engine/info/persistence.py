@@ -52,6 +52,7 @@ def _log(engine: Engine, facts: Facts) -> Fields:
     """The log of writes, and how it is written anew. Times in seconds."""
     state, child = engine.aof, facts["child"]
     rewriting = child is not None and child["kind"] == REWRITING_CHILD
+    yield "backup_in_progress", int(engine.aof.backup is not None and engine.aof.backup.status.in_progress)
     yield "aof_enabled", int(state.enabled)
     yield "aof_rewrite_in_progress", int(rewriting)
     yield "aof_rewrite_scheduled", int(state.scheduled)

@@ -73,6 +73,13 @@ class Stats:
     output_rate: Rate = field(default_factory=Rate)
     replication_input_rate: Rate = field(default_factory=Rate)
     replication_output_rate: Rate = field(default_factory=Rate)
+    #: by command: how many calls entered the slow log, and the sum and the maximum of their milliseconds
+    slow_commands: dict[str, tuple[int, float, float]] = field(default_factory=dict)
+
+    def slow_command(self, name: str, milliseconds: float) -> None:
+        """Count a call that enters the slow log."""
+        count, total, longest = self.slow_commands.get(name, (0, 0.0, 0.0))
+        self.slow_commands[name] = count + 1, total + milliseconds, max(longest, milliseconds)
 
     def reset(self) -> None:
         """Start counting anew, in place: the data plane holds on to this object."""

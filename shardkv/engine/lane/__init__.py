@@ -27,6 +27,7 @@ PATHS: Final = (
     "sets",
     "zsets",
     "streams",
+    "arrays",
     "pubsub",
     "transactions",
     "ahead",

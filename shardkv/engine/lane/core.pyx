@@ -15,6 +15,7 @@ from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
 from libc.string cimport memcmp
 
+from ...keyspace.key_usage import Modification
 from .borrowed cimport (
     PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_CheckExact,
     PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, PyObject_Hash, Py_None, Py_SIZE, Py_True, Py_XDECREF,
@@ -127,6 +128,21 @@ cdef bint is_large(PyObject *reply) noexcept:
             if PyBytes_CheckExact(PyList_GET_ITEM(reply, i)) and is_large(PyList_GET_ITEM(reply, i)):
                 return True
     return False
+
+
+cdef inline int run_path(Lane lane, Known known, Request *request) except -1:
+    """Call a command's path. Under the LRM policies a read must not count as a use of its keys."""
+    cdef PyObject *usage = lane.usage
+    if usage == NULL or known.writes or known.keyless or type(<object>usage) is not MODIFICATION:
+        return known.path(lane, request)
+    lane.usage = NULL
+    try:
+        return known.path(lane, request)
+    finally:
+        lane.usage = usage
+
+
+cdef object MODIFICATION = Modification
 
 
 cdef class Known:
@@ -458,10 +474,10 @@ cdef class Lane(Keyspace):
             return LEFT
         self.writing = known.writes
         if request.key == NULL:
-            return known.path(self, request)
+            return run_path(self, known, request)
         if not self.served[request.slot] or (known.writes and (self.attended or self.observed[request.slot])):
             return LEFT
-        if not self.find(request) or not known.path(self, request):
+        if not self.find(request) or not run_path(self, known, request):
             return LEFT
         if known.writes and self.followed:
             self.feed_key(request)
@@ -509,7 +525,7 @@ cdef class Lane(Keyspace):
             known = None if command is None else self.known_of(command)
             if known is not None and known.path != NULL and known.fewest <= request.count <= known.most:
                 request.known = <PyObject *>known  # the path of a subcommand looks up its key itself
-                if known.path(self, request):
+                if run_path(self, known, request):
                     return self.book(turn, request, before)
         if known is None or not known.fewest <= request.count <= known.most or not self.served_here(request, known, words):
             return self.perform(turn, words)

@@ -13,8 +13,9 @@ from sortedcontainers import SortedList
 
 from ...commands.streams.claims import claim_words, position_words
 from ...commands.streams.trimming import limit_of
-from ...values.stream_groups import MAX_DELIVERIES, UNKNOWN, Consumer, Delivery, Group
+from ...values.stream_groups import MAX_DELIVERIES, NO_CONSUMER, UNKNOWN, Consumer, Delivery, Group
 from ...values.stream_nodes import ENTRY_BYTES_MAX, Node
+from ...values.stream_producers import content_id
 from ...values.streams import StreamValue
 from .borrowed cimport (
     Py_None, Py_SIZE, Py_XDECREF, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE,
@@ -119,6 +120,7 @@ cdef Py_ssize_t COUNT = slot_offset(Delivery, b"count")
 cdef long NOT_KNOWN = UNKNOWN
 cdef long long LARGEST_ENTRY = ENTRY_BYTES_MAX
 cdef object ONE = 1
+cdef object NOBODY = NO_CONSUMER
 #: Ids that a part of a SortedList has at most, and those below which it is merged with another.
 cdef Py_ssize_t PART_MOST = 2 * SortedList.DEFAULT_LOAD_FACTOR
 cdef Py_ssize_t PART_FEWEST = SortedList.DEFAULT_LOAD_FACTOR // 2
@@ -564,8 +566,28 @@ cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except
     return 0
 
 
+cdef bint is_duplicate(Lane lane, Request *request, bint named, int data_at, Id *id) except -1:
+    """If an idempotent XADD repeats an entry, ``id`` becomes that entry's. If not, ``id`` is recorded for it."""
+    cdef object producers = <object>slot_get(request.value, PRODUCERS), producer = text_of(&request.word[3])
+    cdef int at
+    if named:
+        iid = text_of(&request.word[4])
+    else:
+        iid = content_id([text_of(&request.word[at]) for at in range(data_at, request.count)])
+    if lane.now >= <long long>producers._next_sweep:
+        producers.expire(lane.now)
+    ids = (<dict>producers.by_name).get(producer)
+    first = None if ids is None else ids.get(iid)
+    if first is None:
+        producers.record(producer, iid, make_id(id[0]))
+        return False
+    producers.duplicates += 1
+    read_id(<PyObject *>first, id)
+    return True
+
+
 cdef int xadd(Lane lane, Request *request) except -1:
-    """XADD with ``*`` or a whole id, and MAXLEN without LIMIT."""
+    """XADD with ``*`` or a whole id; before it IDMP or IDMPAUTO, then MAXLEN without LIMIT."""
     cdef PyObject *held = request.value
     cdef PyObject *nodes
     cdef Word[TOLD] told
@@ -577,11 +599,17 @@ cdef int xadd(Lane lane, Request *request) except -1:
     cdef bint roughly = False
     if held != NULL and type_of(held) != STREAM:
         return LEFT
-    if count > 5 and is_word(&request.word[2], b"MAXLEN", 6):
-        at = 3
-        if request.word[3].size == 1 and (request.word[3].text[0] == c"~" or request.word[3].text[0] == c"="):
-            roughly = request.word[3].text[0] == c"~"
-            at = 4
+    cdef bint named = is_word(&request.word[2], b"IDMP", 4)
+    cdef bint idempotent = named or is_word(&request.word[2], b"IDMPAUTO", 8)
+    if idempotent:
+        at = 4 + named
+        if held == NULL or slot_get(held, PRODUCERS) == Py_None or not (request.word[3].size and request.word[4].size):
+            return LEFT
+    if count > at + 3 and is_word(&request.word[at], b"MAXLEN", 6):
+        at += 1
+        if request.word[at].size == 1 and (request.word[at].text[0] == c"~" or request.word[at].text[0] == c"="):
+            roughly = request.word[at].text[0] == c"~"
+            at += 1
         if not integer(&request.word[at], &most) or most < 0:
             return LEFT
         threshold = at
@@ -594,7 +622,7 @@ cdef int xadd(Lane lane, Request *request) except -1:
     if held != NULL:
         read_id(slot_get(held, LAST_ID), &last)
     if not (request.word[star].size == 1 and request.word[star].text[0] == c"*"):
-        if not parse_id(&request.word[star], &id, 0) or not is_later(id, last):
+        if idempotent or not parse_id(&request.word[star], &id, 0) or not is_later(id, last):
             return LEFT
     elif not lane.now:
         return LEFT
@@ -605,6 +633,9 @@ cdef int xadd(Lane lane, Request *request) except -1:
         id = next_id(last)
         if not id.seq:
             return LEFT
+    if idempotent and is_duplicate(lane, request, named, at, &id):
+        used(lane, request)
+        return say_bulk(lane, text, write_id(text, id) - text)
     if held == NULL:
         made = StreamValue()
         held = <PyObject *>made
@@ -1016,6 +1047,40 @@ cdef int deliver(
     return 0
 
 
+cdef int disown(PyObject *group, PyObject *delivery, object id, Id place) except -1:
+    """Take a pending entry from its consumer, or from the released ones."""
+    if slot_get(delivery, OWNER) != <PyObject *>NOBODY:
+        return take_out(<object>slot_get(slot_get(delivery, OWNER), CONSUMER.ids), id, place)
+    del (<object>slot_get(group, GROUP.released))[id]
+    return 0
+
+
+cdef int xnack(Lane lane, Request *request) except -1:
+    """XNACK FAIL of one pending entry, without options."""
+    cdef PyObject *held = request.value
+    cdef PyObject *group
+    cdef PyObject *delivery
+    cdef long long count
+    cdef Id place
+    if held == NULL or type_of(held) != STREAM or request.count != 7 or not is_word(&request.word[3], b"FAIL", 4):
+        return LEFT
+    if not is_word(&request.word[4], b"IDS", 3) or not integer(&request.word[5], &count) or count != 1:
+        return LEFT
+    group = group_of(held, &request.word[2])
+    if group == NULL or not parse_id(&request.word[6], &place, 0):
+        return LEFT
+    id = make_id(place)
+    delivery = PyDict_GetItemWithError(slot_get(group, GROUP.pending), <PyObject *>id)
+    if delivery == NULL or not PyDict_GET_SIZE(slot_get(group, GROUP.released)):
+        return LEFT  # the first release changes the stream's RDB version, which the plain command sees to
+    disown(group, delivery, id, place)
+    slot_set(delivery, OWNER, NOBODY)
+    slot_set(delivery, TIME, 0)
+    (<object>slot_get(group, GROUP.released))[id] = None
+    lane.changed(request, 1)
+    return say_integer(lane, 1)
+
+
 cdef int xack(Lane lane, Request *request) except -1:
     cdef PyObject *held = request.value
     cdef PyObject *group
@@ -1041,10 +1106,7 @@ cdef int xack(Lane lane, Request *request) except -1:
         delivery = <object>found
         PyDict_DelItem(pending, <PyObject *>id)
         take_out(<object>slot_get(group, GROUP.ids), id, ids[i])
-        if PyDict_GET_SIZE(slot_get(group, GROUP.released)) and id in <object>slot_get(group, GROUP.released):
-            del (<object>slot_get(group, GROUP.released))[id]
-        else:
-            take_out(<object>slot_get(slot_get(<PyObject *>delivery, OWNER), CONSUMER.ids), id, ids[i])
+        disown(group, <PyObject *>delivery, id, ids[i])
         count += 1
     lane.hits += 1
     if count:
@@ -1171,3 +1233,4 @@ def install(Lane lane):
     lane.add_path("xack", xack)
     lane.add_path("xpending", xpending)
     lane.add_path("xinfo|stream", xinfo_stream)
+    lane.add_path("xnack", xnack)

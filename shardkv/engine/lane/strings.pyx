@@ -283,18 +283,22 @@ cdef int getex(Lane lane, Request *request) except -1:
     return DONE
 
 
+cdef inline bint read_counter(PyObject *value, long long *number) except -1:
+    """Whether a value is an integer; no value is 0."""
+    cdef Word old
+    if value == NULL or PyLong_CheckExact(value):
+        number[0] = 0 if value == NULL else PyLong_AsLongLong(value)
+        return True
+    if not PyBytes_CheckExact(value):
+        return False
+    old = word(PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
+    return integer(&old, number)
+
+
 cdef int count_by(Lane lane, Request *request, long long by) except -1:
     cdef long long number = 0
-    cdef Word old
-    if request.value != NULL:
-        if PyLong_CheckExact(request.value):
-            number = PyLong_AsLongLong(request.value)
-        elif PyBytes_CheckExact(request.value):
-            old = word(PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))
-            if not integer(&old, &number):
-                return LEFT
-        else:
-            return LEFT
+    if not read_counter(request.value, &number):
+        return LEFT
     if (number > LLONG_MAX - by) if by > 0 else (number < LLONG_MIN - by):
         return LEFT
     number += by
@@ -321,6 +325,86 @@ cdef int decrby(Lane lane, Request *request) except -1:
     return count_by(lane, request, -by) if integer(&request.word[2], &by) else LEFT
 
 
+cdef enum:  #: options of INCREX, as bits
+    BYINT = 1
+    LBOUND = 2
+    UBOUND = 4
+    EXPIRY = 8
+    SATURATE = 16
+    ENX = 32
+
+cdef struct Bounded:
+    int given
+    long long by, low, high, milliseconds
+
+
+cdef bint parse_bounded(Request *request, Bounded *asked) noexcept:
+    """The options of INCREX on integers that cannot overflow, with EX or PX as the only expiries."""
+    cdef int at = 2, option
+    cdef long long number = 0
+    cdef Word *token
+    while at < request.count:
+        token = &request.word[at]
+        at += 1
+        option = SATURATE if is_word(token, b"SATURATE", 8) else ENX if is_word(token, b"ENX", 3) else 0
+        if not option:
+            if at == request.count or not integer(&request.word[at], &number) or not -LATEST < number < LATEST:
+                return False
+            at += 1
+            if is_word(token, b"BYINT", 5):
+                option, asked.by = BYINT, number
+            elif is_word(token, b"LBOUND", 6):
+                option, asked.low = LBOUND, number
+            elif is_word(token, b"UBOUND", 6):
+                option, asked.high = UBOUND, number
+            elif is_word(token, b"PX", 2) and number > 0:
+                option, asked.milliseconds = EXPIRY, number
+            elif is_word(token, b"EX", 2) and 0 < number < LATEST // 1000:
+                option, asked.milliseconds = EXPIRY, 1000 * number
+        if not option or asked.given & option:
+            return False
+        asked.given |= option
+    return asked.low <= asked.high and asked.given & (ENX | EXPIRY) != ENX
+
+
+cdef int increx(Lane lane, Request *request) except -1:
+    cdef Bounded asked = Bounded(0, 1, LLONG_MIN, LLONG_MAX, 0)
+    cdef long long old = 0, total
+    if not lane.now or not parse_bounded(request, &asked):
+        return LEFT
+    if not read_counter(request.value, &old) or not -LATEST < old < LATEST:
+        return LEFT
+    total = max(asked.low, min(old + asked.by, asked.high))
+    if total == old + asked.by or asked.given & SATURATE:
+        store_counter(lane, request, total, 0 if request.timed and asked.given & ENX else asked.milliseconds)
+    else:
+        total = old
+        if request.value != NULL:
+            used(lane, request)
+    say_number(lane, c"*", 2)
+    say_integer(lane, total)
+    return say_integer(lane, total - old)
+
+
+cdef int store_counter(Lane lane, Request *request, long long total, long long milliseconds) except -1:
+    """Set a number and, unless ``milliseconds`` is 0, its expiry; both are propagated as a SET."""
+    cdef char[24] text, moment
+    cdef Word[5] told
+    lane.put(request, total)
+    text[0] = c"-"
+    told[0] = word(b"SET", 3)
+    told[1] = request.word[1]
+    told[2] = word(text, (digits(text + 1, -total) if total < 0 else digits(text, total)) - text)
+    told[3] = word(b"KEEPTTL", 7)
+    if milliseconds:
+        lane.expire_at(request, lane.now + milliseconds)
+        told[3] = word(b"PXAT", 4)
+        told[4] = word(moment, digits(moment, lane.now + milliseconds) - moment)
+    used(lane, request)
+    lane.dirtied(1)
+    return lane.tell(told, 5 if milliseconds else 4)
+
+
 def install(Lane lane):
     """Let the lane answer these commands."""
     lane.add_path("ping", ping)
@@ -339,3 +423,4 @@ def install(Lane lane):
     lane.add_path("decr", decr)
     lane.add_path("incrby", incrby)
     lane.add_path("decrby", decrby)
+    lane.add_path("increx", increx)

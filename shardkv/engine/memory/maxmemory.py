@@ -15,7 +15,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from ...keyspace.eviction import Policy
-from ...keyspace.key_usage import Frequency, Recency, Usage
+from ...keyspace.key_usage import Frequency, Modification, Recency, Usage
 from ...keyspace.memory_accounting import MemoryAccounting
 from .eviction import Evicting
 from .footprint import Footprint
@@ -71,6 +71,7 @@ class MemoryLimit:
         policy = Policy.named(str(config.maxmemory_policy))
         self._evicting.obey(policy)
         kind = policy.order if policy.order == "lfu" or (policy.order == "lru" and config.maxmemory) else ""
+        kind = "lrm" if policy.writes_only else kind
         keeps = bool(kind or config.maxmemory) and not engine.loading
         if kind != self._usage_kind or keeps != (self.accounting is not None):
             self._keep(kind, keeps)
@@ -105,6 +106,8 @@ class MemoryLimit:
         engine = self._engine
         if self._usage_kind == "lfu":
             return Frequency(engine, engine.config, engine.rng)
+        if self._usage_kind == "lrm":
+            return Modification(engine)
         return Recency(engine) if self._usage_kind == "lru" else None
 
     def _spent_in(self, seconds: float) -> Callable[[], bool]:

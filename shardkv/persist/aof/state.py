@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from .backup import BackupPort
+
 #: After so many rewrites that failed one after the other the next waits: a minute, then twice as long each time.
 FAILURES_MAX: Final = 3
 WAIT_MAX_MINUTES: Final = 60
@@ -33,6 +35,7 @@ class AofState:
     sync_fault: str = ""  #: why the last attempt to bring it to disk failed
     _wait_minutes: int = 0
     _wait_until: int = 0
+    backup: BackupPort | None = None  #: None for an engine without files
 
     @property
     def refusal(self) -> str | None:

@@ -20,6 +20,7 @@ from ...values.zsets import ZSetValue
 from . import (
     array_codec,
     hash_codec,
+    hash_templates,
     list_codec,
     module_codec,
     opcodes,
@@ -115,6 +116,8 @@ DECODERS: Final[dict[int, Decode]] = {
     opcodes.STREAM_4: stream_codec.decoder(opcodes.STREAM_4),
     opcodes.STREAM_5: stream_codec.decoder(opcodes.STREAM_5),
     opcodes.ARRAY: array_codec.decode,
+    opcodes.HASH_TEMPLATE_PACKED: hash_templates.decode_packed,
+    opcodes.HASH_TEMPLATE_STRINGS: hash_templates.decode_strings,
 }
 """What decodes a value, by its type in files of Redis."""
 

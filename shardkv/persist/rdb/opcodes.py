@@ -17,14 +17,15 @@ VERSION_FIELD_TIMES: Final = 12
 VERSION_PRODUCERS: Final = 13
 #: What is written when there are arrays or released stream entries: Redis 8.8.
 VERSION_ARRAYS: Final = 14
-#: The highest version of Redis's that is read.
-VERSION_READ: Final = 14
+#: The highest version of Redis's that is read: 8.10.
+VERSION_READ: Final = 15
 #: The version of Valkey's that is read.
 VERSION_VALKEY: Final = 80
 
 # ---- between keys
 
-SLOT_IMPORT: Final = 243  #: Valkey: a slot was being imported
+HASH_TEMPLATE: Final = 242
+SLOT_IMPORT: Final = 243  #: Valkey: a slot was being imported; Redis: a module's metadata of a key
 SLOT_INFO: Final = 244
 FUNCTION2: Final = 245
 FUNCTION_OLD: Final = 246
@@ -38,7 +39,7 @@ EXPIRE_SECONDS: Final = 253
 SELECTDB: Final = 254
 EOF: Final = 255
 #: The smallest byte that is an opcode and no type.
-FIRST_OPCODE: Final = SLOT_IMPORT
+FIRST_OPCODE: Final = HASH_TEMPLATE
 
 # ---- types of values
 
@@ -70,6 +71,10 @@ HASH_LISTPACK_TIMES: Final = 25
 STREAM_4: Final = 26  #: with idempotent producers
 STREAM_5: Final = 27  #: with released entries
 ARRAY: Final = 28
+HASH_TEMPLATE_PACKED: Final = 29
+HASH_TEMPLATE_PACKED_REF: Final = 30
+HASH_TEMPLATE_STRINGS: Final = 31
+HASH_TEMPLATE_STRINGS_REF: Final = 32
 
 # ---- lengths: the two highest bits of the first byte, or the whole of it
 

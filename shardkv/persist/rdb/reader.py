@@ -15,6 +15,7 @@ from . import opcodes
 from .codecs import DECODERS, DECODERS_VALKEY, KEEPERS
 from .events import Aux, Ended, Event, Library, Opened, Repaired, Resize, Select, SlotSize
 from .faults import EmptyValue, Mended, RdbFault, Short
+from .hash_templates import Templates
 from .module_codec import decode_aux
 from .primitives import crc64, read_fixed, read_length, read_string, read_time, read_uint64
 from .rows import Decode
@@ -53,6 +54,7 @@ class RdbReader:
         self._held = 0  #: bytes of these
         self._need = 0  #: so many must there be before it is worth trying
         self._decoders: dict[int, Decode] = {}
+        self._templates = Templates()
         self._crc = 0
         self.version = 0  #: 0 until the beginning of the file was read
         self.offset = 0  #: bytes read so far: where what is not read yet begins
@@ -161,6 +163,9 @@ class RdbReader:
                     raw, at = read_fixed(data, at + 1, 4)
                     expires = 1000 * int.from_bytes(raw, "little", signed=True)
                     continue
+                elif kind == opcodes.HASH_TEMPLATE:
+                    at = start = self._templates.read(data, at + 1)
+                    continue
                 elif kind == opcodes.EOF:
                     event, at = self._end(data, at + 1)
                     self.offset += at
@@ -205,6 +210,7 @@ class RdbReader:
         self._decoders = DECODERS_VALKEY if valkey else DECODERS
         if self._keep and version >= _CHECKSUM_SINCE:
             self._decoders = self._decoders | KEEPERS
+        self._decoders = self._decoders | self._templates.decoders()
         return Opened(version, valkey)
 
     def _end(self, data: bytes, at: int) -> tuple[Ended, int]:
@@ -259,4 +265,4 @@ def _other(data: bytes, at: int, kind: int) -> tuple[Event, int]:
         raise Malformed("functions in the form of a preview of Redis 7.0")
     if kind == opcodes.MODULE_AUX:
         return decode_aux(data, at)
-    raise Malformed("an import of a slot that was under way")
+    raise Malformed("an import of a slot that was under way (Valkey), or a module's metadata of a key (Redis)")

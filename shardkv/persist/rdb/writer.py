@@ -40,7 +40,7 @@ class RdbWriter:
         self._chunk = chunk
         self._packing = Packing.of(config, valkey=valkey)
         policy = str(config.maxmemory_policy)
-        self._idle = policy.endswith("lru")
+        self._idle = policy.endswith(("lru", "lrm"))
         self._freq = policy.endswith("lfu")
         self._clock = now // 1000
 

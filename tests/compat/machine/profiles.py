@@ -79,6 +79,9 @@ LEFT_OUT: Final[Mapping[str, str]] = {
     "clusterscan": "another mode",
     **dict.fromkeys(VECTOR_SETS, "graphs are drawn by lot; tests/compat/test_vector_sets_oracle.py"),
     "himport|help": "help texts are in our own words",
+    "hotkeys": "each server's own numbers",
+    "backup": "writes files",
+    "trimslots": "another mode",
     "role": "each server's own numbers",
     "replconf": "another protocol",
     "module": "there are none",
@@ -144,9 +147,9 @@ def _options_after(version: Version) -> dict[str, frozenset[str]]:
     return found
 
 
-def redis_profile(kind: type[Redis] = Redis) -> Profile:
+def redis_profile(kind: type[Redis] = Redis, version: Version = ()) -> Profile:
     """Everything that this redis-server knows."""
-    version = kind.version()
+    version = version or kind.version()
     commands = tuple(command for command in drawn() if _age(command) <= version)
     without = _options_after(version)
     followed = REDIS if version < (7, 4) else ()
@@ -167,7 +170,7 @@ def valkey_profile() -> Profile:
 
 def redis88_profile() -> Profile:
     """Redis 8.8, the newest that can be run."""
-    return redis_profile(Redis88)
+    return redis_profile(Redis88, (8, 8, 0))  # it is installed only when it is first started
 
 
 def redis_profiles() -> list[Profile]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 from .cases import Case, Difference
@@ -21,7 +22,13 @@ def _two_conditions(case: Case) -> bool:
     return case.name == "SET" and len(tokens) > 1 and case.our_refusal == "ERR syntax error"
 
 
+def _odd_bound(case: Case) -> bool:
+    odd = any(re.fullmatch(rb"\(?(\s.*|[+-]?0x.*)", word) for word in case.words)
+    return odd and case.our_refusal == "ERR min or max is not a float"
+
+
 SINCE_8_8: Final = (
+    Difference("hexadecimal bounds", "8.8 takes them again, as 7.0 did and 8.2 does not", _odd_bound, parts=True),
     Difference("negative indexes", "C's strtoull turns some into positive ones", _negative_index, parts=True),
     Difference("SET GET with a bad digest", "8.8 sends the old value and the error", _two_replies, parts=True),
     Difference("SET with two conditions", "8.8 accepts some pairs", _two_conditions, parts=True),

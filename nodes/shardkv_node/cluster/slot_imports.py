@@ -1,0 +1,149 @@
+"""CLUSTER MIGRATION IMPORT: the target asks the owner of slots to migrate them, and asks again until it has them.
+
+Each attempt is an ordinary migration (``slot_migration``) whose name is the task's ID.
+"""
+
+from __future__ import annotations
+
+import secrets
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+import trio
+
+from shardkv.cluster.migration_tasks import MigrationTask, source_of
+from shardkv.cluster.nodes import ranges_of
+from shardkv.errors import ReplyError
+
+from ..process import clock
+from .slot_migration import ANSWER_SECONDS, JobFault, SlotJob, SlotJobs, ranges_word
+
+if TYPE_CHECKING:
+    from shardkv.config import Config
+
+    from .cluster import ClusterNode
+
+RETRY_SECONDS: Final = 1.0
+_POLL_SECONDS: Final = 0.02
+#: Redis's names for the states of a job.
+_STATES: Final = {
+    "receiving-snapshot": "accumulate-buffer",
+    "snapshotting": "send-bulk-and-stream",
+    "streaming": "send-stream",
+    "failover-paused": "handoff",
+    "failover-granted": "stream-eof",
+    "success": "completed",
+    "cancelled": "canceled",
+}
+
+
+def _task_of(job: SlotJob) -> MigrationTask:
+    operation = "import" if job.operation == "IMPORT" else "migrate"
+    state = _STATES.get(job.state, job.state)
+    task = MigrationTask(job.name, job.slots, job.source, job.target, operation, state, job.created_ms)
+    return replace(task, end_time=job.ended_ms, last_error=job.message, write_pause_ms=job.paused_ms)
+
+
+class SlotImports:
+    """The import tasks of this node."""
+
+    def __init__(self, node: ClusterNode, jobs: SlotJobs, config: Config) -> None:
+        self._node = node
+        self._jobs = jobs
+        self._config = config
+        self._tasks: dict[str, MigrationTask] = {}
+        self._running: dict[str, trio.CancelScope] = {}
+        self._orders, self._arriving = trio.open_memory_channel[MigrationTask](float("inf"))
+
+    async def run(self) -> None:
+        """Serve until cancelled."""
+        async with trio.open_nursery() as nursery:
+            async for task in self._arriving:
+                nursery.start_soon(self._import, task)
+
+    def start(self, slots: int, source: str) -> str:
+        """Start a task and return its ID. Raises ReplyError."""
+        for task in self.tasks():
+            if task.end_time < 0 and task.slots & slots:
+                raise ReplyError(f"ERR overlapping import exists for slot range: {ranges_word(task.slots).decode()}")
+        ended = [id for id in reversed(self._tasks) if id not in self._running]
+        for id in ended[self._config.cluster_slot_migration_log_max_len :]:
+            del self._tasks[id]
+        id, me = secrets.token_hex(20), self._node.view.myself
+        self._tasks[id] = MigrationTask(id, slots, source, me, "import", "connecting", clock.unix_ms())
+        self._running[id] = trio.CancelScope()
+        self._orders.send_nowait(self._tasks[id])
+        return id
+
+    def tasks(self) -> list[MigrationTask]:
+        """These tasks and all other migrations, the newest first."""
+        found = {job.name: _task_of(job) for job in reversed(self._jobs.jobs)} | self._tasks
+        return sorted(found.values(), key=lambda task: -task.create_time)
+
+    def cancel(self, id: str) -> bool:
+        """Cancel a task or a migration, unless its slots have changed hands."""
+        cancelled = self._jobs.cancel_named(id)
+        if id in self._running and not self._is_done(self._tasks[id]):
+            self._end(self._tasks[id], "canceled", "Cancelled due to user request")
+            return True
+        return cancelled
+
+    def admit(self, name: str, slots: int) -> str:
+        """The name for a migration that a source begins. Raises ReplyError if its task was cancelled meanwhile."""
+        if name in self._tasks and name not in self._running:
+            raise ReplyError("ERR the import was cancelled")
+        return next((id for id in self._running if self._tasks[id].slots == slots), name)
+
+    def _is_done(self, task: MigrationTask) -> bool:
+        return not task.slots & ~self._node.view.me.slots
+
+    def _end(self, task: MigrationTask, state: str, error: str = "") -> None:
+        if task.id in self._running:
+            task.state, task.last_error, task.end_time = state, error, clock.unix_ms()
+            self._running.pop(task.id).cancel()
+
+    async def _import(self, task: MigrationTask) -> None:
+        if task.id not in self._running:
+            return
+        with self._running[task.id]:
+            while not self._is_done(task):
+                try:
+                    await self._attempt(task)
+                except ReplyError as error:
+                    self._end(task, "canceled", error.text.removeprefix("ERR "))
+                    return
+                except (JobFault, OSError, trio.BrokenResourceError, trio.TooSlowError) as error:
+                    await trio.lowlevel.checkpoint_if_cancelled()
+                    task.state, task.last_error = "failed", str(error) or "The source did not answer"
+                    await trio.sleep(RETRY_SECONDS)
+                    task.retries += 1
+            self._end(task, "completed")
+
+    async def _attempt(self, task: MigrationTask) -> None:
+        """Raises ReplyError if no further attempt can succeed."""
+        task.source, task.state = source_of(self._node.view, task.slots), "connecting"  # it may have failed over
+        former = self._jobs.named(task.id)
+        with trio.fail_after(ANSWER_SECONDS):
+            await self._ask_source(task)
+            while (job := self._jobs.named(task.id)) is None or job is former:  # noqa: ASYNC110  # jobs have no events
+                await trio.sleep(_POLL_SECONDS)
+        while not job.over:
+            await trio.lowlevel.checkpoint_if_cancelled()
+            task.state = _STATES[job.state]
+            await trio.sleep(_POLL_SECONDS)
+        if job.state != "success":
+            raise JobFault(job.message)
+        self._end(task, "completed")
+        await trio.lowlevel.checkpoint()
+
+    async def _ask_source(self, task: MigrationTask) -> None:
+        me = task.dest.encode()
+        async with self._jobs.connected(task.source, task.id, "source") as source:
+            try:
+                await source.ask([b"CLUSTER", b"SYNCSLOTS", b"EXPORT", task.id.encode(), me, ranges_word(task.slots)])
+            except JobFault as fault:
+                if "no slots are being imported" not in str(fault):
+                    raise
+                # Earlier releases lack EXPORT, and name the migration themselves.
+                ends = [b"%d" % end for both in ranges_of(task.slots) for end in both]
+                await source.ask([b"CLUSTER", b"MIGRATESLOTS", b"SLOTSRANGE", *ends, b"NODE", me])

@@ -1,0 +1,45 @@
+"""Slot migrations as CLUSTER MIGRATION shows them, and which imports may start."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ..errors import ReplyError
+from .nodes import NodeId, slots_of
+from .view import ClusterView
+
+
+@dataclass(slots=True, eq=False)
+class MigrationTask:
+    """One migration with all its attempts. Times are Unix milliseconds, -1 before they have come."""
+
+    id: str
+    slots: int  #: one bit each
+    source: NodeId
+    dest: NodeId
+    operation: str  #: import or migrate
+    state: str
+    create_time: int
+    end_time: int = -1
+    last_error: str = ""
+    retries: int = 0
+    write_pause_ms: int = 0
+
+
+def source_of(view: ClusterView, slots: int) -> NodeId:
+    """The node from which this one can import the slots. Raises ReplyError if there is none."""
+    if view.me.is_replica:
+        raise ReplyError("ERR slot migration not allowed on replica.")
+    if any(slots >> slot & 1 for slot in (*view.importing, *view.migrating)):
+        raise ReplyError("ERR all slot states must be STABLE to start a slot migration task.")
+    owners: set[NodeId] = set()
+    for slot in slots_of(slots):
+        owner = view.owner_of(slot)
+        if owner is None:
+            raise ReplyError(f"ERR slot has no owner: {slot}")
+        owners.add(owner.id)
+    if len(owners) > 1:
+        raise ReplyError("ERR slots belong to different source nodes")
+    if view.myself in owners:
+        raise ReplyError("ERR this node is already the owner of the slot range")
+    return owners.pop()

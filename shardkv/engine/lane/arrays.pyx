@@ -1,0 +1,437 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""Paths of the lane for arrays that exist, with indexes below 2**63 (see ``values.arrays`` for the layout)."""
+
+from cpython.array cimport array
+from cpython.object cimport PyObject
+from libc.limits cimport LLONG_MAX
+from libc.string cimport memcmp
+
+from ...values.arrays import CHUNK, ArrayValue
+from .borrowed cimport (
+    Py_SIZE, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, slot_add, slot_get, slot_int,
+    slot_offset, slot_set, type_of,
+)
+from .core cimport Lane
+from .keyspace cimport used
+from .output cimport DONE, LEFT, say_bulk, say_integer, say_nil, say_number
+from .requests cimport Request, Word, integer, is_word, word
+
+cdef extern from "string.h":
+    void *memmem(const void *text, size_t size, const void *part, size_t part_size) noexcept
+
+cdef enum:
+    MANY = 4096  #: elements of a reply; longer ones are left to Python
+    VISITED_MOST = 1 << 16  #: elements that AROP and ARGREP visit here
+    REPLY_MOST = 1 << 20  #: bytes
+
+cdef PyObject *ARRAY = <PyObject *>ArrayValue
+cdef Py_ssize_t FIRSTS = slot_offset(ArrayValue, b"firsts")
+cdef Py_ssize_t INDEXES = slot_offset(ArrayValue, b"indexes")
+cdef Py_ssize_t CHUNKS = slot_offset(ArrayValue, b"values")
+cdef Py_ssize_t COUNT = slot_offset(ArrayValue, b"count")
+cdef Py_ssize_t SIZE = slot_offset(ArrayValue, b"size")
+cdef Py_ssize_t CURSOR = slot_offset(ArrayValue, b"cursor")
+cdef Py_ssize_t CHUNK_MOST = CHUNK
+cdef object CURSOR_MOST = LLONG_MAX // 2
+#: Sums below this are exact, and printed without an exponent.
+cdef long long PLAIN_MOST = 100000000000000000
+
+cdef struct Place:
+    PyObject *held
+    Py_ssize_t chunk, at
+    unsigned long long index  #: of the element that ``step`` found
+    PyObject *value
+
+
+# ---- finding
+
+cdef inline unsigned long long *numbers(PyObject *packed) noexcept:
+    return (<array>packed).data.as_ulonglongs
+
+
+cdef Py_ssize_t count_below(PyObject *packed, unsigned long long index) noexcept:
+    cdef Py_ssize_t low = 0, high = Py_SIZE(packed), middle
+    cdef unsigned long long *found = numbers(packed)
+    while low < high:
+        middle = (low + high) >> 1
+        if found[middle] < index:
+            low = middle + 1
+        else:
+            high = middle
+    return low
+
+
+cdef Place place_of(PyObject *held, unsigned long long index) noexcept:
+    """Where the element of this index is or would be."""
+    cdef Place place
+    place.held = held
+    place.chunk = max(count_below(slot_get(held, FIRSTS), index + 1) - 1, 0)
+    place.at = count_below(PyList_GET_ITEM(slot_get(held, INDEXES), place.chunk), index)
+    return place
+
+
+cdef inline bint step(Place *place, unsigned long long end) noexcept:
+    """Take the next element, unless its index is above ``end``."""
+    cdef PyObject *indexes = slot_get(place.held, INDEXES)
+    if place.at == Py_SIZE(PyList_GET_ITEM(indexes, place.chunk)):
+        if place.chunk + 1 == PyList_GET_SIZE(indexes):
+            return False
+        place.chunk += 1
+        place.at = 0
+    place.index = numbers(PyList_GET_ITEM(indexes, place.chunk))[place.at]
+    if place.index > end:
+        return False
+    place.value = PyList_GET_ITEM(PyList_GET_ITEM(slot_get(place.held, CHUNKS), place.chunk), place.at)
+    place.at += 1
+    return True
+
+
+cdef long long length_of(PyObject *held) noexcept:
+    """Negative from 2**63 on."""
+    cdef PyObject *indexes = slot_get(held, INDEXES)
+    cdef PyObject *last = PyList_GET_ITEM(indexes, PyList_GET_SIZE(indexes) - 1)
+    return <long long>(numbers(last)[Py_SIZE(last) - 1] + 1)
+
+
+cdef long long cursor_of(PyObject *held) except? -1:
+    """-1 if it is too large for these paths."""
+    return slot_int(held, CURSOR) if <object>slot_get(held, CURSOR) < CURSOR_MOST else -1
+
+
+cdef inline bint is_array(Request *request) noexcept:
+    return request.value != NULL and type_of(request.value) == ARRAY
+
+
+cdef inline bint index_at(Request *request, int at, long long *index) noexcept:
+    return integer(&request.word[at], index) and index[0] >= 0
+
+
+cdef bint are_indexes(Request *request, int stride) noexcept:
+    cdef long long index
+    cdef int at = 2
+    while at < request.count and index_at(request, at, &index):
+        at += stride
+    return at == request.count and is_array(request)
+
+
+cdef inline bint forward_range(Request *request, long long *start, long long *end) noexcept:
+    return is_array(request) and index_at(request, 2, start) and index_at(request, 3, end) and start[0] <= end[0]
+
+
+# ---- reading
+
+cdef inline int hit(Lane lane, Request *request) except -1:
+    lane.hits += 1
+    used(lane, request)
+    return DONE
+
+
+cdef int say_value(Lane lane, PyObject *value, size_t before) except -1:
+    """False, with the reply that began at ``before`` taken back, if that becomes too long."""
+    if lane.size - before + PyBytes_GET_SIZE(value) > REPLY_MOST:
+        lane.size = before
+        return False
+    return say_bulk(lane, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
+
+
+cdef int say_places(Lane lane, PyObject *held, long long start, long long count, size_t before) except -1:
+    cdef Place place = place_of(held, start)
+    cdef long long offset
+    for offset in range(count):
+        if not (say_value(lane, place.value, before) if step(&place, start + offset) else say_nil(lane)):
+            return False
+    return True
+
+
+cdef int say_elements(Lane lane, Place *found, long count, bint with_values) except -1:
+    cdef size_t before = lane.size
+    cdef long at
+    say_number(lane, c"*", count)
+    for at in range(count):
+        if with_values:
+            say_number(lane, c"*", 2)
+        say_integer(lane, found[at].index)
+        if with_values and not say_value(lane, found[at].value, before):
+            return False
+    return True
+
+
+cdef int arget(Lane lane, Request *request) except -1:
+    cdef long long index
+    if not is_array(request) or not index_at(request, 2, &index):
+        return LEFT
+    return say_places(lane, request.value, index, 1, lane.size) and hit(lane, request)
+
+
+cdef int armget(Lane lane, Request *request) except -1:
+    cdef size_t before = lane.size
+    cdef long long index = 0
+    cdef int at
+    if not are_indexes(request, 1):
+        return LEFT
+    say_number(lane, c"*", request.count - 2)
+    for at in range(2, request.count):
+        index_at(request, at, &index)
+        if not say_places(lane, request.value, index, 1, before):
+            return LEFT
+    return hit(lane, request)
+
+
+cdef inline int say_figure(Lane lane, Request *request, long long figure) except -1:
+    return figure >= 0 and say_integer(lane, figure) and hit(lane, request)
+
+
+cdef int arlen(Lane lane, Request *request) except -1:
+    return is_array(request) and say_figure(lane, request, length_of(request.value))
+
+
+cdef int arcount(Lane lane, Request *request) except -1:
+    return is_array(request) and say_figure(lane, request, slot_int(request.value, COUNT))
+
+
+cdef int arnext(Lane lane, Request *request) except -1:
+    return is_array(request) and say_figure(lane, request, cursor_of(request.value))
+
+
+cdef int argetrange(Lane lane, Request *request) except -1:
+    cdef size_t before = lane.size
+    cdef long long start = 0, end = 0
+    if not forward_range(request, &start, &end) or end - start >= MANY:
+        return LEFT
+    say_number(lane, c"*", end - start + 1)
+    return say_places(lane, request.value, start, end - start + 1, before) and hit(lane, request)
+
+
+cdef int arlastitems(Lane lane, Request *request) except -1:
+    cdef size_t before = lane.size
+    cdef long long count, cursor, length, at, index
+    cdef bint backwards = request.count == 4 and is_word(&request.word[3], b"REV", 3)
+    if not is_array(request) or request.count != 3 + backwards or not index_at(request, 2, &count):
+        return LEFT
+    count = min(count, slot_int(request.value, COUNT))
+    cursor = cursor_of(request.value)
+    length = length_of(request.value)
+    if not 0 < count <= MANY or cursor < 0 or length < 0:
+        return LEFT
+    say_number(lane, c"*", count)
+    for at in range(count):
+        index = cursor - 1 - at if backwards else cursor - count + at
+        if not say_places(lane, request.value, index + length if index < 0 else index, 1, before):
+            return LEFT
+    return hit(lane, request)
+
+
+cdef int arscan(Lane lane, Request *request) except -1:
+    cdef Place[MANY] found
+    cdef long long start = 0, end = 0, limit = LLONG_MAX
+    cdef long count = 0
+    if not forward_range(request, &start, &end):
+        return LEFT
+    if request.count != 4:
+        if request.count != 6 or not is_word(&request.word[4], b"LIMIT", 5) or not index_at(request, 5, &limit):
+            return LEFT
+    cdef Place place = place_of(request.value, start)
+    while count < limit and step(&place, end):
+        if count == MANY:
+            return LEFT
+        found[count] = place
+        count += 1
+    return limit > 0 and say_elements(lane, found, count, True) and hit(lane, request)
+
+
+cdef int argrep(Lane lane, Request *request) except -1:
+    """One EXACT or MATCH, forwards, perhaps WITHVALUES."""
+    cdef Place[MANY] found
+    cdef long long start = 0, end
+    cdef long count = 0, visited = 0
+    cdef Word *sought = &request.word[5]
+    cdef bint exact = is_word(&request.word[4], b"EXACT", 5)
+    cdef bint with_values = request.count == 7 and is_word(&request.word[6], b"WITHVALUES", 10)
+    if not is_array(request) or request.count != 6 + with_values or not sought.size:
+        return LEFT
+    if not exact and not is_word(&request.word[4], b"MATCH", 5):
+        return LEFT
+    end = max(length_of(request.value), 0) - 1
+    if not (is_sign(&request.word[2], c"-") or index_at(request, 2, &start)):
+        return LEFT
+    if not (is_sign(&request.word[3], c"+") or index_at(request, 3, &end)) or start > end:
+        return LEFT
+    cdef Place place = place_of(request.value, start)
+    while step(&place, end):
+        visited += 1
+        if count == MANY or visited > VISITED_MOST:
+            return LEFT
+        if equals(place.value, sought) if exact else contains(place.value, sought):
+            found[count] = place
+            count += 1
+    return say_elements(lane, found, count, with_values) and hit(lane, request)
+
+
+cdef inline bint is_sign(Word *given, char sign) noexcept:
+    return given.size == 1 and given.text[0] == sign
+
+
+cdef inline bint equals(PyObject *value, Word *sought) noexcept:
+    return PyBytes_GET_SIZE(value) == sought.size and memcmp(PyBytes_AS_STRING(value), sought.text, sought.size) == 0
+
+
+cdef inline bint contains(PyObject *value, Word *sought) noexcept:
+    return memmem(PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value), sought.text, sought.size) != NULL
+
+
+cdef int arop(Lane lane, Request *request) except -1:
+    """USED; SUM, MIN and MAX of integers."""
+    cdef long long start = 0, end = 0, number, result = 0
+    cdef long count = 0
+    cdef Word text
+    cdef Word *operation = &request.word[4]
+    cdef bint counts = is_word(operation, b"USED", 4), sums = is_word(operation, b"SUM", 3)
+    cdef bint least = is_word(operation, b"MIN", 3), most = is_word(operation, b"MAX", 3)
+    if request.count != 5 or not (counts or sums or least or most) or not forward_range(request, &start, &end):
+        return LEFT
+    cdef Place place = place_of(request.value, start)
+    while step(&place, end):
+        count += 1
+        if count > VISITED_MOST:
+            return LEFT
+        if counts:
+            continue
+        text = word(PyBytes_AS_STRING(place.value), PyBytes_GET_SIZE(place.value))
+        if text.size > 17 or not integer(&text, &number):
+            return LEFT
+        result = result + number if sums or count == 1 else min(result, number) if least else max(result, number)
+        if not -PLAIN_MOST < result < PLAIN_MOST:
+            return LEFT
+    if counts:
+        return say_figure(lane, request, count)
+    cdef bytes shown = b"%d" % result
+    return (say_bulk(lane, shown, len(shown)) if count else say_nil(lane)) and hit(lane, request)
+
+
+# ---- writing
+
+cdef int put(PyObject *held, unsigned long long index, Word *given) except -1:
+    """``ArrayValue.set``, which is called where a chunk is full or gets a new first index."""
+    cdef Place place = place_of(held, index)
+    cdef PyObject *indexes = PyList_GET_ITEM(slot_get(held, INDEXES), place.chunk)
+    cdef list values = <list>PyList_GET_ITEM(slot_get(held, CHUNKS), place.chunk)
+    cdef bytes value = given.text[: given.size]
+    if place.at < Py_SIZE(indexes) and numbers(indexes)[place.at] == index:
+        slot_add(held, SIZE, given.size - len(<bytes>values[place.at]))
+        values[place.at] = value
+        return 0
+    if not place.at or Py_SIZE(indexes) == CHUNK_MOST:
+        return (<object>held).set(index, value)
+    (<object>indexes).insert(place.at, index)
+    values.insert(place.at, value)
+    slot_add(held, SIZE, given.size)
+    slot_add(held, COUNT, 1)
+    return 1
+
+
+cdef int arset(Lane lane, Request *request) except -1:
+    cdef long long index
+    cdef int at, added = 0
+    if not is_array(request) or not index_at(request, 2, &index):
+        return LEFT
+    for at in range(3, request.count):
+        added += put(request.value, <unsigned long long>index + at - 3, &request.word[at])
+    lane.changed(request, request.count - 3)
+    return say_integer(lane, added)
+
+
+cdef int armset(Lane lane, Request *request) except -1:
+    cdef long long index = 0
+    cdef int at, added = 0
+    if not are_indexes(request, 2):
+        return LEFT
+    for at in range(2, request.count, 2):
+        index_at(request, at, &index)
+        added += put(request.value, index, &request.word[at + 1])
+    lane.changed(request, request.count // 2 - 1)
+    return say_integer(lane, added)
+
+
+cdef int write_at_cursor(Lane lane, Request *request, int first, long long size) except -1:
+    cdef long long cursor = cursor_of(request.value)
+    cdef int at
+    if cursor < 0:
+        return LEFT
+    for at in range(first, request.count):
+        cursor = cursor % size + 1
+        put(request.value, cursor - 1, &request.word[at])
+    slot_set(request.value, CURSOR, cursor)
+    lane.changed(request, request.count - first)
+    return say_integer(lane, cursor - 1)
+
+
+cdef int arinsert(Lane lane, Request *request) except -1:
+    return is_array(request) and write_at_cursor(lane, request, 2, LLONG_MAX)
+
+
+cdef int arring(Lane lane, Request *request) except -1:
+    """Unless the ring is resized."""
+    cdef long long size, length
+    if not is_array(request) or not index_at(request, 2, &size):
+        return LEFT
+    length = length_of(request.value)
+    if not 0 < length <= size or 0 < cursor_of(request.value) < length < size:
+        return LEFT
+    return write_at_cursor(lane, request, 3, size)
+
+
+cdef int arseek(Lane lane, Request *request) except -1:
+    cdef long long index
+    if not is_array(request) or not index_at(request, 2, &index):
+        return LEFT
+    slot_set(request.value, CURSOR, index)
+    lane.changed(request, 1)
+    return say_integer(lane, 1)
+
+
+cdef int ardel(Lane lane, Request *request) except -1:
+    """Unless the array could become empty."""
+    cdef PyObject *held = request.value
+    cdef Place place
+    cdef long long index = 0
+    cdef int at, deleted = 0
+    if not are_indexes(request, 1) or slot_int(held, COUNT) <= request.count - 2:
+        return LEFT
+    for at in range(2, request.count):
+        index_at(request, at, &index)
+        place = place_of(held, index)
+        if not step(&place, index):
+            continue
+        deleted += 1
+        if place.at == 1:  # the first of its chunk
+            (<object>held).delete(index, index)
+            continue
+        slot_add(held, SIZE, -PyBytes_GET_SIZE(place.value))
+        slot_add(held, COUNT, -1)
+        del (<object>PyList_GET_ITEM(slot_get(held, INDEXES), place.chunk))[place.at - 1]
+        del (<object>PyList_GET_ITEM(slot_get(held, CHUNKS), place.chunk))[place.at - 1]
+    if deleted:
+        lane.changed(request, deleted)
+    else:
+        used(lane, request)
+    return say_integer(lane, deleted)
+
+
+def install(Lane lane):
+    """Let the lane answer these commands."""
+    lane.add_path("arget", arget)
+    lane.add_path("armget", armget)
+    lane.add_path("arlen", arlen)
+    lane.add_path("arcount", arcount)
+    lane.add_path("arnext", arnext)
+    lane.add_path("argetrange", argetrange)
+    lane.add_path("arlastitems", arlastitems)
+    lane.add_path("arscan", arscan)
+    lane.add_path("argrep", argrep)
+    lane.add_path("arop", arop)
+    lane.add_path("arset", arset)
+    lane.add_path("armset", armset)
+    lane.add_path("arinsert", arinsert)
+    lane.add_path("arring", arring)
+    lane.add_path("arseek", arseek)
+    lane.add_path("ardel", ardel)

@@ -1,0 +1,34 @@
+"""Beside released nodes: what they cannot hold is refused, and everything else reaches them."""
+
+from __future__ import annotations
+
+import pytest
+
+from shardkv.persist.rdb.payload import sealed
+from tests.released.released import ReleasedNode
+from tests.support.oracle import SETTINGS
+from tests.support.processes import Node, wait_for
+from tests.support.replication import digests_agree, link_is_up
+from tests.wire.test_cluster_migration import status
+
+pytestmark = pytest.mark.wire
+
+OPTIONS = {**SETTINGS, "cluster_enabled": "yes", "repl_diskless_sync_delay": 0}
+
+
+def test_a_released_node_hands_its_slots_over_and_stays_a_true_replica() -> None:
+    with ReleasedNode(**OPTIONS) as released, Node(**OPTIONS) as node, released.client() as old, node.client() as new:
+        old.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        bus_port = old.must("CLUSTER", "NODES").split()[1].split(b"@")[1].split(b",")[0]
+        new.must("CLUSTER", "MEET", released.host, released.port, bus_port)
+        wait_for(lambda: all(b"cluster_state:ok" in side.must("CLUSTER", "INFO") for side in (old, new)), 30)
+        old.must("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM")
+        task = new.must("CLUSTER", "MIGRATION", "IMPORT", 0, 16383)
+        wait_for(lambda: status(new, task)["state"] == b"completed", 30)
+        wait_for(lambda: link_is_up(old), 30)  # it follows the node that took its last slot
+        for line in ("ARSET a 0 x", "XADD s IDMP p i * f v", "XNACK s g FAIL IDS 1 1-1", "XCFGSET s IDMP-MAXSIZE 5"):
+            assert new(*line.split()).text.endswith("upgrade it first")
+        for line in ("INCREX n", "RPUSH l 1 2", "LMOVEM l {l}2 LEFT LEFT", "HIMPORT PREPARE f a", "HIMPORT SET h f 1"):
+            new.must(*line.split())
+        new.must("RESTORE", "r", 0, sealed(b"\0\1x", 14))
+        wait_for(lambda: digests_agree(old, new), 20)

@@ -1,0 +1,123 @@
+"""Every type and encoding goes between a node and Redis 8.8 or Valkey 9.1, in both directions and by every route."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.support.differential import requests_of
+from tests.support.oracle import SETTINGS, Redis88, Valkey
+from tests.support.processes import Node, Server, wait_for
+from tests.support.replication import fill, link_to, replication
+from tests.support.wire import Client
+
+pytestmark = pytest.mark.wire
+
+OPTIONS = {**SETTINGS, "repl_diskless_sync_delay": 0}
+PAIRS = pytest.mark.parametrize(("old", "new"), [(Redis88, Node), (Node, Redis88), (Valkey, Node), (Node, Valkey)])
+LONG = "x" * 9000
+COMMON = f"""
+    RPUSH list@ {LONG} a {LONG}
+    SADD set@ {LONG} a
+    ZADD zset@ 1.5 {LONG} 2 a
+    HSET hash@ a {LONG}
+    HSETEX timed@ PXAT 4000000000000 FIELDS 2 a 1 b 2
+    HSETEX timed-long@ PXAT 4000000000000 FIELDS 1 a {LONG}
+    MSETEX 2 one@ 1 two@ 2 EX 5000
+    SET one@ 3 IFEQ 1
+"""
+REDIS_ONLY = f"""
+    HPEXPIREAT timed@ 4000000000001 FIELDS 1 a XX
+    HSETEX timed@ FIELDS 1 b 3 PXAT 4000000000002
+    INCREX limit@ BYINT 5 UBOUND 3 SATURATE EX 5000
+    DELEX two@
+    ARSET array@ 3 short {LONG} -7 1.5 1.0 -0.0 0.000003 4611686018427387904.0 3821.6253536353415 ''
+    ARMSET array@ 5000 far
+    ARRING ring@ 3 a b c d
+    XADD jobs@ 1-1 a 1
+    XADD jobs@ 2-1 a 2
+    XCFGSET jobs@ IDMP-DURATION 5000
+    XADD jobs@ IDMP producer first * a 3
+    XADD jobs@ IDMP producer first * a 3
+    XADD jobs@ MAXLEN 100 IDMPAUTO producer * a 4
+    XGROUP CREATE jobs@ g 0
+    XREADGROUP GROUP g worker STREAMS jobs@ >
+    XNACK jobs@ g FATAL IDS 1 2-1
+    XNACK jobs@ g SILENT IDS 1 1-1
+"""
+
+
+def write(client: Client, turn: int, *kinds: type[Server]) -> None:
+    """Values of all kinds that both servers know."""
+    fill(client, turn, 10)
+    for words in requests_of((COMMON if Valkey in kinds else COMMON + REDIS_ONLY).replace("@", str(turn))):
+        client.must(*words)
+
+
+def contents(client: Client) -> dict[bytes, Any]:
+    """All keys, with what their digests leave out."""
+    found: dict[bytes, Any] = {}
+    for key in client.must("KEYS", "*"):
+        found[key] = [client("DEBUG", "DIGEST-VALUE", key), client("PEXPIRETIME", key)]
+        if key.startswith(b"timed"):  # Valkey's digest is another
+            found[key] = [client("HMGET", key, "a", "b"), client("HPEXPIRETIME", key, "FIELDS", 2, "a", "b")]
+        elif key.startswith(b"jobs"):
+            found[key] += [client("XINFO", "STREAM", key)[14:22], client("XPENDING", key, "g", "-", "2-1", 9)]
+        elif key.startswith((b"array", b"ring")):
+            found[key].append(client("ARNEXT", key))
+    return found
+
+
+def agree(one: Client, two: Client) -> bool:
+    """For ``wait_for``, which then shows the difference."""
+    assert contents(one) == contents(two)
+    return True
+
+
+@PAIRS
+def test_a_replica_gets_everything(old: type[Server], new: type[Server]) -> None:
+    with old(**OPTIONS) as primary, new(**OPTIONS) as replica, primary.client() as one, replica.client() as two:
+        write(one, 0, old, new)
+        link_to(primary, two)
+        write(one, 1, old, new)
+        wait_for(lambda: agree(one, two), 20)
+        assert replication(two, "stats")["unexpected_error_replies"] == "0"
+
+
+@pytest.mark.parametrize(("old", "new"), [(Redis88, Node), (Node, Redis88), (Valkey, Node)])
+@pytest.mark.parametrize("form", ["rdb", "aof", "aof-of-commands"])
+def test_files_and_payloads(old: type[Server], new: type[Server], form: str, tmp_path: Path) -> None:
+    options = OPTIONS | {"dir": str(tmp_path), "appendonly": "no" if form == "rdb" else "yes"}
+    with old(**options, aof_use_rdb_preamble="yes" if form == "aof" else "no") as server, server.client() as client:
+        write(client, 0, old)
+        client.must("SAVE" if form == "rdb" else "BGREWRITEAOF")
+        wait_for(lambda: replication(client, "persistence")["aof_rewrite_in_progress"] == "0", 20)
+        if form != "rdb":
+            write(client, 1, old)
+        before = contents(client)
+        payloads = [(key, max(client("PEXPIRETIME", key), 0), client("DUMP", key)) for key in before]
+    with new(**options) as server, server.client() as client:
+        assert contents(client) == before
+        client.must("FLUSHALL")
+        for payload in payloads:
+            client.must("RESTORE", *payload, "ABSTTL")
+        assert contents(client) == before
+
+
+@PAIRS
+def test_a_live_import_brings_everything(old: type[Server], new: type[Server], tmp_path: Path) -> None:
+    with old(**OPTIONS) as source, new(**OPTIONS) as target, source.client() as one, target.client() as two:
+        write(one, 0, old, new)
+        places = [f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{target.port}"]
+        command = [sys.executable, "-m", "shardkv_cli.admin", "import", *places, "--yes", "--position", tmp_path / "at"]
+        with subprocess.Popen(list(map(str, command)), stdin=subprocess.DEVNULL) as importing:
+            try:
+                wait_for(lambda: agree(one, two), 40)
+                write(one, 1, old, new)
+                wait_for(lambda: agree(one, two), 20)
+            finally:
+                importing.kill()
