@@ -600,7 +600,10 @@ cdef class Lane(Keyspace):
             self.began = started
             self.last = known
         self.stamp = ended
-        self.calls += 1
+        if reply is NO_REPLY and (<object>session).blocked is not None:
+            (<object>session).blocked.spent = seconds  # the call is counted when the wait ends
+        else:
+            self.calls += 1
         if seconds >= ALONE:
             self.close_run()
             if seconds >= self.slow and (<object>session).blocked is None and not self.replaying:

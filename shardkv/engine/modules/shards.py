@@ -13,7 +13,7 @@ from hiredis import Reader
 
 from ...acl.selector import Selector
 from ...acl.user import User
-from ...cluster.nodes import UNKNOWN_YET
+from ...cluster.nodes import UNKNOWN_YET, bitmap_of
 from ...cluster.proxy.errands import Errand, Pause, Plan
 from ...cluster.proxy.plans import Views, shard_slots
 from ...commands.context.context import Context
@@ -37,7 +37,7 @@ def _shard(ctx: Context, *patterns: bytes) -> int:
             scope.allow_key(pattern[1:], pattern[0])
     ctx.session.key_scope = scope
     cluster = ctx.host.cluster
-    return 0 if cluster is None else cluster.view.me.slots % _PRIME
+    return 0 if cluster is None else (cluster.view.me.slots & ~bitmap_of(ctx.db.hidden)) % _PRIME
 
 
 SHARD: Final = make_command("_SHARD", _shard, flags=Flags.NOSCRIPT, group="module", since="8.2.0", arity=-1)

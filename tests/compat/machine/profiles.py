@@ -84,7 +84,7 @@ LEFT_OUT: Final[Mapping[str, str]] = {
     "trimslots": "another mode",
     "role": "each server's own numbers",
     "replconf": "another protocol",
-    "module": "there are none",
+    "module": "ours are written in Python; tests/modules",
     "migrate": "needs two servers",
 }
 
