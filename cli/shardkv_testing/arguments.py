@@ -15,6 +15,8 @@ _CLIENT_ONLY: Final = frozenset({"single_connection_client", "auto_close_connect
 _CLIENT_TOO: Final = frozenset({"event_dispatcher", "credential_provider"})
 #: Since redis-py 7. An engine announces no maintenance, and asking it to costs each connection a request.
 _MAINTENANCE: Final = "maint_notifications_config"
+#: Without one of these a connection skips CLIENT SETINFO, which is two more.
+_LIBRARY: Final = frozenset({"driver_info", "lib_name", "lib_version"})
 #: Libraries read these from ``connection_kwargs``.
 _DEFAULTS: Final = {"host": "localhost", "port": 6379, "db": 0}
 
@@ -69,4 +71,6 @@ def for_pool(arguments: Mapping[str, Any], pool_class: type) -> dict[str, Any]:
         kept.pop("retry_on_error", None)  # a client takes None, a connection does not
     if _MAINTENANCE in parameters(pool_class) and not kept.get(_MAINTENANCE):
         kept[_MAINTENANCE] = vars(redis.connection)["MaintNotificationsConfig"](enabled=False)
+    if "driver_info" in parameters(redis.connection.AbstractConnection) and _LIBRARY.isdisjoint(kept):
+        kept["driver_info"] = None
     return with_defaults(kept)

@@ -6,23 +6,22 @@ import errno
 import os
 import secrets
 import time
+import weakref
 from collections import deque
 from collections.abc import Callable, Mapping
-from random import Random
 from threading import Condition, Event, RLock, Thread
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from shardkv.commands.context.world import Facts
-from shardkv.commands.declaration.spec import TABLE
 from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
-from shardkv.engine.engine import Engine
 from shardkv.engine.modules.tables import load_config
 from shardkv.errors import ReplyError
 from shardkv.resp.encoder import encode
 from shardkv.resp.parser import RequestParser
 
-from .clock import Clock, monotonic
+from . import reuse
+from .clock import Clock
 from .lone_cluster import LoneCluster
 from .options import words_of
 from .timeouts import RealTimeouts
@@ -75,43 +74,54 @@ class EngineHost:
         self.news = Condition(self.lock)  #: somebody has something to read
         self.probe = secrets.token_bytes(16)
         self.log: deque[str] = deque(maxlen=LOG_LINES)
-        self._lines = list(cmdline.parse(words_of(options)).lines)
+        self._lines = list(cmdline.parse(words_of(options)).lines) if options else []
         self.clients: dict[Session, Client] = {}
         self._seed = seed
+        self._is_default = not (options or seed)  #: any engine with default options will do
         self._expired_at = 0  #: when the expire cycle last ran
         self._passed_at = 0  #: when ``_pass_time`` last had work
         self._timer: Thread | None = None
         self._running = False  #: the thread that holds the lock is inside the engine
         self._leaving: list[Client] = []  #: closed meanwhile, by the garbage collector or a signal handler
-        self._begin()
+        self._adopt(None)
         clock.changed = self.moved
 
-    def _begin(self) -> None:
-        config = load_config(self._lines)
-        self._world = _World(self)
-        self.engine = self._world.engine = _ShortLivedEngine(config, self._world, Random(self._seed), monotonic)
-        self._timeouts = RealTimeouts(self.engine)
-        self.engine.begin(self.clock.milliseconds)
-        if config.cluster_enabled:
-            LoneCluster(self.engine, self.clock, self._seed)
+    def _adopt(self, engine: reuse.ReusableEngine | None) -> None:
+        """Start with a wiped engine: this one, or else a spare one, or else a new one."""
+        engine = engine or (reuse.take() if self._is_default else None)
+        self.engine = engine = engine or reuse.ReusableEngine(load_config(self._lines), _World(self), self._seed)
+        self._world = cast("_World", engine.world)
+        self._world.engine = engine
+        self._own()
+        self._timeouts = RealTimeouts(engine)
+        self._expired_at = self._passed_at = self.clock.milliseconds
+        engine.begin(self._passed_at)
+        if engine.config.cluster_enabled and engine.cluster is None:
+            LoneCluster(engine, self.clock, self._seed)
+
+    def _own(self) -> None:
+        """Keep the engine until this host is garbage collected."""
+        self._world.attach(self)
+        reusable = self.engine if self._is_default else None
+        self._ownership = weakref.finalize(self, reuse.retire, id(self), reusable, self.process)
+        self._ownership.atexit = False
+
+    def _check_ownership(self) -> None:
+        """The ``__del__`` of an object that is collected along with this host may still send commands."""
+        if not self._ownership.alive:
+            if self._is_default and not reuse.reclaim(id(self), self.engine):
+                raise ConnectionResetError(errno.ECONNRESET, "the engine has been garbage collected")
+            self._own()
 
     def reset(self) -> None:
-        """As if it were new: no clients, no keys, no scripts, the options of the start. What has been done to more than
-        keys costs a new engine."""
+        """As if it were new: no clients, no keys, no scripts, the options of the start."""
         with self.lock:
+            self._check_ownership()
             self.set_reachable(False)
             self.reachable = True
-            self._expired_at = self._passed_at = 0
             self.log.clear()
-            if _changed_beyond_keys(self.engine):
-                self._begin()
-                return
-            engine = self.engine
-            engine.begin(self.clock.milliseconds)
-            engine.databases.empty()
-            engine.scripts.flush_scripts()
-            engine.reset_stats()
-            engine.rng.seed(self._seed)
+            self._ownership.detach()
+            self._adopt(self.engine if reuse.wipe(self.engine) else None)
 
     # ---- clients
 
@@ -139,6 +149,7 @@ class EngineHost:
         with self.lock:
             if not self.reachable:
                 raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused (the engine's connected is False)")
+            self._check_ownership()
             self.engine.begin(self.clock.milliseconds)
             number = self.engine.next_session
             session = self.engine.open(address=f"127.0.0.1:{number}", local_address="127.0.0.1:0")
@@ -150,7 +161,9 @@ class EngineHost:
         if self.forked or client.ended:
             return
         with self.lock:
-            if self._running:
+            if not self._ownership.alive:
+                client.ended = True
+            elif self._running:
                 self._leaving.append(client)
             else:
                 self._run(self.drop, client)
@@ -170,10 +183,12 @@ class EngineHost:
             if client.ended:
                 raise BrokenPipeError(errno.EPIPE, "the connection has been closed by the engine")
             self._run(self._execute, client, data)
-            self.keep_time_for(client)
+            if client.polls:
+                self.keep_time_for(client)
 
     def _run(self, work: Callable[..., None], *arguments: object) -> None:
         """Enter the engine and hand out the replies. The caller holds the lock."""
+        self._check_ownership()
         outer, self._running = self._running, True
         try:
             work(*arguments)
@@ -214,7 +229,8 @@ class EngineHost:
             client = self.clients.get(session)
             if client is None:
                 continue
-            self._timeouts.track(session)
+            if session.blocked is not None or not engine.calm:
+                self._timeouts.track(session)
             if session.out:
                 client.unread.append(b"".join(session.out))
                 session.out.clear()
@@ -240,12 +256,14 @@ class EngineHost:
         """See what time has brought."""
         with self.lock:
             self._run(self._pass_time)
+            if not self.clock.manual:
+                self._run(self._timeouts.expire)
 
     def _pass_time(self) -> None:
         engine, now = self.engine, self.clock.milliseconds
-        deadline = engine.deadline
-        if deadline is None and now == engine.now == self._passed_at:
+        if now == self._passed_at == engine.now and engine.memory.accounting is None and engine.calm:
             return
+        deadline = engine.deadline
         if deadline is not None and now >= deadline:
             engine.tick(now)
         self._passed_at = now
@@ -254,8 +272,6 @@ class EngineHost:
             engine.expiring.step(now, CATCH_UP_SECONDS if elapsed >= CATCH_UP_SECONDS else EXPIRE_SECONDS)
             self._expired_at = now
         engine.begin(now)
-        if not self.clock.manual:
-            self._timeouts.expire()
 
     def keep_time_for(self, client: Client) -> None:
         """Start the timer thread if a client needs it. The caller holds the lock."""
@@ -287,36 +303,6 @@ def _never() -> bool:
     return False
 
 
-#: Groups of commands that leave nothing behind in an engine but keys, and what ends with its client.
-_GROUPS_OF_KEYS: Final = frozenset({
-    "bitmap", "connection", "generic", "geo", "hash", "hyperloglog", "list", "pubsub", "set", "sorted-set", "stream",
-    "string", "transactions",
-})  # fmt: skip
-#: Those of other groups that don't either, or only what is flushed with the keys.
-_HARMLESS: Final = frozenset({
-    "command", "config|get", "dbsize", "eval", "eval_ro", "evalsha", "evalsha_ro", "flushall", "flushdb", "info",
-    "lastsave", "script|exists", "script|flush", "script|load", "swapdb", "time",
-})  # fmt: skip
-_SETTINGS: Final = frozenset(
-    command.name
-    for command in TABLE.values()
-    if (command.group not in _GROUPS_OF_KEYS and command.name not in _HARMLESS and command.parent != "command")
-    or command.name == "client|pause"
-)
-
-
-def _changed_beyond_keys(engine: Engine) -> bool:
-    """Whether an engine may hold state that flushing its keys does not remove."""
-    counted = engine.stats.by_command
-    return bool(engine.services) or any(stats.calls and name in _SETTINGS for name, stats in counted.items())
-
-
-class _ShortLivedEngine(Engine):
-    """Tests make many engines and send few commands to each."""
-
-    short_lived = True
-
-
 class _World(NoWorld):
     """What the engine asks of a node, as far as an ordinary process can do it."""
 
@@ -324,8 +310,12 @@ class _World(NoWorld):
 
     def __init__(self, host: EngineHost) -> None:
         super().__init__()
+        self.attach(host)
+
+    def attach(self, host: EngineHost) -> None:
+        """Serve this host, without keeping it alive."""
         self.woken = {}
-        self._host = host
+        self._host: EngineHost = weakref.proxy(host)
         self._started = host.clock.milliseconds
 
     def wake(self, session: Session) -> None:

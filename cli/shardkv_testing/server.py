@@ -273,7 +273,7 @@ class Server(Started):
 
     def wipe(self) -> bool:
         """See ``Started``."""
-        if self.tampered or self.ended:
+        if self.tampered or self.ended or "loadmodule" in self.options:  # a module may keep state beside its keys
             return False
         asked, *_ = self.request.pipeline([
             ("INFO", "commandstats"),
@@ -295,7 +295,7 @@ _CHANGES: Final = (
     "acl|deluser", "acl|load", "acl|setuser", "client|pause", "config|set", "debug", "replicaof", "shutdown", "slaveof",
     "cluster|addslots", "cluster|delslots", "cluster|failover", "cluster|forget", "cluster|meet",
     "cluster|migrateslots", "cluster|replicate", "cluster|reset", "cluster|setslot", "module|load", "module|unload",
-    "ft.config",
+    "ft.",
 )  # fmt: skip
 
 

@@ -8,24 +8,22 @@ import pytest
 from redis import Redis
 from redis.asyncio import Redis as AsyncRedis
 
-DATABASE = 2
-
 
 @pytest.fixture
 def redis_url() -> str:
     """The server of this run."""
-    return f"redis://localhost:6379/{DATABASE}"
+    return "redis://localhost:6379/2"
 
 
 @pytest.fixture(autouse=True)
-def redis() -> Iterator[Redis]:
+def redis(redis_url: str) -> Iterator[Redis]:
     """A client of the emptied server."""
-    with Redis(db=DATABASE) as client:
+    with Redis.from_url(redis_url) as client:
         client.flushall()
         yield client
 
 
 @pytest.fixture
-def aioredis() -> AsyncRedis:
+def aioredis(redis_url: str) -> AsyncRedis:
     """The same for asyncio."""
-    return AsyncRedis(db=DATABASE)
+    return AsyncRedis.from_url(redis_url)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import gc
 from typing import Any
 
 import pytest
+from shardkv_testing import reuse
 
 import shardkv
 
@@ -30,3 +32,72 @@ def test_a_sparse_database_is_walked_and_flushed(prefix: str, count: int) -> Non
     client.flushall()
     assert client.keys() == []
     client.server._host.engine.databases.open(0).check()
+
+
+def observed(client: Any) -> list[Any]:
+    """What a client can learn of its engine, apart from durations and memory."""
+    info = client.info("clients", "persistence", "stats", "replication", "keyspace", "errorstats")
+    client.sadd("set", *range(100))
+    return [
+        {name: value for name, value in info.items() if "cpu" not in name},
+        sorted(client.info("commandstats")),
+        client.client_id(),
+        client.spop("set", 5),
+        client.config_get("*"),
+        client.acl_list(),
+        client.acl_log(),
+        client.pubsub_channels(),
+        client.info("memory")["number_of_cached_scripts"],
+    ]
+
+
+@pytest.mark.parametrize(
+    ("requests", "reusable"),
+    [
+        ("SET a 1 EX 100; SELECT 3; SADD b 1 2 3; SPOP b; SWAPDB 0 3; NOSUCH; GET c", True),
+        ("CLIENT TRACKING ON; GET a; WATCH a; MULTI; SET a 1", True),
+        ("CLIENT TRACKING ON BCAST; SET a 1; FLUSHALL; SUBSCRIBE news", True),
+        ("EVAL return(1) 0", True),
+        ("BLPOP jobs 0", True),
+        ("AUTH nobody wrong", False),
+        ("CONFIG SET maxmemory 50mb; CONFIG RESETSTAT", False),
+        ("ACL SETUSER ada on", False),
+    ],
+)
+def test_an_engine_is_reused_only_as_good_as_new(requests: str, reusable: bool) -> None:
+    gc.collect()
+    reuse._retired.clear()
+    reuse._spare.clear()
+    new, used = shardkv.client(), shardkv.client()
+    engine = used.server._host.engine
+    connection = used.connection_pool.get_connection()
+    for request in requests.split("; "):
+        connection.send_command(*request.split())
+    engine.slow_log.reset()  # on a busy machine any command may be slow
+    del used
+    gc.collect()
+    assert not reuse._retired, "a connection still uses it"
+    del connection
+    gc.collect()
+    following = shardkv.client()
+    assert (following.server._host.engine is engine) == reusable
+    assert observed(following) == observed(new)
+
+
+@pytest.mark.parametrize("options", [{}, {"maxmemory": "50mb"}])
+def test_a_finalizer_still_finds_its_data(options: dict[str, Any]) -> None:
+    found = []
+
+    class Owner:
+        def __init__(self) -> None:
+            self.cycle, self.client = self, shardkv.InProcess(**options).client()
+            self.client.set("a", 1)
+
+        def __del__(self) -> None:
+            self.client.time()
+            found.append(self.client.incr("a"))
+
+    Owner()
+    gc.collect()
+    assert found == [2]
+    assert shardkv.client().get("a") is None

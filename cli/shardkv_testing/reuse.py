@@ -1,0 +1,95 @@
+"""Makes a used engine as good as new, which costs a tenth of creating one."""
+
+from __future__ import annotations
+
+import os
+from collections import deque
+from contextlib import suppress
+from random import Random
+from typing import Final
+
+from shardkv.commands.context.world import World
+from shardkv.commands.declaration.spec import TABLE
+from shardkv.config import Config
+from shardkv.engine.engine import Engine
+from shardkv.persist.snapshots import SnapshotState
+
+from .clock import monotonic
+
+#: Groups of commands that leave nothing behind in an engine but keys, and what ends with its client.
+_GROUPS_OF_KEYS: Final = frozenset({
+    "array", "bitmap", "connection", "generic", "geo", "hash", "hyperloglog", "list", "pubsub", "set", "sorted-set",
+    "stream", "string", "transactions",
+})  # fmt: skip
+#: Those of other groups that don't either, or only what is flushed with the keys.
+_HARMLESS: Final = frozenset({
+    "command", "config|get", "dbsize", "eval", "eval_ro", "evalsha", "evalsha_ro", "flushall", "flushdb", "info",
+    "lastsave", "script|exists", "script|flush", "script|load", "swapdb", "time",
+})  # fmt: skip
+#: After any other command, including all of modules, an engine is replaced.
+_REUSABLE_AFTER: Final = frozenset(
+    command.name
+    for command in TABLE.values()
+    if command.group in _GROUPS_OF_KEYS or command.name in _HARMLESS or command.parent == "command"
+) - {"client|pause"}
+
+
+class ReusableEngine(Engine):
+    """Tests make many engines and send few commands to each."""
+
+    short_lived = True
+
+    def __init__(self, config: Config, world: World, seed: int) -> None:
+        super().__init__(config, world, Random(seed), monotonic)
+        self.first_rng_state = self.rng.getstate()
+
+
+#: Engines with default options whose owners were garbage collected: as they were left, and wiped.
+_retired: Final[dict[tuple[int, ReusableEngine], bool]] = {}
+_spare: Final[deque[ReusableEngine]] = deque(maxlen=64)
+
+
+def wipe(engine: ReusableEngine) -> bool:
+    """Remove clients, keys, scripts and counters. False, with nothing done, if the engine may hold more than those."""
+    called = {name for name, stats in engine.stats.by_command.items() if stats.calls}
+    logged = engine.access.log or any(engine.command_logs.values()) or engine.config.latency_monitor_threshold
+    if logged or engine.services or not called <= _REUSABLE_AFTER:
+        return False
+    for session in list(engine.sessions.values()):
+        engine.leave(session)
+    engine.next_session = 1
+    engine.databases.empty()
+    engine.databases.free(lambda: False)
+    for database in engine.databases.opened:
+        database.dirty = 0
+        engine.expiring.opened(database)
+    engine.snapshots = SnapshotState()
+    if engine.scripts.cache:
+        engine.scripts.flush_scripts()
+    engine.reset_stats()
+    engine.rng.setstate(engine.first_rng_state)
+    return True
+
+
+def retire(owner: int, engine: ReusableEngine | None, process: int) -> None:
+    """Called when the owner with this ``id`` is collected."""
+    if engine is not None and process == os.getpid():  # a fork may have copied it in the middle of a command
+        _retired[owner, engine] = True
+
+
+def reclaim(owner: int, engine: ReusableEngine) -> bool:
+    """Undo ``retire``; False if the engine has been wiped since."""
+    return _retired.pop((owner, engine), False)
+
+
+def take() -> ReusableEngine | None:
+    """A wiped engine, if there is one."""
+    with suppress(KeyError):  # another thread was faster
+        while _retired:
+            (_, engine), _ = _retired.popitem()
+            if wipe(engine):
+                _spare.append(engine)
+    try:
+        return _spare.pop()
+    except IndexError:
+        return None
