@@ -60,6 +60,16 @@ class Keyspace:
         database = self._host.databases[db]
         return database is None or not (database.hidden or database.expiring)
 
+    def expiry(self, db: int, key: bytes) -> int | None:
+        """When a key expires, in Unix milliseconds, or None."""
+        database = self._host.databases[db]
+        return database.expiry(key) if database is not None and database.expiring else None
+
+    def hides_slots(self, db: int) -> bool:
+        """Whether some stored keys may be in slots of another shard."""
+        database = self._host.databases[db]
+        return database is not None and bool(database.hidden)
+
     def size(self, db: int) -> int:
         """The number of stored keys."""
         database = self._host.databases[db]

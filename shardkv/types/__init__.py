@@ -6,4 +6,5 @@ BUILT_IN: Final[tuple[str, ...]] = (
     "vectors",  # V*
     "json",  # JSON.*
     "timeseries",  # TS.*
+    "search",  # FT.*
 )

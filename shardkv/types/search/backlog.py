@@ -70,6 +70,7 @@ class Backlog:
     def close(self) -> None:
         """Forget all work."""
         self._scan = self._update = None
+        self._prefixes = ()
         self._written.clear()
         self._queue.clear()
 

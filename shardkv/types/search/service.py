@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
+from shardkv.acl.selector import READ, WRITE, Selector
 from shardkv.module import Context, Keyspace, Reader, ReplyError, Service, Writer
+from shardkv.values.globs import glob
 
 from .arguments import shown
 
@@ -131,10 +133,25 @@ class Indexes(Service, name="ft_index0", version=23):
         }
 
 
+def _covers(selector: Selector, prefix: bytes, need: int) -> bool:
+    """Whether a key pattern matches the prefix and ends in a star, so that it matches whatever follows."""
+    return selector.all_keys or any(
+        granted & need == need and (pattern == b"*" or (_ends_in_star(pattern) and glob(pattern)(prefix)))
+        for pattern, granted in selector.keys.items()
+    )
+
+
+def _ends_in_star(pattern: bytes) -> bool:
+    plain = pattern.replace(b"\\\\", b"_").replace(b"\\*", b"_").replace(b"\\]", b"_").replace(b"\\[", b"_")
+    return plain.endswith(b"*") and plain.rfind(b"[") <= plain.rfind(b"]")
+
+
 def check_rights(ctx: Context, schema: Schema, *, write: bool = False) -> None:
     """Refuse a user who may not read, or write, every key that the index can contain."""
-    if not all(ctx.may_use_prefix(prefix, write=write) for prefix in schema.prefixes):
-        raise ReplyError("NOPERM User does not have the required permissions to query the index")
+    user, scope, need = ctx.session.user, ctx.session.key_scope, READ | WRITE if write else READ
+    for selectors in filter(None, (user and not user.unrestricted and user.selectors, scope and [scope])):
+        if not all(any(_covers(each, prefix, need) for each in selectors) for prefix in schema.prefixes):
+            raise ReplyError("NOPERM User does not have the required permissions to query the index")
 
 
 def open_index(ctx: Context, name: bytes, missing: str = "") -> Index:
