@@ -40,7 +40,15 @@ from .process.pinned_files import pin_installation
 from .process.process_title import ProcessTitle
 from .process.service_jobs import ServiceJobs
 from .process.supervision import Supervisor
-from .process.timers import expire_keys, free_values, rest_values, sample, sweep_clients, watch_memory
+from .process.timers import (
+    expire_keys,
+    free_values,
+    rest_values,
+    sample,
+    slow_down_when_idle,
+    sweep_clients,
+    watch_memory,
+)
 from .process.watchdog import Watchdog
 from .replication.manager import ReplicationManager
 from .world import NodeWorld
@@ -292,7 +300,7 @@ class Node:
         if self.engine.lane is None and not os.environ.get("SHARDKV_PURE"):
             self.log(
                 "warning",
-                "WARNING The data plane is not compiled, so this node is several times slower. Install a C compiler "
+                "WARNING The data plane is not compiled, so this node is slower. Install a C compiler "
                 "and Python's headers, then install shardkv again; with SHARDKV_COMPILED=1 pip reports what fails.",
             )
         mode = "cluster" if config.cluster_enabled else "standalone"
@@ -352,6 +360,7 @@ class Node:
         nursery.start_soon(expire_keys, self.engine, self.reactor)
         nursery.start_soon(free_values, self.engine)
         nursery.start_soon(rest_values, self.engine)
+        nursery.start_soon(slow_down_when_idle, self.engine)
         nursery.start_soon(self._service_jobs.run, self.reactor)
         nursery.start_soon(self.snapshots.run)
         nursery.start_soon(self.append_only.run)

@@ -24,6 +24,7 @@ from . import (
     memory,
     modules,
     replicated,
+    rest,
     scripts,
     snapshots,
     stalls,
@@ -130,6 +131,12 @@ def _clustered(chosen: argparse.Namespace) -> list[str]:
     return clustered.missed([*pairs, whole], waited)
 
 
+def _rest(chosen: argparse.Namespace) -> list[str]:
+    shares = rest.compare(15 if chosen.quick else 60)
+    print(f"\n{rest.as_table(shares)}")
+    return rest.missed(shares)
+
+
 def _vectors(chosen: argparse.Namespace) -> list[str]:
     rows = vectors.compare(vectors.ELEMENTS // (10 if chosen.quick else 1), _tell)
     print(f"\n{vectors.as_table(rows)}")
@@ -173,6 +180,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "eviction": ("hit rates, memory at its limit, and what a limit costs SET", _eviction),
     "costs": ("time an operation as the data grows to a million", _costs),
     "stalls": ("how long others wait while very much is deleted or expires", _stalls),
+    "rest": ("CPU time of a node and of a cluster that no client uses", _rest),
     "vectors": ("vector sets: CPU time of VADD and VSIM, and how many of the nearest are found", _vectors),
     "modules": ("the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory", _modules),
     "fixtures": ("how long tests wait for a client, a node and a cluster; CPU beside fakeredis", _fixtures),

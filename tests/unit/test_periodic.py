@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 import trio
-from shardkv_node.process.periodic import poll, repeat
+from shardkv_node.process.periodic import poll, repeat, set_shortest_interval
 from trio.testing import MockClock
 
 
@@ -36,3 +36,18 @@ def test_polling_ends_with_the_condition_or_its_error() -> None:
         assert trio.current_time() == 5
 
     trio.run(main, clock=MockClock(autojump_threshold=0))
+
+
+def test_slowed_jobs_return_to_their_interval_at_once() -> None:
+    calls: list[float] = []
+
+    async def main() -> None:
+        set_shortest_interval(0.5)
+        with trio.move_on_after(1.35):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(repeat, 0.1, lambda: calls.append(trio.current_time()))
+                await trio.sleep(1.15)
+                set_shortest_interval(0)
+
+    trio.run(main, clock=MockClock(autojump_threshold=0))
+    assert calls == pytest.approx([0.5, 1.0, 1.2, 1.3])

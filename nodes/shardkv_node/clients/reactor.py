@@ -21,6 +21,7 @@ from shardkv.errors import ReplyError
 from shardkv.resp.encoder import encode
 
 from ..process.clock import stopwatch, unix_ms
+from ..process.periodic import set_shortest_interval
 from .accepting import Reception
 from .connection import SEND, SEND_LEAST, Connection
 from .fast_rounds import make_rounds
@@ -161,6 +162,8 @@ class Reactor:
             else:
                 with trio.move_on_after(max(0.0, (deadline - unix_ms()) / 1000)):
                     await trio.lowlevel.wait_readable(self._poller.fileno())
+            if not busy:
+                set_shortest_interval(0.0)
             self._wait_for(0.0 if self._hurries or self.delay else WAIT_SECONDS)
             if self.delay:
                 await trio.sleep(self.delay)

@@ -25,8 +25,9 @@ class _Job:
     due: float = 0.0
     error: Exception | None = None
 
-    def schedule(self, now: float) -> None:
-        self.due = ((now + 2 * _TOLERANCE) // self.interval + 1) * self.interval
+    def schedule(self, now: float, shortest: float) -> None:
+        interval = max(self.interval, shortest)
+        self.due = ((now + 2 * _TOLERANCE) // interval + 1) * interval
 
     def finishes(self) -> bool:
         try:
@@ -42,13 +43,23 @@ class _Scheduler:
     def __init__(self) -> None:
         self._jobs: dict[Task, _Job] = {}
         self._sleep = trio.CancelScope()
+        self._shortest = 0.0
         trio.lowlevel.spawn_system_task(self._run)
+
+    def set_shortest(self, seconds: float) -> None:
+        sooner, self._shortest = seconds < self._shortest, seconds
+        if sooner:
+            for job in self._jobs.values():
+                self._schedule(job)
+
+    def _schedule(self, job: _Job) -> None:
+        job.schedule(trio.current_time(), self._shortest)
+        self._sleep.deadline = min(self._sleep.deadline, job.due)
 
     async def wait_for(self, job: _Job) -> None:
         task = trio.lowlevel.current_task()
-        job.schedule(trio.current_time())
         self._jobs[task] = job
-        self._sleep.deadline = min(self._sleep.deadline, job.due)
+        self._schedule(job)
 
         def abort(_: object) -> Abort:
             del self._jobs[task]
@@ -64,7 +75,7 @@ class _Scheduler:
             now = trio.current_time()
             for task, job in list(jobs.items()):
                 if job.due <= now + _TOLERANCE and task in jobs:  # a job may cancel tasks
-                    job.schedule(now)
+                    job.schedule(now, self._shortest)
                     if job.finishes() and jobs.pop(task, None):
                         trio.lowlevel.reschedule(task)
 
@@ -72,12 +83,22 @@ class _Scheduler:
 _scheduler: Final = RunVar[_Scheduler]("periodic")
 
 
+def _current() -> _Scheduler:
+    scheduler = _scheduler.get(None)
+    if scheduler is None:
+        _scheduler.set(scheduler := _Scheduler())
+    return scheduler
+
+
+def set_shortest_interval(seconds: float) -> None:
+    """Call no job more often than this; 0 restores their own intervals at once."""
+    _current().set_shortest(seconds)
+
+
 async def poll(seconds: float, condition: Callable[[], object]) -> None:
     """Call ``condition`` at each multiple of ``seconds`` until it is true. Raises what it raises."""
-    if _scheduler.get(None) is None:
-        _scheduler.set(_Scheduler())
     job = _Job(condition, seconds)
-    await _scheduler.get().wait_for(job)
+    await _current().wait_for(job)
     if job.error is not None:
         raise job.error
 

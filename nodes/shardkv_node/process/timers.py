@@ -12,7 +12,7 @@ from shardkv.engine.memory.packing import IdlePacking, NewCollections
 
 from ..clients.reactor import Reactor
 from . import clock
-from .periodic import poll, repeat
+from .periodic import poll, repeat, set_shortest_interval
 
 #: What is done ten times a second.
 BEAT_SECONDS: Final = 0.1
@@ -114,3 +114,32 @@ async def watch_memory(engine: Engine, reactor: Reactor) -> None:
 async def sample(engine: Engine) -> None:
     """The rates of INFO stats."""
     await repeat(BEAT_SECONDS, lambda: engine.stats.sample(clock.stopwatch()))
+
+
+#: After this many seconds without a command, periodic jobs run only every IDLE_BEAT_SECONDS.
+IDLE_AFTER_SECONDS: Final = 2.0
+IDLE_BEAT_SECONDS: Final = 0.5
+
+
+def _needs_punctuality(engine: Engine) -> bool:
+    """Whether something may become due without a client's request: an expiry, a timeout, a message to another node."""
+    return bool(
+        engine.cluster is not None
+        or engine.following
+        or engine.replication.primary.replicas
+        or engine.config.timeout
+        or any(database.expiring or database.hash_times for database in engine.databases.opened)
+    )
+
+
+async def slow_down_when_idle(engine: Engine) -> None:
+    """Wake up less often while nothing happens. The reactor ends that with the next request."""
+    seen = -1
+
+    def check() -> None:
+        nonlocal seen
+        idle = engine.stats.commands == seen and not _needs_punctuality(engine)
+        set_shortest_interval(IDLE_BEAT_SECONDS if idle else 0.0)
+        seen = engine.stats.commands
+
+    await repeat(IDLE_AFTER_SECONDS, check)
