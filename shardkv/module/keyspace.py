@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Iterator
+from functools import lru_cache
 from typing import Any, Final, TypeVar, cast
 
+from ..cluster.nodes import ALL_SLOTS, ranges_of
 from ..commands.context.host import Host
 from ..config.schema import Table
 from ..keyspace.slots import key_slot
@@ -53,12 +55,19 @@ class Keyspace:
     def visible(self, db: int, key: bytes) -> bool:
         """Whether clients can see a stored key: it has not expired, and its slot is not another shard's."""
         database, slot = self._host.databases[db], key_slot(key)
-        return database is not None and slot not in database.hidden and not database.expired(key, slot)
+        if database is None or slot in database.hidden or database.expired(key, slot):
+            return False
+        cluster = self._host.cluster
+        if cluster is None:
+            return True
+        # The keys of a slot that has moved stay until its new owner is known to have them.
+        view = cluster.view
+        return view.owners[slot] == (view.me.primary or view.myself) or slot in view.importing
 
     def all_visible(self, db: int) -> bool:
         """Whether ``visible`` is certain to hold for every stored key."""
         database = self._host.databases[db]
-        return database is None or not (database.hidden or database.expiring)
+        return database is None or not (database.expiring or self.hides_slots(db))
 
     def expiry(self, db: int, key: bytes) -> int | None:
         """When a key expires, in Unix milliseconds, or None."""
@@ -67,8 +76,12 @@ class Keyspace:
 
     def hides_slots(self, db: int) -> bool:
         """Whether some stored keys may be in slots of another shard."""
-        database = self._host.databases[db]
-        return database is not None and bool(database.hidden)
+        database, cluster = self._host.databases[db], self._host.cluster
+        if database is None or cluster is None:
+            return False
+        view = cluster.view
+        foreign = _foreign_ranges(view.nodes.get(view.me.primary or view.myself, view.me).slots)
+        return bool(database.hidden) or any(database.occupied.find(1, *span) >= 0 for span in foreign)
 
     def size(self, db: int) -> int:
         """The number of stored keys."""
@@ -120,3 +133,9 @@ class Keyspace:
     def log(self, level: str, text: str) -> None:
         """Write a line to the log; ``level`` is debug, verbose, notice or warning."""
         self._host.world.log(level, text)
+
+
+@lru_cache(maxsize=4)
+def _foreign_ranges(own: int) -> list[tuple[int, int]]:
+    """The start and the end of each range of slots that are not in the bitmap."""
+    return [(first, last + 1) for first, last in ranges_of(ALL_SLOTS & ~own)]
