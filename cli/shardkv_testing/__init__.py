@@ -6,6 +6,7 @@ All of it is reached as ``shardkv.Server``, ``shardkv.Cluster``, ``shardkv.clien
 
 from __future__ import annotations
 
+import gc
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
@@ -53,6 +54,8 @@ def __getattr__(name: str) -> Any:
     module = _MODULES.get(name)
     if module is None:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    collecting = gc.isenabled()
+    gc.disable()  # importing the engine makes no garbage, and collections would take a tenth of the time
     try:
         return getattr(import_module(f".{module}", __name__), name)
     except ModuleNotFoundError as missing:
@@ -61,3 +64,6 @@ def __getattr__(name: str) -> Any:
         raise ModuleNotFoundError(
             f"shardkv.{name} gives clients of redis-py: pip install redis", name="redis"
         ) from None
+    finally:
+        if collecting:
+            gc.enable()

@@ -13,7 +13,9 @@ def node_options(options: Mapping[str, object]) -> dict[str, object]:
         given = named.pop(spelling, None) or ()
         modules += given if isinstance(given, Iterable) and not isinstance(given, str) else [given]
     if modules:
-        named["loadmodule"] = list(dict.fromkeys(modules))
+        from shardkv.engine.modules.resolver import anchored  # imports most of the engine
+
+        named["loadmodule"] = list(dict.fromkeys(anchored(str(name)) for name in modules))
     return named
 
 

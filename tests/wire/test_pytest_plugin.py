@@ -159,3 +159,43 @@ def test_it(shardkv):
 """
     said = run(tmp_path, tests)
     assert "1 passed" in said, said
+
+
+def test_modules_are_found_where_the_test_finds_them(tmp_path: Path) -> None:
+    (tmp_path / "late").mkdir()
+    for path in (tmp_path / "one.py", tmp_path / "two.py", tmp_path / "late" / "three.py"):
+        path.write_text(f'''
+from shardkv.module import Context, Module
+module = Module("{path.stem}", version="1.0.0")
+
+@module.command("{path.stem.upper()}")
+def answer(ctx: Context) -> int:
+    """Returns 1."""
+    return 1
+''')
+    tests = """
+import asyncio, pytest, redis
+from shardkv import Cluster, InProcess, Server, async_client, client
+
+@pytest.mark.shardkv(loadmodule="two")
+def test_a_mark_adds_to_the_ini_file(shardkv, shardkv_server):
+    for each in (shardkv, shardkv_server.client()):
+        assert each.execute_command("ONE") == each.execute_command("TWO") == 1
+
+@pytest.mark.parametrize("given", [{"modules": "three"}, {"loadmodule": ["one", "three"]}])
+def test_a_path_that_is_added_late(monkeypatch, given):
+    monkeypatch.syspath_prepend("late")
+    assert client(**given).execute_command("THREE") == InProcess(**given).client().execute_command("THREE") == 1
+    assert asyncio.run(async_client(**given).execute_command("THREE")) == 1
+    with Cluster(1, 0, **given) as cluster:
+        assert cluster.nodes[0].request("THREE") == 1
+    with pytest.raises(redis.ResponseError, match="unknown command"):
+        client().execute_command("THREE")
+
+def test_a_file_in_the_current_folder(monkeypatch):
+    monkeypatch.chdir("late")
+    with Server(modules="three.py") as server:
+        assert server.request("THREE") == 1
+"""
+    said = run(tmp_path, tests, ini="shardkv_options = loadmodule=one\n")
+    assert "4 passed" in said, said
