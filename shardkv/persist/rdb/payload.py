@@ -35,7 +35,8 @@ def dump_packed(value: Any, packing: Packing, key: bytes = b"", *, whole: bool =
         return body + _CRC.pack(crc64(body))
     out = [b""]
     out[0] = bytes((encode_value(value, out, packing, key, whole),))
-    return sealed(b"".join(out), version_of(value, valkey=packing.valkey))
+    version = version_of(value, valkey=packing.valkey)
+    return sealed(b"".join(out), max(version, getattr(value, "dump_version", 0)))  # a module type may ask for more
 
 
 def sealed(body: bytes, version: int = opcodes.VERSION_WRITTEN) -> bytes:

@@ -1,0 +1,233 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""Paths of the lane for the frequent commands of the probabilistic types.
+
+They handle existing keys that need not grow. Everything else is left to the plain command, with nothing changed.
+"""
+
+from cpython.array cimport array
+from cpython.bytes cimport PyBytes_FromStringAndSize
+from cpython.object cimport PyObject
+from libc.stdint cimport INT64_MAX, UINT32_MAX, uint64_t
+
+from ...engine.lane.borrowed cimport type_of
+from ...engine.lane.core cimport Lane
+from ...engine.lane.doubles cimport parse_double, say_double
+from ...engine.lane.keyspace cimport used
+from ...engine.lane.output cimport DONE, LEFT, say, say_bulk, say_integer, say_nil, say_number
+from ...engine.lane.requests cimport Request, integer
+
+from . import kernels
+from .bf.value import BloomFilter
+from .cms.value import CountMinSketch
+from .cuckoo.value import CuckooFilter
+from .tdigest.value import TDigest
+from .topk.value import TopK
+
+cdef object BLOOM = BloomFilter, CUCKOO = CuckooFilter, CMS = CountMinSketch, TOPK = TopK, TDIGEST = TDigest
+cdef object bloom_add = kernels.bloom_add, bloom_contains = kernels.bloom_contains
+cdef object cuckoo_insert = kernels.cuckoo_insert, cuckoo_count = kernels.cuckoo_count
+cdef object cms_add = kernels.cms_add, topk_add = kernels.topk_add, tdigest_value = kernels.tdigest_value
+
+cdef enum:
+    WORDS_MOST = 1024  #: of a request; longer ones go to the plain command, which is timed for the slow log
+
+
+cdef inline bint holds(Request *request, object kind) noexcept:
+    return request.value != NULL and type_of(request.value) == <PyObject *>kind and request.count <= WORDS_MOST
+
+
+cdef inline bytes item_at(Request *request, int index):
+    return PyBytes_FromStringAndSize(request.word[index].text, request.word[index].size)
+
+
+cdef inline int say_boolean(Lane lane, bint true) except -1:
+    if not lane.resp3:
+        return say_integer(lane, true)
+    return say(lane, b"#t\r\n", 4) if true else say(lane, b"#f\r\n", 4)
+
+
+cdef inline int was_read(Lane lane, Request *request) except -1:
+    lane.hits += 1
+    used(lane, request)
+    return DONE
+
+
+cdef inline int was_written(Lane lane, Request *request) except -1:
+    lane.changed(request, 1)
+    return DONE
+
+
+cdef bint parse_doubles(Request *request, double *numbers) noexcept:
+    cdef int i
+    for i in range(2, request.count):
+        if not parse_double(&request.word[i], &numbers[i - 2]):
+            return False
+    return True
+
+
+cdef int bf_add(Lane lane, Request *request) except -1:
+    if not holds(request, BLOOM):
+        return LEFT
+    added = bloom_add((<object>request.value).layers, item_at(request, 2))
+    if added is None:
+        return LEFT
+    say_boolean(lane, added)
+    return was_written(lane, request)
+
+
+cdef int bf_madd(Lane lane, Request *request) except -1:
+    cdef int i
+    if not holds(request, BLOOM):
+        return LEFT
+    layers = (<object>request.value).layers
+    last = layers[len(layers) - 1]
+    if <long long>last.capacity - <long long>last.items < request.count - 2:
+        return LEFT
+    say_number(lane, c"*", request.count - 2)
+    for i in range(2, request.count):
+        say_boolean(lane, bloom_add(layers, item_at(request, i)))
+    return was_written(lane, request)
+
+
+cdef int bf_exists(Lane lane, Request *request) except -1:
+    cdef int i
+    if not holds(request, BLOOM):
+        return LEFT
+    layers = (<object>request.value).layers
+    for i in range(2, request.count):
+        say_boolean(lane, bloom_contains(layers, item_at(request, i)))
+    return was_read(lane, request)
+
+
+cdef int bf_mexists(Lane lane, Request *request) except -1:
+    if not holds(request, BLOOM):
+        return LEFT
+    say_number(lane, c"*", request.count - 2)
+    return bf_exists(lane, request)
+
+
+cdef int cf_add(Lane lane, Request *request) except -1:
+    if not holds(request, CUCKOO):
+        return LEFT
+    cuckoo = <object>request.value
+    if len(cuckoo.tables) >= lane.engine.config.cf_max_expansions:
+        return LEFT
+    if not cuckoo_insert(cuckoo.tables, cuckoo.bucket_size, cuckoo.iterations, item_at(request, 2)):
+        return LEFT
+    cuckoo.items += 1
+    say_boolean(lane, True)
+    return was_written(lane, request)
+
+
+cdef int cf_exists(Lane lane, Request *request) except -1:
+    if not holds(request, CUCKOO):
+        return LEFT
+    cuckoo = <object>request.value
+    say_boolean(lane, cuckoo_count(cuckoo.tables, cuckoo.bucket_size, item_at(request, 2)))
+    return was_read(lane, request)
+
+
+cdef int cms_incrby(Lane lane, Request *request) except -1:
+    cdef long long[WORDS_MOST] increments
+    cdef uint64_t added = 0
+    cdef int i
+    if not holds(request, CMS) or request.count & 1:
+        return LEFT
+    sketch = <object>request.value
+    counters, width = sketch.counters, sketch.width
+    for i in range(2, request.count, 2):
+        if not integer(&request.word[i + 1], &increments[i]) or increments[i] < 0:
+            return LEFT
+        added += increments[i]
+        if added + <uint64_t>cms_add(counters, width, item_at(request, i), 0) >= UINT32_MAX:
+            return LEFT  # it may overflow, and a path never replies with an error
+    say_number(lane, c"*", request.count // 2 - 1)
+    for i in range(2, request.count, 2):
+        say_integer(lane, cms_add(counters, width, item_at(request, i), increments[i]))
+    sketch.total = <uint64_t>sketch.total + added
+    return was_written(lane, request)
+
+
+cdef int cms_query(Lane lane, Request *request) except -1:
+    cdef int i
+    if not holds(request, CMS):
+        return LEFT
+    sketch = <object>request.value
+    say_number(lane, c"*", request.count - 2)
+    for i in range(2, request.count):
+        say_integer(lane, cms_add(sketch.counters, sketch.width, item_at(request, i), 0))
+    return was_read(lane, request)
+
+
+cdef int topk_add_items(Lane lane, Request *request) except -1:
+    cdef bytes expelled
+    cdef int i
+    if not holds(request, TOPK):
+        return LEFT
+    say_number(lane, c"*", request.count - 2)
+    for i in range(2, request.count):
+        expelled = topk_add(<object>request.value, item_at(request, i), 1)
+        if expelled is None:
+            say_nil(lane)
+        else:
+            say_bulk(lane, expelled, len(expelled))
+    return was_written(lane, request)
+
+
+cdef int tdigest_add(Lane lane, Request *request) except -1:
+    cdef double[WORDS_MOST] values
+    if not holds(request, TDIGEST) or not parse_doubles(request, values):
+        return LEFT
+    digest = <object>request.value
+    cdef array means = digest.means, weights = digest.weights
+    cdef long long nodes = digest.nodes, weight = digest.weight, count = request.count - 2, i
+    if weight > INT64_MAX - count:
+        return LEFT
+    for i in range(count):
+        if nodes + 1 >= len(means):  # the buffer has to be merged or enlarged
+            digest.nodes, digest.weight = nodes, weight + i
+            digest.add(((values[i], 1.0),))
+            nodes = digest.nodes
+            continue
+        means.data.as_doubles[nodes], weights.data.as_doubles[nodes] = values[i], 1
+        nodes += 1
+        if values[i] < <double>digest.minimum:
+            digest.minimum = values[i]
+        if values[i] > <double>digest.maximum:
+            digest.maximum = values[i]
+    digest.nodes, digest.weight = nodes, weight + count
+    say(lane, b"+OK\r\n", 5)
+    return was_written(lane, request)
+
+
+cdef int tdigest_quantile(Lane lane, Request *request) except -1:
+    cdef double[WORDS_MOST] fractions
+    cdef int i, count = request.count - 2
+    if not holds(request, TDIGEST) or not parse_doubles(request, fractions):
+        return LEFT
+    digest = <object>request.value
+    cdef double weight = <long long>digest.weight
+    for i in range(count):
+        if not weight or not 0 <= fractions[i] <= 1:
+            return LEFT
+    if digest.merged != digest.nodes:
+        digest.compress()
+    say_number(lane, c"*", count)
+    for i in range(count):
+        say_double(lane, tdigest_value(digest.means, digest.weights, digest.nodes, fractions[i] * weight))
+    return was_read(lane, request)
+
+
+def install(Lane lane):
+    """Let the lane answer these commands."""
+    lane.add_path("bf.add", bf_add)
+    lane.add_path("bf.madd", bf_madd)
+    lane.add_path("bf.exists", bf_exists)
+    lane.add_path("bf.mexists", bf_mexists)
+    lane.add_path("cf.add", cf_add)
+    lane.add_path("cf.exists", cf_exists)
+    lane.add_path("cms.incrby", cms_incrby)
+    lane.add_path("cms.query", cms_query)
+    lane.add_path("topk.add", topk_add_items)
+    lane.add_path("tdigest.add", tdigest_add)
+    lane.add_path("tdigest.quantile", tdigest_quantile)
