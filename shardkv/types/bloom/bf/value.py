@@ -118,6 +118,7 @@ class BloomFilter(Sketch, name="MBbloom--", version=4):
         return cls(expansion, options == _SCALING)
 
     def save(self, out: Writer) -> None:
+        """Write the counts and options, then each layer with its bit array."""
         for field in self._fields():
             out.number(field)
         for layer in self.layers:
@@ -132,6 +133,7 @@ class BloomFilter(Sketch, name="MBbloom--", version=4):
 
     @classmethod
     def load(cls, source: Reader, version: int) -> Self:
+        """Read a filter and validate all that the kernels rely on."""
         cls.check_version(version)
         items, count, options, expansion = (source.number() for _ in range(4))
         layers = [_load_layer(source) for _ in range(count)]

@@ -52,12 +52,14 @@ class CountMinSketch(Sketch, name="CMSk-TYPE", version=0):
         return _OBJECT_BYTES + COUNTER_BYTES * len(self.counters)
 
     def save(self, out: Writer) -> None:
+        """Write the dimensions, the total and the counters."""
         for field in (self.width, self.depth, self.total):
             out.number(field)
         out.text(self.counters.tobytes())
 
     @classmethod
     def load(cls, source: Reader, version: int) -> Self:
+        """Read a sketch and validate all that the kernels rely on."""
         cls.check_version(version)
         width, depth, total, data = source.number(), source.number(), source.number(), source.text()
         if not data or len(data) != COUNTER_BYTES * width * depth:

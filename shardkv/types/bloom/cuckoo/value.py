@@ -105,6 +105,7 @@ class CuckooFilter(Sketch, name="MBbloomCF", version=4):
         return cuckoo
 
     def save(self, out: Writer) -> None:
+        """Write the counts and parameters, then each table."""
         for field in (len(self.tables), self.buckets, self.items, self.deletions, *self._settings):
             out.number(field)
         for table in self.tables:
@@ -113,6 +114,7 @@ class CuckooFilter(Sketch, name="MBbloomCF", version=4):
 
     @classmethod
     def load(cls, source: Reader, version: int) -> Self:
+        """Read a filter and validate all that the kernels rely on."""
         cls.check_version(version)
         tables, *fields = (source.number() for _ in range(7))
         cuckoo = cls._from_fields(tables, *fields)

@@ -125,6 +125,7 @@ class TDigest(Sketch, name="TDIS-TYPE", version=0):
         yield b"%d %a %a %a" % (self.compression, float(self.weight), self.minimum, self.maximum)
 
     def save(self, out: Writer) -> None:
+        """Write the counts, then all means, then all weights."""
         self.compress()
         for real in (float(self.compression), self.minimum, self.maximum):
             out.real(real)
@@ -135,6 +136,7 @@ class TDigest(Sketch, name="TDIS-TYPE", version=0):
 
     @classmethod
     def load(cls, source: Reader, version: int) -> Self:
+        """Read a digest and validate all that the kernels rely on."""
         cls.check_version(version)
         compression, minimum, maximum = (source.real() for _ in range(3))
         capacity, merged, unmerged, compressions = (source.number() for _ in range(4))

@@ -64,6 +64,7 @@ class TopK(Sketch, name="TopK-TYPE", version=0):
         return size_of(len(self.items), self.width, self.depth) + self.item_bytes
 
     def save(self, out: Writer) -> None:
+        """Write the parameters, the table, the heap and its items."""
         for field in (len(self.items), self.width, self.depth):
             out.number(field)
         out.real(self.decay)
@@ -80,6 +81,7 @@ class TopK(Sketch, name="TopK-TYPE", version=0):
 
     @classmethod
     def load(cls, source: Reader, version: int) -> Self:
+        """Read a sketch and validate all that the kernels rely on."""
         cls.check_version(version)
         k, width, depth, decay = source.number(), source.number(), source.number(), source.real()
         table, heap = source.text(), source.text()
