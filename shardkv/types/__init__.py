@@ -4,6 +4,7 @@ from typing import Final
 
 BUILT_IN: Final[tuple[str, ...]] = (
     "vectors",  # V*
+    "bloom",  # BF.*, CF.*, CMS.*, TOPK.*, TDIGEST.*
     "json",  # JSON.*
     "timeseries",  # TS.*
     "search",  # FT.*
