@@ -11,6 +11,9 @@ if TYPE_CHECKING:
 
 #: In a database with at most this many keys, queries wait for the scan instead of giving partial results.
 _SMALL_DATABASE: Final = 1000
+#: With this many keys waiting, the background job works this many seconds at a time, which slows the writers down.
+_FAR_BEHIND: Final = 256
+_LONG_SLICE: Final = 0.008
 
 
 class Backlog:
@@ -90,7 +93,11 @@ class Backlog:
             while self._has_work():
                 if not self.paused:
                     self._scan_more()
-                yield from self._drain()
+                paused_at = self.seconds
+                for _ in self._drain():
+                    if len(self._queue) + len(self._written) < _FAR_BEHIND or self.seconds > paused_at + _LONG_SLICE:
+                        yield
+                        paused_at = self.seconds
                 yield
         finally:
             self._running = False

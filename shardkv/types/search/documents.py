@@ -43,6 +43,10 @@ class Source(ABC):
         """The same as ``load`` for FORMAT EXPAND: JSON values as nested replies."""
         return self.load(name)
 
+    def next_expiry(self) -> int | None:
+        """When the first of the fields expires."""
+        return None
+
     def is_null(self, name: bytes) -> bool:
         """Whether ``load`` found a JSON null rather than nothing."""
         return self.values(self.path_of(name))[:1] == [None]
@@ -77,6 +81,9 @@ class HashSource(Source):
         self._hash = value
         self._now = now
         self._fields = value.as_dict() if value.rests else value.fields
+
+    def next_expiry(self) -> int | None:
+        return self._hash.next_expiry
 
     def _expired(self, name: bytes) -> bool:
         return (at := self._hash.expiry(name)) is not None and at < self._now

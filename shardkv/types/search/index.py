@@ -103,6 +103,7 @@ class Index:
         self.missing: dict[bytes, BitMap] = {}
         self.fields: dict[bytes, FieldIndex] = {}
         self.expiries = NumberIndex(Field(b"", b"", "NUMERIC"), False)  #: when the keys expire
+        self._field_expiries = NumberIndex(self.expiries.field, False)
         self.text = TextIndex(schema, self.live)
         self.follow_schema()
 
@@ -155,6 +156,14 @@ class Index:
 
     # ---- writing
 
+    def catch_up(self) -> Iterator[None]:
+        """Take in all earlier writes, and hash fields that have expired but are not deleted yet."""
+        yield from self.backlog.catch_up()
+        if self._field_expiries.records:
+            due = yield from self._field_expiries.between(0, self.keyspace.now - 1)
+            self.backlog.note(self.keys[doc] for doc in due & self.live)
+            yield from self.backlog.catch_up()
+
     def update(self, key: bytes) -> None:
         """Make the index agree with the current value of a key that has one of its prefixes."""
         if key in self.ids:
@@ -194,6 +203,8 @@ class Index:
         self.used_at = self.keyspace.now
         if (expiry := self.keyspace.expiry(0, source.key)) is not None:
             self.expiries.add(doc, [expiry])
+        if (expiry := source.next_expiry()) is not None:
+            self._field_expiries.add(doc, [expiry])
         texts = []
         for field, values, prepared in fields:
             if field.index_missing and not values:
@@ -264,7 +275,7 @@ class Index:
     def _sweep(self) -> Iterator[None]:
         dead, self._dead = self._dead, BitMap()
         yield from self.text.sweep(dead)
-        for each in [self.expiries, *self.fields.values()]:
+        for each in [self.expiries, self._field_expiries, *self.fields.values()]:
             yield from each.sweep(dead)
         for documents in self.missing.values():
             documents -= dead

@@ -96,7 +96,7 @@ def delete(ctx: Context, words: list[bytes]) -> Reply:
 
 def _documents(ctx: Context, words: list[bytes], *, many: bool) -> Steps[Reply]:
     index = open_index(ctx, words[1], "Unknown Index name")
-    yield from index.backlog.catch_up()
+    yield from index.catch_up()
     sources = (
         index.source(name) if name in index.ids and index.keyspace.visible(0, name) else None for name in words[2:]
     )

@@ -125,7 +125,7 @@ class Matches:
 
 def run_query(index: Index, root: Node, options: QueryOptions) -> Steps[Matches]:
     """Find the documents of a query, including all that were written before it."""
-    yield from index.backlog.catch_up()
+    yield from index.catch_up()
     index.dialects.add(options.dialect)
     matches = Matches(index, options)
     if index.backlog.paused:

@@ -24,7 +24,7 @@ _MB: Final = 1 << 20
 
 def index_info(index: Index, all_cursors: int) -> Steps[dict[str, Any]]:
     """This shard's numbers, as plain data."""
-    yield from index.backlog.catch_up()
+    yield from index.catch_up()
     sizes: Counter[str] = Counter()
     for each in index.fields.values():
         sizes[each.field.kind] += each.memory()
@@ -161,7 +161,7 @@ def tag_values(index: Index, name: bytes) -> Steps[list[bytes]]:
     values = index.fields.get(name)
     if not isinstance(values, TagIndex):
         raise ReplyError("Not a tag field" if name in index.schema.fields else "No such field")
-    yield from index.backlog.catch_up()
+    yield from index.catch_up()
     found = []
     for tags in values.tags.starting():
         found += [tag for tag in tags if values.documents(tag).intersect(index.live)]
