@@ -103,4 +103,7 @@ def compare(count: int, repeats: int, tell: Callable[[str], None]) -> list[Row]:
         for server in running:
             tell(f"{type(server).__name__}: {count:,} documents")
             results.append(list(_measure(server, count, repeats)))
-    return [Row(row.name, row.unit, row.most, row.ours, *(each.ours for each in others)) for row, *others in zip(*results, strict=True)]
+    return [
+        Row(row.name, row.unit, row.most, row.ours, *(each.ours for each in others))
+        for row, *others in zip(*results, strict=True)
+    ]
