@@ -1,0 +1,162 @@
+"""FT.AGGREGATE, cursors and FT.HYBRID on more rows than one batch holds, against the same computed in Python."""
+
+from __future__ import annotations
+
+import math
+import runpy
+import shlex
+import statistics
+from collections.abc import Iterator
+from itertools import count
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+from redis import ResponseError
+
+import shardkv
+from shardkv.module import Keyspace
+from tests.types.search.shop import CREATE, NEAR, ORDERED_REQUESTS, ask, fill, items, paged, pairs, rows
+
+ITEMS = items(2300)
+
+
+def filled(size: int) -> Iterator[Any]:
+    with shardkv.InProcess(search_timeout=0).client(
+        decode_responses=True, encoding_errors="replace", protocol=2
+    ) as made:
+        ask(made, CREATE)
+        fill(made, size)
+        yield made
+
+
+@pytest.fixture(scope="module")
+def large() -> Iterator[Any]:
+    yield from filled(len(ITEMS))
+
+
+@pytest.fixture
+def small() -> Iterator[Any]:
+    yield from filled(100)
+
+
+@pytest.mark.parametrize(
+    ("reducer", "model"),
+    [
+        ("SUM 1 @price", sum),
+        ("AVG 1 @price", statistics.mean),
+        ("MIN 1 @price", min),
+        ("MAX 1 @price", max),
+        ("STDDEV 1 @price", statistics.stdev),
+        ("QUANTILE 2 @price 0.5", statistics.median_low),
+        ("COUNT_DISTINCT 1 @price", lambda prices: len(set(prices))),
+        ("FIRST_VALUE 3 @price BY @price", min),
+    ],
+)
+def test_a_reducer_sees_every_value_of_its_group(large: Any, reducer: str, model: Any) -> None:
+    found = rows(large, f"* LOAD 1 @labels APPLY split(@labels) AS label GROUPBY 1 @label REDUCE {reducer} AS r")
+    priced = [item for item in ITEMS if "price" in item]
+    expected = {label: model([item["price"] for item in priced if label in item["labels"]]) for label in "abcd"}
+    assert {row["label"]: float(row["r"]) for row in found} == pytest.approx(expected)
+
+
+@pytest.mark.parametrize(("offset", "limit"), [(0, 5), (900, 50), (1100, 5000)])
+def test_sorting_by_several_keys_puts_missing_values_last(large: Any, offset: int, limit: int) -> None:
+    expected = sorted(ITEMS, key=lambda item: item.get("price", math.inf))
+    expected.sort(key=lambda item: item["city"].lower(), reverse=True)
+    arguments = f"* SORTBY 4 @city DESC @price @id LIMIT {offset} {limit}"
+    found = rows(large, arguments)
+    assert [int(row["id"]) for row in found] == [item["id"] for item in expected[offset : offset + limit]]
+    assert list(paged(large, arguments)) == found
+
+
+def test_withcount_counts_the_rows_that_pass_the_filters(large: Any) -> None:
+    assert ask(large, "FT.AGGREGATE shop * WITHCOUNT FILTER @id%2 LIMIT 1 1") == [1150, ["id", "3"]]
+
+
+def test_a_timeout_cuts_groups_short_but_not_a_cursor(large: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    ticks = count()
+    monkeypatch.setattr(Keyspace, "stopwatch", lambda self: next(ticks) / 1000)  # a millisecond for each look
+    slow = "* TIMEOUT 30" + " FILTER @id>=0" * 20
+    assert rows(large, f"{slow} GROUPBY 0 REDUCE COUNT 0 AS n") == [{"n": "1024"}]
+    assert len(list(paged(large, f"{slow} FILTER @id%2"))) == 1150
+    ask(large, "FT.CONFIG SET ON_TIMEOUT fail")
+    try:
+        with pytest.raises(ResponseError, match="Timeout limit"):
+            rows(large, slow)
+    finally:
+        large.config_set("search-on-timeout", "return")
+
+
+def test_a_cursor_skips_deleted_documents_and_keeps_rewritten_ones(small: Any) -> None:
+    reading = paged(small, "* LOAD 1 @id")
+    next(reading)
+    small.delete("item:80")
+    small.hset("item:90", "price", 1)
+    assert [int(row["id"]) for row in reading] == [number for number in range(1, 100) if number != 80]
+
+
+def test_cursors_are_limited_in_number_and_expire(small: Any) -> None:
+    small.config_set("search-index-cursor-limit", 1)
+    request = "FT.AGGREGATE shop * WITHCURSOR COUNT 1 MAXIDLE 200000"
+    _, cursor = ask(small, request)
+    with pytest.raises(ResponseError, match="INDEX_CURSOR_LIMIT of 1"):
+        ask(small, request)
+    small.clock.advance(seconds=201)
+    with pytest.raises(ResponseError, match="Cursor not found"):
+        ask(small, f"FT.CURSOR READ shop {cursor}")
+    assert ask(small, request)[1]
+
+
+def test_a_cursor_needs_the_rights_to_its_index(small: Any) -> None:
+    _, cursor = ask(small, "FT.AGGREGATE shop * LOAD * WITHCURSOR COUNT 1")
+    ask(small, "FT.CREATE own PREFIX 1 own: SCHEMA t TEXT")
+    ask(small, "ACL SETUSER default resetkeys ~own:*")
+    with pytest.raises(ResponseError, match="permissions"):
+        ask(small, f"FT.CURSOR READ own {cursor}")
+
+
+def test_hybrid_adds_the_reciprocal_ranks_of_both_queries(small: Any) -> None:
+    by_text = ask(small, "FT.SEARCH shop red NOCONTENT LIMIT 0 20")[1:]
+    by_vector = ask(small, f"FT.SEARCH shop '*=>[KNN 10 @v $q AS d]' SORTBY d NOCONTENT {NEAR} DIALECT 2")[1:]
+    rankings = (by_text, by_vector)
+    expected = {key: sum(1 / (61 + keys.index(key)) for keys in rankings if key in keys) for key in by_text + by_vector}
+    reply = pairs(ask(small, f"FT.HYBRID shop SEARCH red VSIM @v $q LIMIT 0 50 {NEAR}"))
+    found = {row["__key"]: float(row["__score"]) for row in map(pairs, reply["results"])}
+    assert found == pytest.approx(expected)
+    assert list(found.values()) == sorted(found.values(), reverse=True)
+    assert reply["total_results"] == len(expected)
+
+
+def test_the_longest_pipeline_runs_and_a_longer_one_is_refused(small: Any) -> None:
+    longest = f"* APPLY {'abs(' * 98}@id{')' * 98} AS a" + " FILTER @a<1" * 127
+    assert rows(small, longest) == [{"id": "0", "a": "0"}]
+    with pytest.raises(ResponseError, match="at most 128 steps"):
+        rows(small, longest + " FILTER 1")
+
+
+@pytest.mark.parametrize("seed", [1])
+def test_damaged_requests_get_a_reply_or_an_error_that_names_the_cause(small: Any, seed: int) -> None:
+    rng, requests = Random(seed), list(map(shlex.split, ORDERED_REQUESTS))
+    spare = [word for words in requests for word in words] + ["", "-1", "nan", str(2**63 - 1), "WITHCURSOR"] * 6
+    errors = []
+    for _ in range(1000):
+        words = list(rng.choice(requests))
+        at, start = rng.randrange(2, len(words) + 1), rng.randrange(len(spare))
+        words[at : at + rng.randrange(3)] = spare[start : start + rng.choice((0, 1, 1, 3, 4))]
+        try:
+            small.execute_command(*words)
+        except ResponseError as error:
+            errors.append(f"{words}: {error}")
+    assert [error for error in errors if "failed with" in error] == []
+    assert len(errors) < 950
+
+
+def test_the_example_finds_its_documents(capsys: pytest.CaptureFixture[str]) -> None:
+    runpy.run_path(str(Path(__file__).parents[3] / "examples" / "search_documents.py"), run_name="__main__")
+    assert capsys.readouterr().out.splitlines()[:3] == [
+        "by words: Baking sourdough bread at home",
+        "nearest: Night trains across Europe",
+        "cooking: 2",
+    ]
