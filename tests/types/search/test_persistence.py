@@ -16,7 +16,7 @@ from shardkv.testing import check_module
 from tests.support.processes import wait_for
 from tests.types.search.shop import NEAR, ask, at, pairs
 
-#: ``redis-stack-7.4.rdb`` is what Redis Stack 7.4.1 saved after these requests.
+#: ``redis-stack-7.4.snapshot`` is what Redis Stack 7.4.1 saved after these requests.
 SETUP = [
     "FT.CREATE pets PREFIX 2 pet: cat: FILTER @age<20 LANGUAGE german SCORE 0.5 STOPWORDS 1 und SCHEMA "
     "name AS n TEXT WEIGHT 2 SORTABLE kind TAG SEPARATOR ; CASESENSITIVE home GEO range GEOSHAPE FLAT "
@@ -72,7 +72,7 @@ def test_the_laws_of_modules_hold_for_suggestions_and_dictionaries() -> None:
 
 @pytest.mark.wire
 def test_a_snapshot_of_redis_stack_brings_its_indexes(tmp_path: Path) -> None:
-    shutil.copy(Path(__file__).with_name("redis-stack-7.4.rdb"), tmp_path / "dump.rdb")
+    shutil.copy(Path(__file__).with_name("redis-stack-7.4.snapshot"), tmp_path / "dump.rdb")
     with Server(dir=str(tmp_path), search_timeout=0) as node:
         assert replies(node) == REPLIES
 
