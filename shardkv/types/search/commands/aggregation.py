@@ -86,7 +86,7 @@ def cursor(ctx: Context, words: list[bytes]) -> Reply:
     before = len(cursors.open)
     cursors.tick()
     if action == b"GC":
-        return before - len(cursors.open) if before else -1
+        return before - len(cursors.open)
     if action not in (b"READ", b"DEL"):
         raise ReplyError("Unknown subcommand")
     found = cursors.open.get(number)

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from shardkv.commands.declaration.grammar import flag, maybe, one_of, value
 from shardkv.config.kinds import BadValue
 from shardkv.config.schema import IMMUTABLE
-from shardkv.module import OK, Context, Flag, Flags, Integer, Option, ReplyError, Simple
+from shardkv.module import OK, Context, Flag, Integer, Option, ReplyError, Simple
 from shardkv.resp.replies import Reply
 
 from ..arguments import MISSING, NOT_CONVERTIBLE, OUT_OF_BOUNDS, shown, to_integer
-from ..declaration import module
+from ..declaration import READS, command
 from ..options import UNLIMITED, SearchOptions
 
 #: Old names that are not simply the new one in upper case.
@@ -31,22 +32,23 @@ _OPTIONS: Final[dict[str, Any]] = _IRREGULAR | {
     for option in SearchOptions.options.values()
     if option not in _IRREGULAR.values()
 }
+_ACTION: Final = one_of("action", flag("GET"), flag("HELP"), flag("SET"))
 _LIMITS: Final = ("MAXSEARCHRESULTS", "MAXAGGREGATERESULTS")
 
 
-@module.command("FT.CONFIG", since="1.0.0", flags=Flags.READONLY, category="", acl=("search", "admin"))
-def config(ctx: Context, action: bytes, option: bytes, *value: bytes) -> Reply:
+@command("FT.CONFIG", READS, _ACTION, value("option"), maybe(value("value")), acl="admin")
+def config(ctx: Context, words: list[bytes]) -> Reply:
     """Reads (GET), describes (HELP) or changes (SET) a search option of this node. Deprecated: use CONFIG."""
-    settings, name, action = ctx.options(SearchOptions), shown(option).upper(), action.upper()
+    settings, name, action = ctx.options(SearchOptions), shown(words[2]).upper(), words[1].upper()
     if action == b"SET":
         if name not in _OPTIONS:
             raise ReplyError("Invalid option")
         if _OPTIONS[name].mutable is IMMUTABLE:
             raise ReplyError("Not modifiable at runtime")
-        if not value:
+        if len(words) < 4:
             raise ReplyError(MISSING)
-        settings.assign(_OPTIONS[name], _parsed(name, _OPTIONS[name], value[0]))
-        return OK if len(value) == 1 else Simple("EXCESSARGS")
+        settings.assign(_OPTIONS[name], _parsed(name, _OPTIONS[name], words[3]))
+        return OK if len(words) == 4 else Simple("EXCESSARGS")
     values = {Simple(each): _text(settings, each) for each in _OPTIONS if name in ("*", each)}
     if action == b"GET":
         return values if ctx.resp3 else list(values.items())

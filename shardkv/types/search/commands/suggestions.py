@@ -5,21 +5,29 @@ from __future__ import annotations
 from math import isnan
 from typing import Final
 
-from shardkv.module import Changes, Context, Flags, Reads, ReplyError
+from shardkv.commands.declaration.flags import CHANGE, READ
+from shardkv.commands.declaration.grammar import double, flag, integer, key, maybe, value
+from shardkv.module import Context, ReplyError
 from shardkv.resp.replies import Reply
 
 from ..arguments import MISSING, NOT_CONVERTIBLE, OUT_OF_BOUNDS, Arguments, Steps, shown, to_integer, to_number
-from ..declaration import module
+from ..declaration import GROWS, READS, WRITES, command
 from ..suggestions import MAX_LENGTH, Suggestions, folded
 
+_ADD: Final = (maybe(flag("INCR")), maybe(value("payload", token="PAYLOAD")))
+_GET: Final = (
+    *(maybe(flag(token)) for token in ("FUZZY", "WITHSCORES", "WITHPAYLOADS", "TRIM")),
+    maybe(integer("max", token="MAX")),
+)
 _MAX_PREFIX: Final = 100
 #: TRIM drops completions whose score is less than this share of the best.
 _TRIM_BELOW: Final = 0.1
 
 
-@module.command("FT.SUGADD", since="1.0.0", flags=Flags.WRITE | Flags.DENYOOM, category="", acl=("search", "write"))
-def sugadd(ctx: Context, key: Changes, string: bytes, score: bytes, *options: bytes) -> int:
-    """Adds a string to a suggestion dictionary and returns its size. Options: INCR, PAYLOAD payload."""
+@command("FT.SUGADD", GROWS, key("key", CHANGE), value("string"), double("score"), *_ADD, acl="write")
+def sugadd(ctx: Context, words: list[bytes]) -> int:
+    """Adds a string to a suggestion dictionary and returns its size."""
+    string, score, *options = words[2:]
     args, increment, payload = Arguments(options), False, b""
     while args:
         if args.accept(b"INCR"):
@@ -28,21 +36,22 @@ def sugadd(ctx: Context, key: Changes, string: bytes, score: bytes, *options: by
             payload = args.required(f"Invalid payload: {MISSING}")
         else:
             raise ReplyError(f"Unknown argument `{shown(args.word())}`")
-    held = ctx.edit(key, Suggestions)
+    held = ctx.edit(words[1], Suggestions)
     old_score, old_payload = (held.entries if held else {}).get(string, (0.0, b""))
     number = to_number(score)
     if number is None or isnan(total := number + old_score if increment else number):
         raise ReplyError("ERR invalid score")
     if number and 0 < len(folded(string)) <= MAX_LENGTH:
-        held = ctx.edit(key, Suggestions, Suggestions)
+        held = ctx.edit(words[1], Suggestions, Suggestions)
         held.put(string, total, payload or old_payload)
-        ctx.touch(key, None)
+        ctx.touch(words[1], None)
     return len(held or ())
 
 
-@module.command("FT.SUGGET", since="1.0.0", complexity="O(N) for N completions", category="", acl=("search", "read"))
-def sugget(ctx: Context, key: Reads, prefix: bytes, *options: bytes) -> Reply:
-    """Returns the best completions of a prefix. Options: FUZZY, MAX count, WITHSCORES, WITHPAYLOADS, TRIM."""
+@command("FT.SUGGET", READS, key("key", READ), value("prefix"), *_GET, acl="read", complexity="O(N) for N completions")
+def sugget(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the best completions of a prefix."""
+    prefix, *options = words[2:]
     if len(folded(prefix)) > _MAX_PREFIX:
         raise ReplyError("Invalid query length")
     args, most, flags = Arguments(options), 5, set()
@@ -56,7 +65,7 @@ def sugget(ctx: Context, key: Reads, prefix: bytes, *options: bytes) -> Reply:
             flags.add(args.word().upper())
         else:
             raise ReplyError(f"Unrecognized argument: {shown(args.word())}")
-    held = ctx.read(key, Suggestions)
+    held = ctx.read(words[1], Suggestions)
     return None if held is None else ctx.run_steps(_completions(held, prefix, most, flags))
 
 
@@ -74,19 +83,19 @@ def _completions(held: Suggestions, prefix: bytes, most: int, flags: set[bytes])
     return reply
 
 
-@module.command("FT.SUGDEL", since="1.0.0", flags=Flags.WRITE, category="", acl=("search", "write"))
-def sugdel(ctx: Context, key: Changes, string: bytes) -> int:
+@command("FT.SUGDEL", WRITES, key("key", CHANGE), value("string"), acl="write")
+def sugdel(ctx: Context, words: list[bytes]) -> int:
     """Deletes a string from a suggestion dictionary. Returns 1 if it was there."""
-    held = ctx.edit(key, Suggestions)
-    if held is None or not held.remove(string):
+    held = ctx.edit(words[1], Suggestions)
+    if held is None or not held.remove(words[2]):
         return 0
     if not held:
-        ctx.delete(key)
-    ctx.touch(key, None)
+        ctx.delete(words[1])
+    ctx.touch(words[1], None)
     return 1
 
 
-@module.command("FT.SUGLEN", since="1.0.0", flags=Flags.READONLY, category="", acl=("search", "read"))
-def suglen(ctx: Context, key: Reads) -> int:
+@command("FT.SUGLEN", READS, key("key", READ), acl="read")
+def suglen(ctx: Context, words: list[bytes]) -> int:
     """Returns the number of strings in a suggestion dictionary."""
-    return len(ctx.read(key, Suggestions) or ())
+    return len(ctx.read(words[1], Suggestions) or ())

@@ -78,7 +78,8 @@ class VectorSpec:
 
     def words(self) -> list[bytes]:
         """The arguments that ``parse_vector`` reads back."""
-        pairs = [word for pair in self.given.items() for word in pair]
+        changed = (name for name, parameter in _PARAMETERS[self.algorithm].items() if self[name] != parameter.default)
+        pairs = [word for name in changed for word in (name, self[name])]
         return [str(word).encode() for word in (self.algorithm, len(pairs), *pairs)]
 
     def info(self) -> dict[str, Reply]:
