@@ -172,8 +172,8 @@ class _Gaps:
 
     def _interpolated(self, numbers: range) -> Iterator[Sample]:
         query = self._query
-        inside = max(self._start(numbers[0]), query.start)
-        early, late = self._timeline.before(inside), self._timeline.after(inside - 1)
+        early = self._timeline.before(max(self._start(min(numbers)), query.start))
+        late = self._timeline.after(min(self._start(max(numbers) + 1) - 1, query.end))
         for number in numbers:
             start, value = self._start(number), math.nan
             if early and late:
