@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+from typing import TypeAlias
+
 from .arguments import refusal
-from .series import Labels
+from .series import Series
+
+#: Series with their keys.
+Found: TypeAlias = list[tuple[bytes, Series]]
 
 
 def _values(text: bytes) -> list[bytes]:
@@ -42,13 +47,12 @@ class Filter:
         else:
             self.required.append({(name, value) for value in _values(text)})
 
-    def matches(self, labels: Labels) -> bool:
-        """Whether a series with these labels is selected."""
+    def select(self, found: Found) -> Found:
+        """Those series that match."""
         for choices in self.required:
-            if choices.isdisjoint(labels):
-                return False
-        if self.present or self.absent:
-            names = dict(labels).keys()
-            if not (names >= self.present and names.isdisjoint(self.absent)):
-                return False
-        return self.excluded.isdisjoint(labels)
+            found = [entry for entry in found if not choices.isdisjoint(entry[1].labels)]
+        if self.excluded:
+            found = [entry for entry in found if self.excluded.isdisjoint(entry[1].labels)]
+        if named := self.present | self.absent:
+            found = [entry for entry in found if named.intersection(dict(entry[1].labels)) == self.present]
+        return found if self.present.isdisjoint(self.absent) else []

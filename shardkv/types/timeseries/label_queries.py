@@ -1,6 +1,6 @@
 """The queries that select series by label.
 
-Each has two halves: ``row`` runs on every shard for each series; ``reply`` runs where the client is and
+Each has two halves: ``rows`` runs on every shard for its series; ``reply`` runs where the client is and
 combines the rows. A node without a cluster runs both, so a cluster gives the same result as a single node.
 """
 
@@ -13,17 +13,18 @@ from typing import Any, Final, TypeAlias, TypeVar
 
 from ...module import Context
 from ...resp.encoder import encode
-from ...resp.replies import Encoded, Named, Reply, SetReply
+from ...resp.replies import Encoded, Reply, SetReply
 from .aggregation import FIRST, KINDS, LAST, NAMES, TWA
 from .arguments import Arguments, refusal, wrong_arity
 from .compaction import open_bucket
-from .filters import Filter
+from .filters import Filter, Found
 from .grouping import reduced
 from .range_query import RangeQuery
-from .ranges import as_array, as_array_in_steps, evaluate, is_short, limited
+from .ranges import as_array_in_steps, evaluate, limited
 from .reading import last_sample
 from .samples import reverse
-from .series import Labels, Series
+from .series import Labels
+from .shortcuts import render_array, render_labels, render_last, short_range
 
 T = TypeVar("T")
 Steps: TypeAlias = Generator[Any, Any, T]
@@ -34,6 +35,7 @@ _KEYWORDS: Final = frozenset(
     (b"AGGREGATION", b"LIMIT", b"GROUPBY", b"REDUCE", b"FILTER", b"FILTER_BY_VALUE", b"FILTER_BY_TS", b"COUNT")
 )
 _MOST_SELECTED: Final = 50
+_SAMPLES_WITHOUT_BREAK: Final = 1500  #: per series
 
 
 class LabelQuery(ABC):
@@ -42,8 +44,8 @@ class LabelQuery(ABC):
     filter: Filter
 
     @abstractmethod
-    def row(self, ctx: Context, key: bytes, series: Series) -> bytes | Steps[Any]:
-        """What a series contributes, or steps that compute it. It must be something that msgpack can carry."""
+    def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
+        """What each series contributes, in a form that msgpack can carry. Takes at least one step."""
 
     @abstractmethod
     def reply(self, rows: Rows) -> Steps[Reply]:
@@ -56,8 +58,9 @@ class KeysQuery(LabelQuery):
     def __init__(self, words: list[bytes]) -> None:
         self.filter = Filter(words[1:])
 
-    def row(self, ctx: Context, key: bytes, series: Series) -> bytes:
-        return b""
+    def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
+        yield
+        return {key: None for key, _ in found}
 
     def reply(self, rows: Rows) -> Steps[Reply]:
         yield
@@ -96,14 +99,17 @@ class _Listing(LabelQuery):
     def labels(self, labels: Labels) -> bytes:
         """The labels that were asked for, encoded."""
         if self.with_labels:
-            form = b"$%d\r\n%b\r\n$%d\r\n%b\r\n" if self.resp3 else b"*2\r\n$%d\r\n%b\r\n$%d\r\n%b\r\n"
-            pairs = [form % (len(name), name, len(value), value) for name, value in labels]
-            return self._header(len(pairs)) + b"".join(pairs)
+            return render_labels(labels, self.resp3)
         known = {label[0].lower(): label for label in reversed(labels)}
-        return encode(Named([known.get(name.lower(), (name, None)) for name in self.selected]), self.resp3)
+        return render_labels(tuple([known.get(name.lower()) or (name, None) for name in self.selected]), self.resp3)
 
-    def entry(self, key: bytes, labels: Labels, data: bytes) -> bytes:
-        return self._form % (len(key), key, self._no_labels or self.labels(labels), data)
+    def entries(self, found: Found, data: list[bytes]) -> Rows:
+        """The encoded entry of each series."""
+        form, no_labels = self._form, self._no_labels
+        return {
+            key: form % (len(key), key, no_labels or self.labels(series.labels), own)
+            for (key, series), own in zip(found, data, strict=True)
+        }
 
     def reply(self, rows: Rows) -> Steps[Reply]:
         keys = sorted(rows)
@@ -122,8 +128,14 @@ class LastQuery(_Listing):
         self.filter = Filter(words[at:])
         self.latest = bool(given.find(b"LATEST"))
 
-    def row(self, ctx: Context, key: bytes, series: Series) -> bytes:
-        return self.entry(key, series.labels, last_sample(ctx, key, series, self.latest, self.resp3))
+    def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
+        resp3 = self.resp3
+        if self.latest:
+            data = [last_sample(ctx, key, series, True, resp3) for key, series in found]
+        else:
+            data = [render_last(series.timeline, resp3) for _, series in found]
+        yield
+        return self.entries(found, data)
 
 
 class RangesQuery(_Listing):
@@ -142,15 +154,25 @@ class RangesQuery(_Listing):
             raise refusal("missing labels for filter argument")
         self.filter = Filter(expressions)
 
-    def row(self, ctx: Context, key: bytes, series: Series) -> bytes | Steps[Any]:
-        query = self.range
-        runs = evaluate(query, series.timeline, open_bucket(ctx, key, series) if query.latest else None)
-        if is_short(query, series.timeline):
-            return self.entry(key, series.labels, as_array(runs, self.resp3, query.shift))
-        return self._long_row(key, series.labels, runs)
+    def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
+        resp3, shift, data = self.resp3, self.range.shift, []
+        for result in self.results(ctx, found):
+            if isinstance(result, bytes):
+                data.append(render_array(result, resp3, shift))
+            else:
+                data.append((yield from as_array_in_steps(result, resp3, shift)))
+        yield
+        return self.entries(found, data)
 
-    def _long_row(self, key: bytes, labels: Labels, runs: Iterable[bytes]) -> Steps[bytes]:
-        return self.entry(key, labels, (yield from as_array_in_steps(runs, self.resp3, self.range.shift)))
+    def results(self, ctx: Context, found: Found) -> list[bytes | Iterable[bytes]]:
+        """For each series its samples, or runs that are yet to be computed."""
+        query = self.range
+        return [
+            evaluate(query, series.timeline, open_bucket(ctx, key, series) if query.latest else None)
+            if (run := short_range(query, series.timeline, _SAMPLES_WITHOUT_BREAK)) is None
+            else run
+            for key, series in found
+        ]
 
 
 class GroupsQuery(RangesQuery):
@@ -167,22 +189,22 @@ class GroupsQuery(RangesQuery):
         if backwards and self.range.kind:  # the members of a group are always aggregated from oldest to newest
             self.range.reverse, self.range.count = False, 0
 
-    def row(self, ctx: Context, key: bytes, series: Series) -> Steps[Any]:
-        query, value = self.range, dict(reversed(series.labels)).get(self.label)
-        if value is None:
-            return None
-        runs: list[bytes] = []
-        for run in evaluate(query, series.timeline, open_bucket(ctx, key, series) if query.latest else None):
-            runs.append(run)
-            if len(runs) > 2:
-                yield
-        return value, reverse(b"".join(runs)) if query.reverse else b"".join(runs)
+    def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
+        rows = {}
+        for (key, series), result in zip(found, self.results(ctx, found), strict=True):
+            for name, value in series.labels:
+                if name == self.label:
+                    run = result if isinstance(result, bytes) else (yield from _joined(result))
+                    rows[key] = value, reverse(run) if self.range.reverse else run
+                    break
+        yield
+        return rows
 
     def reply(self, rows: Rows) -> Steps[Reply]:
         groups: dict[bytes, dict[bytes, bytes]] = {}
         for key in sorted(rows):
-            if row := rows[key]:
-                groups.setdefault(row[0], {})[key] = row[1]
+            value, run = rows[key]
+            groups.setdefault(value, {})[key] = run
         entries = {}
         for value, members in groups.items():
             ascending = yield from reduced(list(members.values()), self.reducer)
@@ -196,11 +218,19 @@ class GroupsQuery(RangesQuery):
         name, reducer = self.label + b"=" + value, NAMES[self.reducer].lower()
         labels = ((self.label, value), (b"__reducer__", reducer), (b"__source__", b",".join(sources)))
         if not self.resp3:
-            return self.entry(name, labels, data)
+            return self._form % (len(name), name, self.labels(labels), data)
         shown = Encoded(self.labels(labels[:1] if self.with_labels else labels))
         return encode(name, True) + encode(
             [shown, {b"reducers": [reducer]}, {b"sources": sources}, Encoded(data)], True
         )
+
+
+def _joined(runs: Iterable[bytes]) -> Steps[bytes]:
+    parts = []
+    for run in runs:
+        parts.append(run)
+        yield
+    return b"".join(parts)
 
 
 def parse_query(name: bytes, words: list[bytes], resp3: bool) -> LabelQuery:

@@ -7,10 +7,12 @@ from typing import Final
 import msgpack
 
 from ...commands.declaration.grammar import integer, value
+from ...keyspace.slots import key_slot
 from ...module import AskShards, Context, ReplyError
 from ...resp.replies import Reply
 from . import syntax
 from .declaration import module
+from .filters import Found
 from .index import LabelIndex
 from .label_queries import LabelQuery, Rows, Steps, parse_query
 from .series import Series
@@ -21,7 +23,7 @@ _NOT_PERMITTED: Final = (
 _PER_SERIES: Final = "O(N log N) for N matching series"
 _PER_SAMPLE: Final = "O(N log N + M) for N matching series and M samples"
 _RANGES: Final = (*syntax.RANGE, *syntax.FILTER, syntax.GROUP)
-_SERIES_PER_STEP: Final = 16
+_SERIES_PER_STEP: Final = 64
 
 
 @module.command(
@@ -81,19 +83,23 @@ def _packed_rows(ctx: Context, query: LabelQuery) -> Steps[Reply]:
 
 def _rows(ctx: Context, query: LabelQuery) -> Steps[Rows]:
     """The rows of this node's series."""
-    index, db = ctx.service(LabelIndex), ctx.db.index
+    index = ctx.service(LabelIndex)
     yield from index.complete()
-    keyspace, keys, rows = index.keyspace, index.candidates(db, query.filter), {}
+    keys = index.candidates(ctx.db.index, query.filter)
+    rows: Rows = {}
     for at in range(0, len(keys), _SERIES_PER_STEP):
-        all_visible, all_readable = keyspace.all_visible(db), ctx.may_read_all
-        for key in keys[at : at + _SERIES_PER_STEP]:
-            series = keyspace.get(db, key)
-            if type(series) is not Series:
-                index.changed(db, [key])
-            elif query.filter.matches(series.labels) and (all_visible or keyspace.visible(db, key)):
-                if not (all_readable or ctx.may_read(key)):
-                    raise ReplyError(_NOT_PERMITTED)
-                row = query.row(ctx, key, series)
-                rows[key] = row if isinstance(row, bytes) else (yield from row)
-        yield
+        found = query.filter.select(_visible_series(ctx, index, keys[at : at + _SERIES_PER_STEP]))
+        if not (ctx.may_read_all or all(ctx.may_read(key) for key, _ in found)):
+            raise ReplyError(_NOT_PERMITTED)
+        rows |= yield from query.rows(ctx, found)
     return rows
+
+
+def _visible_series(ctx: Context, index: LabelIndex, keys: list[bytes]) -> Found:
+    db, slots = ctx.db.index, ctx.db.values
+    found = [(key, series) for key in keys if type(series := slots[key_slot(key)].get(key)) is Series]
+    if len(found) < len(keys):
+        index.changed(db, keys)
+    if index.keyspace.all_visible(db):
+        return found
+    return [entry for entry in found if index.keyspace.visible(db, entry[0])]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import takewhile
 
-from .aggregation import KINDS
+from .aggregation import KINDS, TWA
 from .arguments import Arguments, refusal, to_float, to_integer
 from .samples import MAX_TIME
 
@@ -39,6 +39,7 @@ class RangeQuery:
     alignment = 0
     shift = 0  #: from the start of a bucket to the timestamp that is reported for it
     empty = False
+    simple = True  #: it needs nothing but the stored samples of the range, and uses them all
     empty_buckets = 0  #: how many the request has produced so far
 
     def __init__(self, words: list[bytes], at: int, reverse: bool) -> None:
@@ -53,13 +54,17 @@ class RangeQuery:
         if b"COUNT" in present:
             self._read_count(given)
         if b"AGGREGATION" in present:
-            self._read_aggregation(given, given.find(b"AGGREGATION"))
+            behind = given.find(b"AGGREGATION")
+            self.kind, self.duration = parse_aggregation(given, behind)
+            if b"EMPTY" in present or b"BUCKETTIMESTAMP" in present:
+                self._read_bucket_options(given, behind)
         if b"ALIGN" in present:
             self._read_alignment(given.word(given.find(b"ALIGN")).lower(), words[at], words[at + 1])
         if b"FILTER_BY_VALUE" in present:
             self._read_values(given, given.find(b"FILTER_BY_VALUE"))
         if b"FILTER_BY_TS" in present:
             self._read_times(words[given.find(b"FILTER_BY_TS") :])
+        self.simple = not (self.latest or self.times or self.values or self.empty or self.kind == TWA)
 
     def _read_count(self, given: Arguments) -> None:
         for at, word in enumerate(given.upper):
@@ -69,8 +74,7 @@ class RangeQuery:
                     raise refusal("Invalid COUNT value")
                 return
 
-    def _read_aggregation(self, given: Arguments, at: int) -> None:
-        self.kind, self.duration = parse_aggregation(given, at)
+    def _read_bucket_options(self, given: Arguments, at: int) -> None:
         if empty_at := given.find(b"EMPTY"):
             if empty_at - at not in (3, 5):
                 raise refusal("EMPTY flag should be the 3rd or 5th flag after AGGREGATION flag")

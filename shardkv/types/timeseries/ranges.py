@@ -22,12 +22,6 @@ from .timeline import Timeline
 #: Two samples and a tiny bucket are enough to ask for a reply of any size.
 MOST_EMPTY_BUCKETS: Final = 5_000_000
 _FILLED_AT_ONCE: Final = 1000
-_SHORT_BYTES: Final = 32 * 1024
-
-
-def is_short(query: RangeQuery, timeline: Timeline) -> bool:
-    """Whether the query is cheap enough to run without a break."""
-    return timeline.size <= _SHORT_BYTES and not query.empty
 
 
 def evaluate(query: RangeQuery, timeline: Timeline, latest: Sample | None) -> Iterable[bytes]:
@@ -52,14 +46,8 @@ def evaluate(query: RangeQuery, timeline: Timeline, latest: Sample | None) -> It
     return limited(runs, query.count) if query.count else runs
 
 
-def as_array(runs: Iterable[bytes], resp3: bool, shift: int) -> bytes:
-    """The samples as an array reply."""
-    run = b"".join(runs)
-    return b"*%d\r\n%b" % (len(run) // WIDTH, render(run, resp3, shift))
-
-
 def as_array_in_steps(runs: Iterable[bytes], resp3: bool, shift: int) -> Generator[None, Any, bytes]:
-    """The same, with a break after each run."""
+    """The samples as an array reply, with a break after each run."""
     parts, count = [], 0
     for run in runs:
         count += len(run) // WIDTH

@@ -17,11 +17,13 @@ from .chunks import Chunk
 from .compaction import open_bucket
 from .declaration import module
 from .range_query import RangeQuery
-from .ranges import as_array, as_array_in_steps, evaluate, is_short
+from .ranges import as_array_in_steps, evaluate
 from .samples import SAMPLE, render
 from .series import Series, existing, rules_in_force, source_of
+from .shortcuts import render_array, render_last, short_range
 
 _KEY: Final = grammar.key("key", READ)
+_SAMPLES_WITHOUT_BREAK: Final = 20_000
 _RANGE_COST: Final = "O(log C + N) for C chunks and N samples in the range"
 
 
@@ -29,8 +31,7 @@ def last_sample(ctx: Context, key: bytes, series: Series, latest: bool, resp3: b
     """The reply of TS.GET."""
     if latest and (sample := open_bucket(ctx, key, series)):
         return render(SAMPLE.pack(*sample), resp3, 0)
-    tail = series.timeline.tail
-    return render(SAMPLE.pack(tail.last_time, tail.last_value), resp3, 0) if tail.count else b"*0\r\n"
+    return render_last(series.timeline, resp3)
 
 
 @module.command("TS.GET", grammar=(_KEY, syntax.LATEST), raw=True, since="1.0.0")
@@ -59,9 +60,9 @@ def ts_revrange(ctx: Context, words: list[bytes]) -> Reply:
 def _range(ctx: Context, words: list[bytes], reverse: bool) -> Reply:
     series = existing(ctx, words[1])
     query = RangeQuery(words, 2, reverse)
+    if (run := short_range(query, series.timeline, _SAMPLES_WITHOUT_BREAK)) is not None:
+        return Encoded(render_array(run, ctx.resp3, query.shift))
     runs = evaluate(query, series.timeline, open_bucket(ctx, words[1], series) if query.latest else None)
-    if is_short(query, series.timeline):
-        return Encoded(as_array(runs, ctx.resp3, query.shift))
     return ctx.run_steps(_long_range(runs, ctx.resp3, query.shift))
 
 

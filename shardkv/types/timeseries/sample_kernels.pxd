@@ -41,4 +41,5 @@ cdef inline Py_ssize_t count_up_to(const Sample *samples, Py_ssize_t high, int64
     return low
 
 
+cdef char *write_header(char *at, char sign, int64_t number) noexcept
 cdef char *write_sample(char *at, int64_t time, double value, bint resp3) except NULL

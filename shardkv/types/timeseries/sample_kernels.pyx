@@ -131,6 +131,13 @@ cdef inline char *write_value(char *at, double value, bint resp3) except NULL:
     return at + len(text)
 
 
+cdef char *write_header(char *at, char sign, int64_t number) noexcept:
+    at[0] = sign
+    at = write_integer(at + 1, number)
+    memcpy(at, b"\r\n", 2)
+    return at + 2
+
+
 cdef char *write_sample(char *at, int64_t time, double value, bint resp3) except NULL:
     memcpy(at, b"*2\r\n:", 5)
     at = write_integer(at + 5, time)

@@ -13,8 +13,10 @@ from unittest.mock import patch
 
 import pytest
 
-from shardkv.types.timeseries import aggregation, chunks, samples
+from shardkv.types.timeseries import aggregation, chunks, samples, shortcuts
+from shardkv.types.timeseries.range_query import RangeQuery
 from shardkv.types.timeseries.samples import MAX_TIME, SAMPLE, pack, unpack
+from shardkv.types.timeseries.timeline import Timeline
 
 SEEDS = pytest.mark.parametrize("seed", range(4))
 
@@ -32,6 +34,7 @@ def plain(module: ModuleType, kernels: str) -> Any:
 
 SAMPLES = plain(samples, "sample_kernels")
 CHUNKS = plain(chunks, "chunk_kernels")
+SHORTCUTS = plain(shortcuts, "shortcut_kernels")
 AGGREGATION = plain(aggregation, "aggregation_kernels")
 
 
@@ -64,7 +67,7 @@ def outcome(function: Callable[..., bytes], *arguments: object) -> bytes | None:
 
 def test_the_kernels_are_compiled_if_the_lane_is() -> None:
     compiled = find_spec("shardkv.engine.lane.core") is not None
-    for thing in (samples.render, chunks.Chunk, aggregation.Aggregator):
+    for thing in (samples.render, chunks.Chunk, aggregation.Aggregator, shortcuts.short_range):
         assert thing.__module__.endswith("_kernels") == compiled
 
 
@@ -117,3 +120,22 @@ def test_aggregators_close_the_same_buckets_in_both_directions(seed: int) -> Non
         arguments = kind, random.choice((1, 7, 1000, 2**40, MAX_TIME)), random.choice((0, 3, MAX_TIME))
         ours, theirs = aggregation.Aggregator(*arguments), AGGREGATION.Aggregator(*arguments)
         assert repr([*unpack(ours.feed(run)), ours.result()]) == repr([*unpack(theirs.feed(run)), theirs.result()])
+
+
+@SEEDS
+def test_shortcuts_agree_with_the_general_evaluation(seed: int) -> None:
+    random, resp3 = Random(seed), seed % 2 == 1
+    for _ in range(150):
+        run, timeline = some_run(random), Timeline([chunks.Chunk(48, True)], 48, random.choice((0, 300)))
+        for sample in unpack(run):
+            timeline.append(*sample)
+        options = random.choice(("", "COUNT 3", "AGGREGATION last 9", "ALIGN 2 COUNT 2 AGGREGATION count 5", "LATEST"))
+        words = f"{random.randrange(50)} {random.choice((40, '+'))} {options}".encode().split()
+        labels = tuple((random.randbytes(3), random.choice((None, run))) for _ in range(random.randrange(4)))
+        for name, *arguments in (
+            ("short_range", RangeQuery(words, 0, random.random() < 0.5), timeline, 30),
+            ("render_array", run, resp3, 5),
+            ("render_last", timeline, resp3),
+            ("render_labels", labels, resp3),
+        ):
+            assert getattr(shortcuts, name)(*arguments) == getattr(SHORTCUTS, name)(*arguments), name

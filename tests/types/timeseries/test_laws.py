@@ -7,6 +7,7 @@ from random import Random
 
 import pytest
 
+from shardkv.testing import check_module
 from tests.support.engine_client import EngineClient
 from tests.support.recordings import Player
 from tests.types.timeseries.asking import ask, samples
@@ -78,3 +79,7 @@ def test_a_reversed_range_has_the_same_buckets(seed: int) -> None:
         query = f"s {start} {start + random.randrange(90)} {narrowed} ALIGN - AGGREGATION {kind} 7 EMPTY"
         forwards = samples(client, f"TS.RANGE {query}")
         assert samples(client, f"TS.REVRANGE {query}") == pytest.approx(forwards, nan_ok=True), query
+
+
+def test_the_laws_of_modules_hold() -> None:
+    check_module("timeseries", list(requests(Random(0), 40)))

@@ -1,0 +1,45 @@
+"""The work per series of common queries, in single calls: a query over thousands of series is mostly this."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from ...resp.encoder import encode
+from ...resp.replies import Named
+from .range_query import RangeQuery
+from .ranges import evaluate
+from .samples import SAMPLE, WIDTH, render
+from .timeline import Timeline
+
+
+def short_range(query: RangeQuery, timeline: Timeline, most: int) -> bytes | None:
+    """The result of a simple query whose start is within the last ``most`` samples or so. None for any other."""
+    start = max(query.start, timeline.horizon)
+    for chunk in reversed(timeline.chunks):
+        if chunk.last_time < start or (most := most - chunk.count) < 0:
+            break
+    return b"".join(evaluate(query, timeline, None)) if query.simple and most >= 0 else None
+
+
+def render_array(run: bytes, resp3: bool, shift: int) -> bytes:
+    return b"*%d\r\n%b" % (len(run) // WIDTH, render(run, resp3, shift))
+
+
+def render_last(timeline: Timeline, resp3: bool) -> bytes:
+    """The last sample as TS.GET returns it."""
+    tail = timeline.tail
+    return render(SAMPLE.pack(tail.last_time, tail.last_value), resp3, 0) if tail.count else b"*0\r\n"
+
+
+def render_labels(labels: tuple[tuple[bytes, bytes | None], ...], resp3: bool) -> bytes:
+    return encode(Named(labels), resp3)
+
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        # The same, compiled.
+        from .shortcut_kernels import render_array as render_array
+        from .shortcut_kernels import render_labels as render_labels
+        from .shortcut_kernels import render_last as render_last
+        from .shortcut_kernels import short_range as short_range
