@@ -16,7 +16,7 @@ from typing import Final
 ALL: Final = "g$lshzxetda"
 
 _EVENTS: Final = {
-    "g": "del expire persist rename_from rename_to move_from move_to copy_to restore",
+    "g": "del expire persist rename_from rename_to move_from move_to copy_to restore ts.incrby ts.decrby",
     "$": "set setrange append incrby incrbyfloat setbit pfadd",
     "l": "lpush rpush lpop rpop linsert lset lrem ltrim sortstore",
     "s": "sadd srem spop sinterstore sunionstore sdiffstore",

@@ -24,6 +24,7 @@ from . import (
     memory,
     modules,
     replicated,
+    retention,
     rest,
     scripts,
     snapshots,
@@ -152,6 +153,12 @@ def _modules(chosen: argparse.Namespace) -> list[str]:
     return modules.missed(rows)
 
 
+def _retention(chosen: argparse.Namespace) -> list[str]:
+    result = retention.measure(retention.SERIES // (10 if chosen.quick else 1), _tell)
+    print(f"\n{retention.as_text(result)}")
+    return retention.missed(result)
+
+
 def _fixtures(chosen: argparse.Namespace) -> list[str]:
     waits = fixtures.measure(_tell)
     print(f"\n{fixtures.as_table(waits)}")
@@ -183,6 +190,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "rest": ("CPU time of a node and of a cluster that no client uses", _rest),
     "vectors": ("vector sets: CPU time of VADD and VSIM, and how many of the nearest are found", _vectors),
     "modules": ("the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory", _modules),
+    "retention": ("time series: memory and waits during ten million TS.ADD with a retention period", _retention),
     "fixtures": ("how long tests wait for a client, a node and a cluster; CPU beside fakeredis", _fixtures),
     "watching": ("what the dashboard and a scrape of the metrics cost a node", _watching),
     "cluster": ("two nodes beside one redis-server, and how fast slots move", _clustered),

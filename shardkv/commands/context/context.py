@@ -38,7 +38,19 @@ STRING_TYPES = (bytes, int, bytearray)
 class Context:
     """The running command's view of the node."""
 
-    __slots__ = ("command", "db", "dirty", "effects", "host", "inside", "now", "opened", "session", "words")
+    __slots__ = (
+        "command",
+        "db",
+        "dirty",
+        "effects",
+        "host",
+        "inside",
+        "now",
+        "opened",
+        "script_resp3",
+        "session",
+        "words",
+    )
 
     def __init__(self, host: Host, session: Session) -> None:
         self.host = host
@@ -51,6 +63,7 @@ class Context:
         self.inside = 0  #: depth: 1 and more inside EXEC or a script, where nothing may block
         #: while a third-party command runs: the keys it may have changed, True if that is certain and not touched yet
         self.opened: dict[bytes, bool] | None = None
+        self.script_resp3: bool | None = None  #: the protocol of the running script (``redis.setresp``)
         self.command: Command
         self.words: list[bytes]
 
@@ -382,8 +395,8 @@ class Context:
 
     @property
     def resp3(self) -> bool:
-        """Whether the reply is sent in RESP3."""
-        return self.session.resp3
+        """Whether the reply is sent in RESP3: to the client, or to the script that makes the call."""
+        return self.session.resp3 if self.script_resp3 is None else self.script_resp3
 
     @property
     def sharded(self) -> bool:

@@ -192,6 +192,7 @@ class ScriptCalls:
         """A script begins to run."""
         self.running = run
         self.urged = urged
+        self._engine.context.script_resp3 = False
         if urged.short_way is not None:
             urged.short_way.begin(run, run.direct, run.read_only)
         elif run.free and not run.read_only:
@@ -199,6 +200,7 @@ class ScriptCalls:
 
     def speak(self, resp3: bool) -> None:
         """The protocol in which the script is answered; twins speak RESP2."""
+        self._engine.context.script_resp3 = resp3
         run = self.running
         if run is not None and self.urged is not None and self.urged.short_way is not None:
             self.urged.short_way.speak(run.direct and not resp3)
@@ -208,7 +210,7 @@ class ScriptCalls:
 
     def end(self) -> None:
         """It is over."""
-        self.running = None
+        self.running = self._engine.context.script_resp3 = None
         if self.urged is not None and self.urged.short_way is not None:
             self.urged.short_way.end()
         self._usable = _NONE

@@ -47,9 +47,9 @@ class Filter:
         else:
             self.required.append({(name, value) for value in _values(text)})
 
-    def select(self, found: Found) -> Found:
-        """Those series that match."""
-        for choices in self.required:
+    def select(self, found: Found, *, have_required: bool) -> Found:
+        """Those series that match. ``have_required``: all are known to have the required labels."""
+        for choices in () if have_required else self.required:
             found = [entry for entry in found if not choices.isdisjoint(entry[1].labels)]
         if self.excluded:
             found = [entry for entry in found if self.excluded.isdisjoint(entry[1].labels)]

@@ -64,25 +64,30 @@ class LabelIndex(Service):
         super().__init__(keyspace)
         self._databases: dict[int, _Postings] = {}
         self._scan: Iterator[bool] | None = None  #: indexes the keys that were there before the index
+        self.version = 0  #: changes whenever a key may have got other labels
         keyspace.follow_type(Series)
         self.loaded()
 
     def changed(self, db: int, keys: Iterable[bytes]) -> None:
         postings = self._databases.get(db) or self._databases.setdefault(db, _Postings())
+        self.version += 1
         for key in keys:
             value = self.keyspace.get(db, key)
             postings.update(key, value.labels if type(value) is Series else ())
 
     def emptied(self, db: int) -> None:
+        self.version += 1
         if postings := self._databases.pop(db, None):
             self.keyspace.run_in_background(postings.take_apart())
 
     def swapped(self, a: int, b: int) -> None:
+        self.version += 1
         self._databases = {{a: b, b: a}.get(db, db): postings for db, postings in self._databases.items()}
         if self._scan is not None:
             self._scan = self._scan_all()
 
     def loaded(self) -> None:
+        self.version += 1
         for db in list(self._databases):
             self.emptied(db)
         self._scan = self._scan_all()
@@ -114,7 +119,7 @@ class LabelIndex(Service):
         found = smallest[0] if len(smallest) == 1 else set().union(*smallest)
         for group in others:
             found = set().union(*(found & keys for keys in group))
-        return list(found)
+        return sorted(found)
 
     def _scan_all(self) -> Iterator[bool]:
         for db in self.keyspace.databases():

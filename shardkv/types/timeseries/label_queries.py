@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterable
-from itertools import takewhile
+from itertools import repeat, takewhile
 from typing import Any, Final, TypeAlias, TypeVar
 
 from ...module import Context
@@ -24,7 +24,7 @@ from .ranges import as_array_in_steps, evaluate, limited
 from .reading import last_sample
 from .samples import reverse
 from .series import Labels
-from .shortcuts import render_array, render_labels, render_last, short_range
+from .shortcuts import render_array, render_entry, render_labels, render_last, short_range
 
 T = TypeVar("T")
 Steps: TypeAlias = Generator[Any, Any, T]
@@ -75,11 +75,9 @@ class _Listing(LabelQuery):
         self.resp3 = resp3
         self.with_labels = bool(given.find(b"WITHLABELS"))
         self.selected = self._selected_labels(given)
-        self._form = b"*3\r\n$%d\r\n%b\r\n%b%b"
+        self._frame = b"*3\r\n", b"", b""
         if resp3:
-            between = b"".join(encode(detail, True) for detail in details).replace(b"%", b"%%")
-            self._form = b"$%%d\r\n%%b\r\n*%d\r\n%%b%b%%b" % (2 + len(details), between)
-        self._no_labels = None if self.with_labels or self.selected else self._header(0)
+            self._frame = b"", b"*%d\r\n" % (2 + len(details)), b"".join(encode(detail, True) for detail in details)
 
     def _selected_labels(self, given: Arguments) -> list[bytes]:
         if not (at := given.find(b"SELECTED_LABELS")):
@@ -105,11 +103,13 @@ class _Listing(LabelQuery):
 
     def entries(self, found: Found, data: list[bytes]) -> Rows:
         """The encoded entry of each series."""
-        form, no_labels = self._form, self._no_labels
-        return {
-            key: form % (len(key), key, no_labels or self.labels(series.labels), own)
-            for (key, series), own in zip(found, data, strict=True)
-        }
+        labels: Iterable[bytes] = repeat(self._header(0))
+        if self.with_labels:
+            labels = [render_labels(series.labels, self.resp3) for _, series in found]
+        elif self.selected:
+            labels = [self.labels(series.labels) for _, series in found]
+        keys = [key for key, _ in found]
+        return dict(zip(keys, map(render_entry, repeat(self._frame), keys, labels, data), strict=True))
 
     def reply(self, rows: Rows) -> Steps[Reply]:
         keys = sorted(rows)
@@ -218,7 +218,7 @@ class GroupsQuery(RangesQuery):
         name, reducer = self.label + b"=" + value, NAMES[self.reducer].lower()
         labels = ((self.label, value), (b"__reducer__", reducer), (b"__source__", b",".join(sources)))
         if not self.resp3:
-            return self._form % (len(name), name, self.labels(labels), data)
+            return render_entry(self._frame, name, self.labels(labels), data)
         shown = Encoded(self.labels(labels[:1] if self.with_labels else labels))
         return encode(name, True) + encode(
             [shown, {b"reducers": [reducer]}, {b"sources": sources}, Encoded(data)], True

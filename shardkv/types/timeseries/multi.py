@@ -85,10 +85,11 @@ def _rows(ctx: Context, query: LabelQuery) -> Steps[Rows]:
     """The rows of this node's series."""
     index = ctx.service(LabelIndex)
     yield from index.complete()
-    keys = index.candidates(ctx.db.index, query.filter)
+    keys, version = index.candidates(ctx.db.index, query.filter), index.version
     rows: Rows = {}
     for at in range(0, len(keys), _SERIES_PER_STEP):
-        found = query.filter.select(_visible_series(ctx, index, keys[at : at + _SERIES_PER_STEP]))
+        found = _visible_series(ctx, index, keys[at : at + _SERIES_PER_STEP])
+        found = query.filter.select(found, have_required=ctx.service(LabelIndex).version == version)
         if not (ctx.may_read_all or all(ctx.may_read(key) for key, _ in found)):
             raise ReplyError(_NOT_PERMITTED)
         rows |= yield from query.rows(ctx, found)

@@ -79,3 +79,9 @@ def render_labels(tuple labels not None, bint resp3):
         at = write_bulk(at if resp3 else write_header(at, c"*", 2), name)
         at = write_line(at, b"_" if resp3 else b"$-1") if value is None else write_bulk(at, value)
     return PyBytes_AS_STRING(buffer)[: at - PyBytes_AS_STRING(buffer)]
+
+
+def render_entry(frame, bytes key not None, labels, data):
+    cdef char[HEADER_MOST] header
+    cdef bytes length = header[: write_header(header, c"$", len(key)) - header]
+    return b"".join((frame[0], length, key, b"\r\n", frame[1], labels, frame[2], data))

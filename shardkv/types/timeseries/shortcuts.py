@@ -36,10 +36,16 @@ def render_labels(labels: tuple[tuple[bytes, bytes | None], ...], resp3: bool) -
     return encode(Named(labels), resp3)
 
 
+def render_entry(frame: tuple[bytes, bytes, bytes], key: bytes, labels: bytes, data: bytes) -> bytes:
+    """A series in a reply. ``frame`` has what comes before the key, the encoded labels and the encoded data."""
+    return b"".join((frame[0], b"$%d\r\n%b\r\n" % (len(key), key), frame[1], labels, frame[2], data))
+
+
 if not TYPE_CHECKING:
     with suppress(ImportError):
         # The same, compiled.
         from .shortcut_kernels import render_array as render_array
+        from .shortcut_kernels import render_entry as render_entry
         from .shortcut_kernels import render_labels as render_labels
         from .shortcut_kernels import render_last as render_last
         from .shortcut_kernels import short_range as short_range

@@ -154,3 +154,13 @@ def test_a_copy_has_the_samples_but_no_rules(client: EngineClient) -> None:
     ask(client, f"{RULE}; TS.ADD s 1 1; COPY s c; COPY d e")
     assert samples(client, "TS.ADD c 20 2; TS.RANGE c - +") == {1: 1, 20: 2}
     assert (info(client, "c")["rules"], info(client, "e")["sourceKey"], ask(client, "TS.GET d")) == ([], None, [])
+
+
+@pytest.mark.parametrize("resp3", [False, True])
+def test_a_script_gets_samples_in_its_own_protocol(resp3: bool) -> None:
+    client = EngineClient(resp3=resp3)
+    before = ask(client, "TS.ADD t 1 0.5 LABELS a b; TS.GET t")
+    call = "redis.call('TS.MGET', 'SELECTED_LABELS', 'x', 'FILTER', 'a=b')"
+    assert client("EVAL", f"return {call}[1][3][2].ok", 0) == "5E-1"
+    assert client("EVAL", f"redis.setresp(3) return {call}.map.t[2][2].double * 4", 0) == 2
+    assert client("TS.GET", "t") == before

@@ -135,6 +135,7 @@ def test_shortcuts_agree_with_the_general_evaluation(seed: int) -> None:
         for name, *arguments in (
             ("short_range", RangeQuery(words, 0, random.random() < 0.5), timeline, 30),
             ("render_array", run, resp3, 5),
+            ("render_entry", (b"1", b"2", b"3"), run, b"labels", b"data"),
             ("render_last", timeline, resp3),
             ("render_labels", labels, resp3),
         ):

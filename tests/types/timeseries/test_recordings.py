@@ -7,7 +7,6 @@ from pathlib import Path
 from tests.support.recordings import Difference, check
 
 KNOWN = (
-    Difference("scripts get the protocol of their client", "script", "EVAL", "resp3"),
     Difference("a value with trailing characters is refused, as in Redis 8", r"""value (0x10|1,5|1_0|"1 "|'1\\0')$"""),
     Difference("a NUL does not end a label", "bytes that are no UTF-8", "TS.QUERYINDEX"),
     Difference("each database has its own label index", "other commands", "TS.QUERYINDEX"),
