@@ -82,4 +82,15 @@ def test_a_reversed_range_has_the_same_buckets(seed: int) -> None:
 
 
 def test_the_laws_of_modules_hold() -> None:
-    check_module("timeseries", list(requests(Random(0), 40)))
+    others = (
+        # The last request of each form is repeated with other keys. No variant of this one links different slots.
+        "TS.CREATERULE {t}y {t}z AGGREGATION sum 5",
+        "TS.ALTER {t}b RETENTION 5 IGNORE 1 1 LABELS k 2",
+        "TS.DECRBY {t}m 1 TIMESTAMP 7",
+        "TS.REVRANGE {t}a 1 99 ALIGN 1 AGGREGATION twa 5 BUCKETTIMESTAMP + EMPTY",
+        "TS.RANGE {t}a - + COUNT 2 FILTER_BY_VALUE 0 9 FILTER_BY_TS 3 6",
+        "TS.MREVRANGE - + SELECTED_LABELS k FILTER k=1 GROUPBY k REDUCE sum",
+        "TS.MGET LATEST FILTER k=(1,2)",
+        "TS.INFO {t}a DEBUG",
+    )
+    check_module("timeseries", [*requests(Random(0), 40), *others])
