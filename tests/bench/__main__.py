@@ -27,6 +27,7 @@ from . import (
     retention,
     rest,
     scripts,
+    search,
     snapshots,
     stalls,
     sweep,
@@ -159,6 +160,12 @@ def _retention(chosen: argparse.Namespace) -> list[str]:
     return retention.missed(result)
 
 
+def _search(chosen: argparse.Namespace) -> list[str]:
+    rows = search.compare(search.DOCUMENTS // (10 if chosen.quick else 1), 20 * (chosen.rounds or 2), _tell)
+    print(f"\n{modules.as_table(rows)}")
+    return modules.missed(rows)
+
+
 def _fixtures(chosen: argparse.Namespace) -> list[str]:
     waits = fixtures.measure(_tell)
     print(f"\n{fixtures.as_table(waits)}")
@@ -191,6 +198,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "vectors": ("vector sets: CPU time of VADD and VSIM, and how many of the nearest are found", _vectors),
     "modules": ("the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory", _modules),
     "retention": ("time series: memory and waits during ten million TS.ADD with a retention period", _retention),
+    "search": ("100,000 documents beside Redis Stack: indexing, twelve queries, memory", _search),
     "fixtures": ("how long tests wait for a client, a node and a cluster; CPU beside fakeredis", _fixtures),
     "watching": ("what the dashboard and a scrape of the metrics cost a node", _watching),
     "cluster": ("two nodes beside one redis-server, and how fast slots move", _clustered),

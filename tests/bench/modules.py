@@ -128,7 +128,8 @@ def _microseconds(server: Server, requests: list[bytes], depth: int) -> float:
 
 
 @contextmanager
-def _servers() -> Iterator[list[Server]]:
+def both_servers() -> Iterator[list[Server]]:
+    """A new node and, if there is one, a new Redis Stack."""
     with ExitStack() as stack:
         kinds: list[type[Server]] = [Node, RedisStack] if RedisStack.program else [Node]
         yield [stack.enter_context(kind(save="", bind="127.0.0.1")) for kind in kinds]
@@ -150,7 +151,7 @@ def _speed(case: Speed, servers: list[Server], rounds: int, scale: int) -> Itera
 
 def _memory(case: Memory, scale: int) -> Row:
     count, grown = case.count // scale, []
-    with _servers() as servers:
+    with both_servers() as servers:
         for server in servers:
             load(server, [*case.fill(1), ("FLUSHALL",)])  # code that is loaded at first use is not data
             before = resident_bytes(server)
@@ -174,7 +175,7 @@ def compare(chosen: Sequence[Speed | Memory], rounds: int, scale: int, tell: Cal
         tell("SHARDKV_REDIS_STACK is not set: measuring shardkv alone")
     rows: list[Row] = []
     loaded = None
-    with _servers() as servers:
+    with both_servers() as servers:
         for case in chosen:
             tell(case.name)
             if isinstance(case, Memory):

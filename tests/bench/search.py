@@ -14,7 +14,7 @@ from typing import Final
 
 from tests.support.processes import Server
 
-from .modules import Request, Row, cpu_seconds, load, resident_bytes, servers
+from .modules import Request, Row, both_servers, cpu_seconds, load, resident_bytes
 
 DOCUMENTS: Final = 100_000
 _DIMENSION: Final = 128
@@ -99,7 +99,7 @@ def _measure(server: Server, count: int, repeats: int) -> Iterator[Row]:
 def compare(count: int, repeats: int, tell: Callable[[str], None]) -> list[Row]:
     """Measures shardkv and, if ``SHARDKV_REDIS_STACK`` is set, Redis Stack."""
     results = []
-    with servers() as running:
+    with both_servers() as running:
         for server in running:
             tell(f"{type(server).__name__}: {count:,} documents")
             results.append(list(_measure(server, count, repeats)))
