@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 from collections.abc import Sequence
@@ -9,13 +10,10 @@ from glob import glob
 from pathlib import Path
 from typing import Final
 
-from shardkv_node.app import StartFault, run
 from shardkv_node.process.process import open_standard_streams
 
 from shardkv.config import ConfigFault, cmdline, fault_line
 from shardkv.config.texts import read_text
-
-from .node_options import help_text, version_line
 
 COMPLETE: Final = "_SHARDKV_NODE_COMPLETE"  #: set by a shell that wants a line completed
 
@@ -33,11 +31,16 @@ def main(argv: Sequence[str] | None = None) -> None:
 
         launch.main(words[1:], prog_name="shardkv-node launch")
         return
+    gc.disable()  # nearly all that the imports create stays; the node enables it again before it serves
     sys.exit(start(words))
 
 
 def start(words: Sequence[str]) -> int:
     """Run one node until it is told to stop; its exit code."""
+    from shardkv_node.app import StartFault, run
+
+    from .node_options import help_text, version_line
+
     try:
         line = cmdline.parse(words)
         if line.show_version:

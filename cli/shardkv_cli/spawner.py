@@ -19,6 +19,7 @@ import socket
 import subprocess
 import sys
 from collections.abc import Callable
+from importlib import import_module
 from threading import RLock
 from time import monotonic
 from typing import Any, Final, NoReturn
@@ -117,8 +118,14 @@ def _line(**message: object) -> bytes:
 
 def main(descriptor: int) -> NoReturn:
     """Fork nodes until the other side is gone."""
-    from . import node  # what takes its time
+    from shardkv.engine.modules.tables import tables_with
 
+    from . import node
+
+    # The slow part of a start is done once, before any fork.
+    for name in ("shardkv_node.app", "shardkv_node.cluster.cluster", "shardkv_cli.node_options"):
+        import_module(name)
+    tables_with()
     gc.collect()
     gc.freeze()  # a collection in a node would copy every page
     parent = _Parent(socket.socket(fileno=descriptor), node.start)

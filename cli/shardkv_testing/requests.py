@@ -22,14 +22,14 @@ class Requests:
         self._socket: socket.socket | None = None
         self._reader = Reader(replyError=ReplyError, encoding="utf-8", errors="surrogateescape")
 
-    def __call__(self, *words: str | int) -> Any:
+    def __call__(self, *words: bytes | str | int) -> Any:
         """One request; its reply. Raises ReplyError for an error, OSError if the node cannot be reached."""
         reply = self.pipeline([words])[0]
         if isinstance(reply, ReplyError):
             raise reply
         return reply
 
-    def pipeline(self, requests: list[tuple[str | int, ...]]) -> list[Any]:
+    def pipeline(self, requests: list[tuple[bytes | str | int, ...]]) -> list[Any]:
         """Several requests at once; their replies, errors among them. Raises OSError."""
         data = b"".join(_pack(*words) for words in requests)
         try:
@@ -71,6 +71,7 @@ class Requests:
             self._socket = None
 
 
-def _pack(*words: str | int) -> bytes:
-    packed: bytes = pack_command(tuple(map(str, words)))  # type: ignore[arg-type]  # its stubs know single words only
+def _pack(*words: bytes | str | int) -> bytes:
+    request = tuple(word if isinstance(word, bytes) else str(word) for word in words)
+    packed: bytes = pack_command(request)  # type: ignore[arg-type]  # its stubs know single words only
     return packed

@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 from textwrap import indent
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import trio
 
@@ -25,8 +25,8 @@ from shardkv.engine.modules.tables import load_config, tables_of
 from .clients.listeners import Listeners, ListenFault, listen_unix
 from .clients.reactor import Reactor
 from .clients.tls import TlsFault
-from .cluster.cluster import ClusterNode, NodesFileFault
 from .cluster.migrate import Shipping
+from .cluster.nodes_file import NodesFileFault
 from .disk.acl_file import UsersFault, kept_lines, load_users, refuse_bad_users
 from .disk.aof import AppendOnly
 from .disk.loading import LoadFault
@@ -52,6 +52,9 @@ from .process.timers import (
 from .process.watchdog import Watchdog
 from .replication.manager import ReplicationManager
 from .world import NodeWorld
+
+if TYPE_CHECKING:
+    from .cluster.cluster import ClusterNode
 
 ReadFiles = Callable[[str], "list[tuple[str, str]]"]
 
@@ -260,6 +263,8 @@ class Node:
         elif not self.listeners and not self.world.tls_listeners:
             raise StartFault("Configured to not listen anywhere, exiting.")
         if config.cluster_enabled:
+            from .cluster.cluster import ClusterNode  # a standalone node starts sooner without it
+
             self.cluster = self.world.cluster = ClusterNode(
                 self.engine, self.reactor, config, log, Path(config.cluster_config_file), self.world.tls
             )

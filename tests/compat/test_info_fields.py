@@ -62,10 +62,8 @@ OF_STATES: Final = {
     "commands whose durations were counted": "latency_percentiles_usec_<cmd>",
     "a SHUTDOWN that waits for replicas (tests/wire/test_replication_shutdown.py)": "shutdown_in_milliseconds",
 }
-#: What has no meaning here.
-MEANINGLESS: Final = {"module:": "there are no modules"}
 #: Lines that are there for each of several things.
-REPEATED: Final = {"cmdstat_<cmd or cmd|sub>", "errorstat_<PREFIX>", "db<N>"}
+REPEATED: Final = {"cmdstat_<cmd or cmd|sub>", "errorstat_<PREFIX>", "db<N>", "module:"}
 
 
 def _fields(section: str) -> list[str]:
@@ -76,9 +74,9 @@ def _fields(section: str) -> list[str]:
 
 @pytest.mark.parametrize("title", [title for title in SECTIONS if not title.endswith("stats") or title == "Stats"])
 def test_a_section_has_the_fields_of_redis(title: str) -> None:
-    awaited = {name for names in OF_STATES.values() for name in names.split()} | REPEATED | MEANINGLESS.keys()
+    awaited = {name for names in OF_STATES.values() for name in names.split()} | REPEATED
     theirs = [row["field"] for row in ROWS if row["section"] == title and row["field"] not in awaited]
-    ours = [name for name in _fields(title.lower()) if name not in OURS]
+    ours = [name for name in _fields(title.lower()) if name not in OURS and f"{name}:" not in REPEATED]
     assert sorted(ours) == sorted(theirs)
 
 

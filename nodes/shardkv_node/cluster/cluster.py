@@ -41,7 +41,7 @@ from .bus import Bus
 from .bus_links import BusLimits
 from .driver import ClusterDriver
 from .name_servers import NameServers
-from .nodes_file import NodesFile
+from .nodes_file import NodesFile, NodesFileFault
 from .proxy import Courier
 from .search_definitions import SearchDefinitions
 from .slot_deletion import Dropping
@@ -65,10 +65,6 @@ HURRIED_SECONDS = 0.001
 SHORTEST_NODE_TIMEOUT = 0.2
 #: For a lease that never ends.
 FOREVER_SECONDS = 1e9
-
-
-class NodesFileFault(Exception):
-    """nodes.conf, or the port of the bus, cannot be used; ``str()`` is one line."""
 
 
 class ClusterNode:

@@ -30,6 +30,10 @@ if TYPE_CHECKING:
 SOON_SECONDS = 0.1
 
 
+class NodesFileFault(Exception):
+    """nodes.conf, or the port of the bus, cannot be used; ``str()`` is one line."""
+
+
 class NodesFile:
     """Implements ``driver.Records``. Views are numbered in the order in which they are to be written."""
 

@@ -85,8 +85,8 @@ def tune_collector() -> None:
     by itself: a pass over a million containers would stall every client. The engine makes no cycles on the way of a
     request.
     """
-    gc.collect()
     gc.freeze()
+    gc.enable()
     gc.set_threshold(20_000, 10, 1_000_000_000)
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Any, Final, TypeVar
 
 from ...errors import ReplyError
@@ -130,20 +131,18 @@ class Command:
         self.fewest = abs(self.arity)
         if self.arity > 0:
             self.most = self.arity
-        self.is_write = bool(self.flags & Flags.WRITE)
-        self.runs_script = bool(self.flags & Flags.SKIP_MONITOR)  # onlookers see the script before what it calls
-        self.roams = bool(self.flags & Flags.ROAMING)
-        self.denies_oom = bool(self.flags & Flags.DENYOOM)
-        self.asks = bool(self.flags & Flags.ASKING)
-        self.queueable = self.name not in NOT_QUEUED and not self.flags & (Flags.NO_MULTI | Flags.PROTECTED)
+        self.is_write = Flags.WRITE in self.flags
+        self.runs_script = Flags.SKIP_MONITOR in self.flags  # onlookers see the script before what it calls
+        self.roams = Flags.ROAMING in self.flags
+        self.denies_oom = Flags.DENYOOM in self.flags
+        self.asks = Flags.ASKING in self.flags
+        self.queueable = not (self.name in NOT_QUEUED or Flags.NO_MULTI in self.flags or Flags.PROTECTED in self.flags)
         self._derive_range()
 
     def _derive_range(self) -> None:
         """first/last/step as COMMAND INFO gives them, from the range specs; ``movablekeys`` where that is not all."""
         ranges = [spec for spec in self.keys if isinstance(spec.begin, AtIndex) and isinstance(spec.find, Range)]
-        incomplete = any(
-            spec.use & (KeyUse.INCOMPLETE | KeyUse.VARIABLE_FLAGS) == KeyUse.INCOMPLETE for spec in self.keys
-        )
+        incomplete = any(KeyUse.INCOMPLETE in spec.use and KeyUse.VARIABLE_FLAGS not in spec.use for spec in self.keys)
         movable = incomplete or len(ranges) != len(self.keys) or self.find_keys is not None
         previous_end = 0
         for place, spec in enumerate(ranges):
@@ -268,7 +267,7 @@ def make_command(
         complexity=complexity,
         arity=arity_of(grammar, len(words)) if arity is None else arity,
         keys=specs,
-        categories=_categories(group, flags, acl, drop_acl),
+        categories=_categories(group, flags, tuple(acl), tuple(drop_acl)),
         tips=tuple(tips),
         history=tuple((history or {}).items()),
         doc_flags=doc_flags,
@@ -314,7 +313,8 @@ def container(name: str, *, group: str, since: str, doc: str, flags: Flags = Fla
     )
 
 
-def _categories(group: str, flags: Flags, more: Sequence[str], without: Sequence[str]) -> frozenset[str]:
+@cache
+def _categories(group: str, flags: Flags, more: tuple[str, ...], without: tuple[str, ...]) -> frozenset[str]:
     """ACL categories that follow from the group and the flags, as Redis's setImplicitACLCategories has it."""
     found: set[str] = set(more)
     if group == "module":
