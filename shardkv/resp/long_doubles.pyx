@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, annotation_typing=False
-"""``longdouble.incr_by_float`` by the machine itself, where its long doubles are x86's: for plain decimal words."""
+"""The sums of INCRBYFLOAT and INCREX by the machine itself, where its long doubles are x86's: for plain decimals."""
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 
@@ -10,44 +10,59 @@ cdef extern from *:
     #include <stdlib.h>
     #include <string.h>
 
-    /* Writes the sum with 17 decimals and without zeros at the end; its length, 0 for what the plain function reads. */
-    static int add_words(const char *one, size_t one_size, const char *other, size_t other_size, char *sum) {
-    #if LDBL_MANT_DIG == 64
+    /* 0 for what the plain function has to read. */
+    static int read_decimal(const char *text, size_t size, long double *number) {
         char *end;
-        long double first, second;
-        int size;
-        if (!one_size || !other_size || strspn(one, "-.0123456789") != one_size ||
-            strspn(other, "-.0123456789") != other_size)
-            return 0;
-        first = strtold(one, &end);
-        if (end != one + one_size) return 0;
-        second = strtold(other, &end);
-        if (end != other + other_size) return 0;
-        size = snprintf(sum, 128, "%.17Lf", first + second);
-        if (sum[size - 18] != '.') return 0; /* the locale of the program that holds the engine */
-        while (sum[size - 1] == '0') size--;
-        if (sum[size - 1] == '.') size--;
-        if (size == 2 && !memcmp(sum, "-0", 2)) {
-            sum[0] = '0';
+        if (LDBL_MANT_DIG != 64 || !size || strspn(text, "-.0123456789") != size) return 0;
+        *number = strtold(text, &end);
+        return end == text + size;
+    }
+
+    /* Writes 17 decimals, without zeros at the end; the length, or 0. */
+    static int write_decimal(long double number, char *text) {
+        int size = snprintf(text, 128, "%.17Lf", number);
+        if (text[size - 18] != '.') return 0; /* the locale of the program that holds the engine */
+        while (text[size - 1] == '0') size--;
+        if (text[size - 1] == '.') size--;
+        if (size == 2 && !memcmp(text, "-0", 2)) {
+            text[0] = '0';
             size = 1;
         }
         return size;
-    #else
-        return 0;
-    #endif
     }
     """
-    int add_words(const char *one, size_t one_size, const char *other, size_t other_size, char *total) noexcept
+    bint read_decimal(const char *text, size_t size, long double *number) noexcept
+    int write_decimal(long double number, char *text) noexcept
+    const long double LDBL_MAX
 
 cdef enum:
     WORD_MOST = 40  #: bytes
 
 
+cdef inline bint parsed(bytes word, long double *number) noexcept:
+    return PyBytes_GET_SIZE(word) <= WORD_MOST and read_decimal(PyBytes_AS_STRING(word), PyBytes_GET_SIZE(word), number)
+
+
+cdef bytes formatted(long double number):
+    cdef char[128] text
+    cdef int size = write_decimal(number, text)
+    return PyBytes_FromStringAndSize(text, size) if size else None
+
+
 def sum_of(bytes old not None, bytes by not None):
     """``old + by`` as INCRBYFLOAT stores it; None where the plain function has to see to it."""
-    cdef char[128] total
-    cdef int size
-    if PyBytes_GET_SIZE(old) > WORD_MOST or PyBytes_GET_SIZE(by) > WORD_MOST:
+    cdef long double first = 0, second = 0
+    return formatted(first + second) if parsed(old, &first) and parsed(by, &second) else None
+
+
+def bounded_sum(bytes old not None, bytes by not None, bytes low, bytes high, bint saturate):
+    """INCREX's new value, the increment applied, and whether it is accepted; None as for ``sum_of``."""
+    cdef long double first = 0, second = 0, least = -LDBL_MAX, most = LDBL_MAX, total
+    if not (parsed(old, &first) and parsed(by, &second)):
         return None
-    size = add_words(PyBytes_AS_STRING(old), PyBytes_GET_SIZE(old), PyBytes_AS_STRING(by), PyBytes_GET_SIZE(by), total)
-    return PyBytes_FromStringAndSize(total, size) if size else None
+    if not (low is None or parsed(low, &least)) or not (high is None or parsed(high, &most)) or least > most:
+        return None
+    cdef bint accepted = saturate or least <= first + second <= most
+    total = max(least, min(first + second, most)) if accepted else first
+    shown = formatted(total)
+    return None if shown is None else (shown, formatted(total - first), accepted)

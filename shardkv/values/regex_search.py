@@ -12,14 +12,14 @@ from typing import Any, Final, TypeAlias
 
 from .regex_syntax import WORD, Tree, invalid, parse
 
-#: Maps a byte or _END to the next state, or to the verdict; _KEY to its NFA nodes and the kind of the byte before.
+#: Maps a byte or END to the next state, or to the verdict; _KEY to its NFA nodes and the kind of the byte before.
 State: TypeAlias = dict[int, Any]
 
 _MAX_STEPS: Final = 20_000
 _MAX_DEPTH: Final = 250
 #: The cache is dropped when it holds this many transitions and NFA nodes.
 _MAX_CACHED: Final = 20_000
-_END, _KEY = -1, -2
+END, _KEY = -1, -2
 _ACCEPT: Final = 0
 _EDGE, _WORD, _OTHER = range(3)
 _ASSERTIONS: Final[dict[bytes, Callable[[int, int], bool]]] = {
@@ -33,28 +33,30 @@ _ASSERTIONS: Final[dict[bytes, Callable[[int, int], bool]]] = {
 
 
 @lru_cache(maxsize=8)
-def regex(pattern: bytes, *, nocase: bool = False) -> Callable[[bytes], bool]:
-    """A predicate: whether the pattern matches anywhere in a text. Raises ReplyError."""
-    return _Automaton(parse(pattern, nocase=nocase)).search
+def regex(pattern: bytes, *, nocase: bool = False) -> Automaton:
+    """The automaton of a pattern. Raises ReplyError."""
+    return Automaton(parse(pattern, nocase=nocase))
 
 
-class _Automaton:
+class Automaton:
+    """One pattern. The lane follows the cached transitions from ``start`` itself."""
+
     def __init__(self, tree: Tree) -> None:
         #: Each has a condition (a set of bytes, an assertion or None) and the nodes that follow.
         self._nodes: list[tuple[frozenset[int] | bytes | None, list[int]]] = [(None, [])]
         self._steps = self._cached = 0
         self._entry = self._build(tree, _ACCEPT, 0)
         self._states: dict[tuple[frozenset[int], int], State] = {}
-        self._start = self._state(frozenset(), _EDGE)
+        self.start = self._state(frozenset(), _EDGE)
 
     def search(self, text: bytes) -> bool:
         """Whether the pattern matches anywhere in the text."""
-        state: Any = self._start
+        state: Any = self.start
         for byte in text:
             state = state.get(byte) or self._advance(state, byte)
             if state is True:
                 return True
-        return (state.get(_END) or self._advance(state, _END)) is True
+        return (state.get(END) or self._advance(state, END)) is True
 
     def _node(self, condition: frozenset[int] | bytes | None, following: list[int]) -> int:
         self._nodes.append((condition, following))
@@ -95,7 +97,7 @@ class _Automaton:
     def _advance(self, state: State, byte: int) -> State | bool:
         """Compute and cache a transition: the next state, or True if a match ends before this byte."""
         nodes, before = state[_KEY]
-        after = _EDGE if byte == _END else _WORD if byte in WORD else _OTHER
+        after = _EDGE if byte == END else _WORD if byte in WORD else _OTHER
         todo = [self._entry, *nodes]
         seen: set[int] = set()
         reached: set[int] = set()
@@ -120,7 +122,7 @@ class _Automaton:
             state.clear()  # states refer to each other
         self._states.clear()
         self._cached = 0
-        self._start = self._state(frozenset(), _EDGE)
+        self.start = self._state(frozenset(), _EDGE)
 
     def __del__(self) -> None:
         if self._cached:

@@ -41,12 +41,12 @@ def test_regular_expressions_match_as_in_python(seed: int) -> None:
     for _ in range(300):
         pattern, nocase = _pattern(rng, 3), rng.random() < 0.3
         for text in (bytes(rng.choices(b"abB ", k=length)) for length in range(8)):
-            assert regex(pattern, nocase=nocase)(text) == bool(re.search(pattern, text, re.IGNORECASE * nocase))
+            assert regex(pattern, nocase=nocase).search(text) == bool(re.search(pattern, text, re.IGNORECASE * nocase))
 
 
 def test_no_pattern_takes_exponential_time_or_memory() -> None:
-    assert not regex(b"(a*)*b")(b"a" * 100_000)
-    assert regex(b"a.{20}c")(bytes(Random(1).choices(b"ab", k=5000)) + b"a" * 21 + b"c")  # outgrows the cache
+    assert not regex(b"(a*)*b").search(b"a" * 100_000)
+    assert regex(b"a.{20}c").search(bytes(Random(1).choices(b"ab", k=5000)) + b"a" * 21 + b"c")  # outgrows the cache
     for pattern in (b"((a{255}){255}){255}", b"(" * 1000, b"a" + b"{1}" * 600):
         with pytest.raises(ReplyError, match="invalid regular expression"):
             regex(pattern)
@@ -55,20 +55,27 @@ def test_no_pattern_takes_exponential_time_or_memory() -> None:
 #: N is a small number, I an index, V a value; a word with slashes is one of its parts, with commas for blanks.
 REQUESTS = """
     ARGET/ARDEL/ARSEEK a I
-    ARMGET/ARDEL/ARSCAN a I I
+    ARMGET/ARDEL/ARSCAN/ARDELRANGE a I I
     ARGETRANGE a N/500 N/600
-    ARLEN/ARCOUNT/ARNEXT a
+    ARLEN/ARCOUNT/ARNEXT/ARINFO a
     ARSCAN a I I LIMIT N
     ARLASTITEMS a N /REV
-    ARGREP a I/- I/+ EXACT/MATCH V /WITHVALUES
+    ARGREP a I/- I/+ EXACT/MATCH/RE V/^1[0-4]+$/( /WITHVALUES
     AROP a I I SUM/MIN/MAX/USED
     ARSET/ARMSET a I V /I,V
     ARINSERT a V /V
     ARRING r 5/5/5/N V /V
     ARLASTITEMS r N
     INCREX n /BYINT,I /LBOUND,N /UBOUND,I /SATURATE /EX,N/PX,I /ENX
-    DEL/PTTL n
-    XADD x IDMP,p,V/IDMPAUTO,p/IDMPAUTO,q /MAXLEN,~,N */*/5 f V
+    INCREX f BYFLOAT N/0.1/-2.7 /LBOUND,-0.3 /UBOUND,N /SATURATE /EX,N /ENX
+    SET k 1/2 IFEQ/IFNE 1/2 //EX,N/NX/KEEPTTL
+    DELEX k IFEQ/IFNE 1/2
+    MSETEX 2 k 1/2 k/n/h V EX/PX N
+    HIMPORT PREPARE u/v f /g
+    HIMPORT SET h u/v V /V
+    DEL/DEL/PTTL/DUMP n/f/k/h
+    XCFGSET x IDMP-MAXSIZE 2
+    XADD x IDMP,p,V/IDMPAUTO,p/IDMPAUTO,q /MAXLEN,~,N */*/5 f V /g,V
     XNACK s g FAIL/FAIL/FATAL IDS 1 N //FORCE
     XACK s g N
     XREADGROUP GROUP g c COUNT 2 /CLAIM,0 STREAMS s >/0
@@ -94,11 +101,13 @@ def test_the_lane_equals_the_plain_commands_of_redis_8_8(seed: int, resp3: bool)
         for side in (plain, lane):
             side.client.wait(70_000)
             side.client("DEL", "a", "s")
+            side.client("XADD", "x", "*", "f", "v")
             side.client("ARSET", "a", 2, *range(CHUNK + 9))
             side.client.pipeline(*(("XADD", "s", n, "f", n) for n in range(1, 8)), ("XGROUP", "CREATE", "s", "g", 0))
         for _ in range(300):
             words = _request(rng)
             assert (lane.ask(words), lane.stream) == (plain.ask(words), plain.stream), words
-        for name in (b"a", b"s"):
+        for name in (b"a", b"s", b"x"):
             assert lane.client.raw("DUMP", name) == plain.client.raw("DUMP", name)
-            dict(lane.client.db.items())[name].check()
+            if (held := lane.client.db.get(name)) is not None:
+                held.check()

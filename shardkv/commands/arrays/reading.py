@@ -22,7 +22,8 @@ _FAST: Final = Flags.READONLY | Flags.FAST
 _RETURNED: Final = "O(log N + M) for M elements returned"
 _MAX_RANGE: Final = 1_000_000
 #: Redis's directory has two levels once an array reaches beyond this many slices.
-_SLICES_PER_BLOCK: Final = 2048
+SLICES_PER_BLOCK: Final = 2048
+INFO_FIELDS: Final = tuple(b"count len next-insert-index slices directory-size super-dir-entries slice-size".split())
 
 
 @digests(ArrayValue, 7)
@@ -114,16 +115,11 @@ def arinfo(ctx: Context, words: list[bytes]) -> dict[bytes, Any]:
     config = ctx.host.config
     slices = _slices(held, config.array_slice_size)
     top = max(slices)
-    blocks = len({number // _SLICES_PER_BLOCK for number in slices}) if top >= _SLICES_PER_BLOCK else 0
-    found: dict[bytes, Any] = {
-        b"count": held.count,
-        b"len": index_reply(held.length),
-        b"next-insert-index": 0 if held.cursor > MAX_INDEX else index_reply(held.cursor),
-        b"slices": len(slices),
-        b"directory-size": _capacity(blocks) if blocks else 1 << top.bit_length(),
-        b"super-dir-entries": blocks,
-        b"slice-size": config.array_slice_size,
-    }
+    blocks = len({number // SLICES_PER_BLOCK for number in slices}) if top >= SLICES_PER_BLOCK else 0
+    cursor = 0 if held.cursor > MAX_INDEX else held.cursor
+    directory = _capacity(blocks) if blocks else 1 << top.bit_length()
+    figures = (held.count, held.length, cursor, len(slices), directory, blocks, config.array_slice_size)
+    found = dict(zip(INFO_FIELDS, map(index_reply, figures), strict=True))
     return found | _density(list(slices.values()), config.array_sparse_kmax) if len(words) == 3 else found
 
 

@@ -15,7 +15,7 @@ from ..declaration.grammar import flag, integer, maybe, one_of, pattern, value
 from .indexes import KEY, array_command, index_reply, parse_index, parse_limit, read_array
 
 _MAX_PREDICATES: Final = 250
-_MAX_REGEX: Final = 2048
+MAX_REGEX: Final = 2048
 
 
 class _Search:
@@ -40,8 +40,8 @@ class _Search:
                 self.limit = parse_limit(word)
             elif len(given) == _MAX_PREDICATES:
                 raise ReplyError(f"ERR too many predicates, maximum is {_MAX_PREDICATES}")
-            elif token == b"RE" and len(word) > _MAX_REGEX:
-                raise ReplyError(f"ERR regular expression is too long, maximum is {_MAX_REGEX} bytes")
+            elif token == b"RE" and len(word) > MAX_REGEX:
+                raise ReplyError(f"ERR regular expression is too long, maximum is {MAX_REGEX} bytes")
             else:
                 given.append((token, word))
         if not given:
@@ -60,7 +60,7 @@ def _predicate(kind: bytes, word: bytes, nocase: bool) -> Callable[[bytes], obje
     if kind == b"RE":
         if not word:
             raise ReplyError("ERR regular expression is empty")
-        return regex(word, nocase=nocase)
+        return regex(word, nocase=nocase).search
     if nocase:
         test = _predicate(kind, word.lower(), False)
         return lambda text: test(text.lower())

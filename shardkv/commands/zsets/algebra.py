@@ -143,9 +143,10 @@ def _limit(word: bytes) -> int:
 
 def _union(request: Request) -> dict[bytes, float]:
     combine = request.combine
-    found: dict[bytes, float] = {}
     # The smallest comes first, as in Redis: sums of floats depend on the order.
-    for source in sorted(request.sources, key=len):
+    smallest, *others = sorted(request.sources, key=len)
+    found = dict(smallest.scored())
+    for source in others:
         for member, score in source.scored():
             old = found.get(member)
             found[member] = score if old is None else combine(old, score)

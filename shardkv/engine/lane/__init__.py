@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 PATHS: Final = (
     "keys",
     "strings",
+    "counters",
     "parts",
     "bits",
     "sketches",

@@ -6,7 +6,11 @@ from cpython.object cimport PyObject
 from libc.limits cimport LLONG_MAX
 from libc.string cimport memcmp
 
+from ...commands.arrays.reading import INFO_FIELDS, SLICES_PER_BLOCK
+from ...commands.arrays.searching import MAX_REGEX
+from ...errors import ReplyError
 from ...values.arrays import CHUNK, ArrayValue
+from ...values.regex_search import END, regex
 from .borrowed cimport (
     Py_SIZE, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, slot_add, slot_get, slot_int,
     slot_offset, slot_set, type_of,
@@ -240,7 +244,7 @@ cdef int arscan(Lane lane, Request *request) except -1:
 
 
 cdef int argrep(Lane lane, Request *request) except -1:
-    """One EXACT or MATCH, forwards, perhaps WITHVALUES."""
+    """One EXACT, MATCH or RE, forwards, perhaps WITHVALUES."""
     cdef Place[MANY] found
     cdef long long start = 0, end
     cdef long count = 0, visited = 0
@@ -249,7 +253,13 @@ cdef int argrep(Lane lane, Request *request) except -1:
     cdef bint with_values = request.count == 7 and is_word(&request.word[6], b"WITHVALUES", 10)
     if not is_array(request) or request.count != 6 + with_values or not sought.size:
         return LEFT
-    if not exact and not is_word(&request.word[4], b"MATCH", 5):
+    automaton = None
+    if is_word(&request.word[4], b"RE", 2) and sought.size <= MAX_REGEX:
+        try:
+            automaton = regex(sought.text[: sought.size], nocase=False)
+        except ReplyError:
+            return LEFT
+    elif not exact and not is_word(&request.word[4], b"MATCH", 5):
         return LEFT
     end = max(length_of(request.value), 0) - 1
     if not (is_sign(&request.word[2], c"-") or index_at(request, 2, &start)):
@@ -261,10 +271,27 @@ cdef int argrep(Lane lane, Request *request) except -1:
         visited += 1
         if count == MANY or visited > VISITED_MOST:
             return LEFT
-        if equals(place.value, sought) if exact else contains(place.value, sought):
+        if automaton is not None:
+            fits = searches(automaton, <bytes>place.value)
+        else:
+            fits = equals(place.value, sought) if exact else contains(place.value, sought)
+        if fits:
             found[count] = place
             count += 1
     return say_elements(lane, found, count, with_values) and hit(lane, request)
+
+
+cdef bint searches(object automaton, bytes text) except -1:
+    """``Automaton.search``, which is called where a transition is not cached yet."""
+    cdef unsigned char byte
+    state = automaton.start
+    for byte in text:
+        state = (<dict>state).get(byte)
+        if state is None or state is True:
+            break
+    else:
+        state = (<dict>state).get(END)
+    return automaton.search(text) if state is None else state is True
 
 
 cdef inline bint is_sign(Word *given, char sign) noexcept:
@@ -417,6 +444,46 @@ cdef int ardel(Lane lane, Request *request) except -1:
     return say_integer(lane, deleted)
 
 
+cdef int ardelrange(Lane lane, Request *request) except -1:
+    """One range, unless the array could become empty."""
+    cdef long long start = 0, end = 0, deleted = 0
+    if request.count != 4 or not forward_range(request, &start, &end):
+        return LEFT
+    if end - start >= slot_int(request.value, COUNT) - 1:
+        return LEFT
+    cdef Place place = place_of(request.value, start)
+    if step(&place, end):
+        deleted = (<object>request.value).delete(start, end)
+        lane.changed(request, deleted)
+    else:
+        used(lane, request)
+    return say_integer(lane, deleted)
+
+
+cdef int arinfo(Lane lane, Request *request) except -1:
+    """Without FULL, for a directory of one level."""
+    cdef long long size = lane.engine.config.array_slice_size, length, cursor, slices = 0, directory = 1
+    cdef bytes name
+    if not is_array(request) or request.count != 2:
+        return LEFT
+    length = length_of(request.value)
+    cursor = cursor_of(request.value)
+    if cursor < 0 or not 0 < length <= size * <long long>SLICES_PER_BLOCK:
+        return LEFT
+    cdef Place place = place_of(request.value, 0)
+    while step(&place, length):
+        slices += 1
+        place = place_of(request.value, (place.index // size + 1) * size)
+    while directory * size < length:
+        directory *= 2
+    figures = (slot_int(request.value, COUNT), length, cursor, slices, directory, 0, size)
+    say_number(lane, c"%" if lane.resp3 else c"*", len(INFO_FIELDS) * (1 if lane.resp3 else 2))
+    for name, figure in zip(INFO_FIELDS, figures):
+        say_bulk(lane, name, len(name))
+        say_integer(lane, figure)
+    return hit(lane, request)
+
+
 def install(Lane lane):
     """Let the lane answer these commands."""
     lane.add_path("arget", arget)
@@ -435,3 +502,5 @@ def install(Lane lane):
     lane.add_path("arring", arring)
     lane.add_path("arseek", arseek)
     lane.add_path("ardel", ardel)
+    lane.add_path("ardelrange", ardelrange)
+    lane.add_path("arinfo", arinfo)

@@ -8,7 +8,7 @@ from libc.limits cimport LLONG_MAX, LLONG_MIN
 from ...values.hashes import HashValue
 from .borrowed cimport (
     Py_None, Py_True, PyBytes_CheckExact, PyDict_CheckExact, PyDict_DelItem, PyDict_GET_SIZE, slot_get, slot_offset,
-    slot_set, type_of,
+    Py_XDECREF, slot_set, type_of,
 )
 from .buckets cimport BUCKETS, put_element
 from .core cimport Lane
@@ -196,21 +196,56 @@ cdef inline int put_field(Lane lane, Request *request, PyObject *data, Word *fie
     return new
 
 
-cdef int make(Lane lane, Request *request) except -1:
-    """Make a small hash, which rests at once."""
-    cdef int i, count = request.count - 2
+cdef bint make_of(Lane lane, Request *request, Word *pairs, int count) except -1:
+    """Make a hash of so many words, which rests at once. False unless it is a small one."""
+    cdef int i
     if count & 1 or count > 2 * min(AT_ONCE, lane.hash_most):
-        return LEFT
-    for i in range(2, request.count):
-        if request.word[i].size > lane.hash_longest:
-            return LEFT
-    if not distinct(&request.word[2], count, 2):
-        return LEFT
+        return False
+    for i in range(count):
+        if pairs[i].size > lane.hash_longest:
+            return False
+    if not distinct(pairs, count, 2):
+        return False
     made = HashValue()
-    slot_set(<PyObject *>made, DATA, pack_words(&request.word[2], count, True, False))
+    slot_set(<PyObject *>made, DATA, pack_words(pairs, count, True, False))
     bear(lane, request, made)
+    return True
+
+
+cdef int make(Lane lane, Request *request) except -1:
+    cdef int count = request.count - 2
+    if not make_of(lane, request, &request.word[2], count):
+        return LEFT
     lane.changed(request, count // 2)
     return say_integer(lane, count // 2)
+
+
+cdef int himport_set(Lane lane, Request *request) except -1:
+    """HIMPORT SET of a new key, propagated as HSET."""
+    cdef Request other = request[0]
+    cdef Word[2 * AT_ONCE + 2] told
+    cdef int i, count = request.count - 4
+    cdef tuple fields = (<object>lane.session).fieldsets.get(request.word[3].text[: request.word[3].size])
+    if lane.attended or fields is None or len(fields) != count or count > AT_ONCE:
+        return LEFT
+    told[0] = word(b"HSET", 4)
+    told[1] = request.word[2]
+    for i in range(count):
+        told[2 * i + 2] = word(<bytes>fields[i], len(<bytes>fields[i]))
+        told[2 * i + 3] = request.word[i + 4]
+    other.key = NULL
+    lane.writing = True  # nobody has said so for a subcommand
+    try:
+        if not lane.seek(&other, &told[1]) or other.value != NULL or not make_of(lane, &other, &told[2], 2 * count):
+            return LEFT
+        used(lane, &other)
+        lane.dirtied(count)
+        lane.tell(told, 2 * count + 2)
+        if lane.accounting != NULL:
+            lane.settle(&other)
+    finally:
+        Py_XDECREF(other.key)
+    return say(lane, b"+OK\r\n", 5)
 
 
 cdef int hset(Lane lane, Request *request) except -1:
@@ -350,3 +385,4 @@ def install(Lane lane):
     lane.add_path("hincrby", hincrby)
     lane.add_path("hdel", hdel)
     lane.add_path("hrandfield", hrandfield)
+    lane.add_path("himport|set", himport_set)

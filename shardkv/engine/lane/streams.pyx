@@ -10,6 +10,7 @@ from libc.stdint cimport uint64_t
 from libc.string cimport memcmp, memcpy
 
 from sortedcontainers import SortedList
+from xxhash import xxh3_128_digest
 
 from ...commands.streams.claims import claim_words, position_words
 from ...commands.streams.trimming import limit_of
@@ -570,8 +571,14 @@ cdef bint is_duplicate(Lane lane, Request *request, bint named, int data_at, Id 
     """If an idempotent XADD repeats an entry, ``id`` becomes that entry's. If not, ``id`` is recorded for it."""
     cdef object producers = <object>slot_get(request.value, PRODUCERS), producer = text_of(&request.word[3])
     cdef int at
+    cdef char[24] length
+    cdef char *end
     if named:
         iid = text_of(&request.word[4])
+    elif request.count == data_at + 2:  # ``content_id`` of one pair
+        end = digits(length, request.word[data_at].size)
+        end[0] = c":"
+        iid = xxh3_128_digest(length[: end + 1 - length] + text_of(&request.word[data_at]) + text_of(&request.word[data_at + 1]))
     else:
         iid = content_id([text_of(&request.word[at]) for at in range(data_at, request.count)])
     if lane.now >= <long long>producers._next_sweep:
@@ -579,7 +586,12 @@ cdef bint is_duplicate(Lane lane, Request *request, bint named, int data_at, Id 
     ids = (<dict>producers.by_name).get(producer)
     first = None if ids is None else ids.get(iid)
     if first is None:
-        producers.record(producer, iid, make_id(id[0]))
+        if ids is None or len(ids) < producers.maxsize:
+            producers.record(producer, iid, make_id(id[0]))
+        else:  # the same where the oldest makes room, as it does for a busy producer
+            ids[iid] = make_id(id[0])
+            producers._bytes += len(iid) - len(ids.popitem(False)[0])
+            producers.added += 1
         return False
     producers.duplicates += 1
     read_id(<PyObject *>first, id)

@@ -3,7 +3,8 @@
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
-from libc.limits cimport LLONG_MAX, LLONG_MIN
+from libc.limits cimport LLONG_MAX
+from libc.string cimport memcmp
 
 from .borrowed cimport (
     Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact,
@@ -110,6 +111,17 @@ cdef int mget(Lane lane, Request *request) except -1:
 # ---- setting
 
 
+cdef inline bint is_comparison(Word *token) noexcept:
+    return is_word(token, b"IFEQ", 4) or is_word(token, b"IFNE", 4)
+
+
+cdef inline bint passes(PyObject *value, Word *comparison) noexcept:
+    """Whether a ``bytes`` passes IFEQ or IFNE, which is followed by its word."""
+    cdef Word *other = comparison + 1
+    cdef bint equal = PyBytes_GET_SIZE(value) == other.size and not memcmp(PyBytes_AS_STRING(value), other.text, other.size)
+    return equal == is_word(comparison, b"IFEQ", 4)
+
+
 cdef int set_(Lane lane, Request *request) except -1:
     """SET, with its options but for GET."""
     cdef int i = 3
@@ -120,6 +132,11 @@ cdef int set_(Lane lane, Request *request) except -1:
     cdef Word[5] told
     if not is_small(request.value):
         return LEFT
+    cdef bint compares = request.count > 4 and is_comparison(&request.word[3])
+    if compares:
+        if request.value == NULL or not PyBytes_CheckExact(request.value):
+            return LEFT
+        i = 5
     while i < request.count:
         option = &request.word[i]
         if is_word(option, b"EX", 2) or is_word(option, b"PX", 2):
@@ -139,6 +156,8 @@ cdef int set_(Lane lane, Request *request) except -1:
                 at *= 1000 if at < LATEST // 1000 else 0
             if at <= lane.now or at > LATEST:
                 return LEFT
+        elif compares:
+            return LEFT
         elif is_word(option, b"NX", 2) and not only:
             unless = True
         elif is_word(option, b"XX", 2) and not unless:
@@ -148,6 +167,9 @@ cdef int set_(Lane lane, Request *request) except -1:
         else:
             return LEFT
         i += 1
+    if compares and not passes(request.value, &request.word[3]):
+        used(lane, request)
+        return say_nil(lane)
     if (unless and request.value != NULL) or (only and request.value == NULL):
         return say_nil(lane)
     lane.put(request, text_of(&request.word[2]))
@@ -164,7 +186,12 @@ cdef int set_(Lane lane, Request *request) except -1:
     else:
         if request.timed and not keeps:
             lane.persist(request)
-        lane.changed(request, 1)
+        if compares:  # propagated without the comparison
+            used(lane, request)
+            lane.dirtied(1)
+            lane.tell(request.word, 3)
+        else:
+            lane.changed(request, 1)
     return say(lane, b"+OK\r\n", 5)
 
 
@@ -233,7 +260,71 @@ cdef int mset(Lane lane, Request *request) except -1:
     return say(lane, b"+OK\r\n", 5)
 
 
+cdef int msetex(Lane lane, Request *request) except -1:
+    """MSETEX with EX or PX and no condition."""
+    cdef Request[SOUGHT_MOST] others
+    cdef Word *expiry = &request.word[request.count - 2]
+    cdef long long count, at, unit = 1000 if is_word(expiry, b"EX", 2) else is_word(expiry, b"PX", 2)
+    cdef int i
+    if lane.attended or not lane.now or not integer(&request.word[1], &count) or not 0 < count <= SOUGHT_MOST:
+        return LEFT
+    if request.count != 2 * count + 4 or not unit or not integer(expiry + 1, &at) or not 0 < at < LATEST // unit:
+        return LEFT
+    at = lane.now + at * unit
+    for i in range(count):
+        others[i].key = NULL
+    try:
+        for i in range(count):
+            if not lane.seek(&others[i], &request.word[2 * i + 2]) or not is_small(others[i].value):
+                return LEFT
+            if lane.clustered and others[i].slot != others[0].slot:
+                return LEFT
+        for i in range(count):
+            lane.find(&others[i])  # as in MSET
+            lane.put(&others[i], text_of(&request.word[2 * i + 3]))
+            lane.expire_at(&others[i], at)
+            used(lane, &others[i])
+        lane.dirtied(count)
+    finally:
+        for i in range(count):
+            Py_XDECREF(others[i].key)
+    if lane.sinks:
+        propagate_sets(lane, &request.word[2], count, b"%d" % at)
+    return say_integer(lane, 1)
+
+
+cdef int propagate_sets(Lane lane, Word *pairs, int count, bytes at) except -1:
+    """A SET with PXAT for each key and value, as one transaction."""
+    cdef int i
+    if lane.log_size:
+        lane.flush_log()
+    for i in range(count):
+        lane.propagation.add(<object>lane.db, [b"SET", text_of(&pairs[2 * i]), text_of(&pairs[2 * i + 1]), b"PXAT", at])
+    lane.propagation.leave()
+    lane.logged = lane.busy = True
+    return 0
+
+
 # ---- reading and changing
+
+
+cdef int delex(Lane lane, Request *request) except -1:
+    """DELEX with IFEQ or IFNE."""
+    cdef Word[2] told
+    if request.count != 4 or request.value == NULL or not PyBytes_CheckExact(request.value):
+        return LEFT
+    if not is_comparison(&request.word[2]):
+        return LEFT
+    lane.hits += 1
+    used(lane, request)
+    if not passes(request.value, &request.word[2]):
+        return say_integer(lane, 0)
+    lane.remove(request)
+    lane.dirtied(1)
+    told[0] = word(b"DEL", 3)
+    told[1] = request.word[1]
+    lane.tell(told, 2)
+    return say_integer(lane, 1)
 
 
 cdef int getset(Lane lane, Request *request) except -1:
@@ -283,128 +374,6 @@ cdef int getex(Lane lane, Request *request) except -1:
     return DONE
 
 
-cdef inline bint read_counter(PyObject *value, long long *number) except -1:
-    """Whether a value is an integer; no value is 0."""
-    cdef Word old
-    if value == NULL or PyLong_CheckExact(value):
-        number[0] = 0 if value == NULL else PyLong_AsLongLong(value)
-        return True
-    if not PyBytes_CheckExact(value):
-        return False
-    old = word(PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
-    return integer(&old, number)
-
-
-cdef int count_by(Lane lane, Request *request, long long by) except -1:
-    cdef long long number = 0
-    if not read_counter(request.value, &number):
-        return LEFT
-    if (number > LLONG_MAX - by) if by > 0 else (number < LLONG_MIN - by):
-        return LEFT
-    number += by
-    lane.put(request, number)
-    lane.changed(request, 1)
-    return say_integer(lane, number)
-
-
-cdef int incr(Lane lane, Request *request) except -1:
-    return count_by(lane, request, 1)
-
-
-cdef int decr(Lane lane, Request *request) except -1:
-    return count_by(lane, request, -1)
-
-
-cdef int incrby(Lane lane, Request *request) except -1:
-    cdef long long by
-    return count_by(lane, request, by) if integer(&request.word[2], &by) else LEFT
-
-
-cdef int decrby(Lane lane, Request *request) except -1:
-    cdef long long by
-    return count_by(lane, request, -by) if integer(&request.word[2], &by) else LEFT
-
-
-cdef enum:  #: options of INCREX, as bits
-    BYINT = 1
-    LBOUND = 2
-    UBOUND = 4
-    EXPIRY = 8
-    SATURATE = 16
-    ENX = 32
-
-cdef struct Bounded:
-    int given
-    long long by, low, high, milliseconds
-
-
-cdef bint parse_bounded(Request *request, Bounded *asked) noexcept:
-    """The options of INCREX on integers that cannot overflow, with EX or PX as the only expiries."""
-    cdef int at = 2, option
-    cdef long long number = 0
-    cdef Word *token
-    while at < request.count:
-        token = &request.word[at]
-        at += 1
-        option = SATURATE if is_word(token, b"SATURATE", 8) else ENX if is_word(token, b"ENX", 3) else 0
-        if not option:
-            if at == request.count or not integer(&request.word[at], &number) or not -LATEST < number < LATEST:
-                return False
-            at += 1
-            if is_word(token, b"BYINT", 5):
-                option, asked.by = BYINT, number
-            elif is_word(token, b"LBOUND", 6):
-                option, asked.low = LBOUND, number
-            elif is_word(token, b"UBOUND", 6):
-                option, asked.high = UBOUND, number
-            elif is_word(token, b"PX", 2) and number > 0:
-                option, asked.milliseconds = EXPIRY, number
-            elif is_word(token, b"EX", 2) and 0 < number < LATEST // 1000:
-                option, asked.milliseconds = EXPIRY, 1000 * number
-        if not option or asked.given & option:
-            return False
-        asked.given |= option
-    return asked.low <= asked.high and asked.given & (ENX | EXPIRY) != ENX
-
-
-cdef int increx(Lane lane, Request *request) except -1:
-    cdef Bounded asked = Bounded(0, 1, LLONG_MIN, LLONG_MAX, 0)
-    cdef long long old = 0, total
-    if not lane.now or not parse_bounded(request, &asked):
-        return LEFT
-    if not read_counter(request.value, &old) or not -LATEST < old < LATEST:
-        return LEFT
-    total = max(asked.low, min(old + asked.by, asked.high))
-    if total == old + asked.by or asked.given & SATURATE:
-        store_counter(lane, request, total, 0 if request.timed and asked.given & ENX else asked.milliseconds)
-    else:
-        total = old
-        if request.value != NULL:
-            used(lane, request)
-    say_number(lane, c"*", 2)
-    say_integer(lane, total)
-    return say_integer(lane, total - old)
-
-
-cdef int store_counter(Lane lane, Request *request, long long total, long long milliseconds) except -1:
-    """Set a number and, unless ``milliseconds`` is 0, its expiry; both are propagated as a SET."""
-    cdef char[24] text, moment
-    cdef Word[5] told
-    lane.put(request, total)
-    text[0] = c"-"
-    told[0] = word(b"SET", 3)
-    told[1] = request.word[1]
-    told[2] = word(text, (digits(text + 1, -total) if total < 0 else digits(text, total)) - text)
-    told[3] = word(b"KEEPTTL", 7)
-    if milliseconds:
-        lane.expire_at(request, lane.now + milliseconds)
-        told[3] = word(b"PXAT", 4)
-        told[4] = word(moment, digits(moment, lane.now + milliseconds) - moment)
-    used(lane, request)
-    lane.dirtied(1)
-    return lane.tell(told, 5 if milliseconds else 4)
-
-
 def install(Lane lane):
     """Let the lane answer these commands."""
     lane.add_path("ping", ping)
@@ -419,8 +388,5 @@ def install(Lane lane):
     lane.add_path("mset", mset)
     lane.add_path("getset", getset)
     lane.add_path("getex", getex)
-    lane.add_path("incr", incr)
-    lane.add_path("decr", decr)
-    lane.add_path("incrby", incrby)
-    lane.add_path("decrby", decrby)
-    lane.add_path("increx", increx)
+    lane.add_path("msetex", msetex)
+    lane.add_path("delex", delex)

@@ -1,0 +1,198 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""Paths of the lane for strings that count: INCR and its kin, and INCREX."""
+
+from cpython.object cimport PyObject
+from libc.limits cimport LLONG_MAX, LLONG_MIN
+
+from ...resp.long_doubles import bounded_sum
+from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact
+from .core cimport Lane
+from .keyspace cimport used
+from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_number
+from .requests cimport Request, Word, integer, is_word, word
+
+#: Numbers below this can be added without overflow.
+cdef long long SAFE = LLONG_MAX // 4
+
+
+cdef inline bint read_counter(PyObject *value, long long *number) except -1:
+    """Whether a value is an integer; no value is 0."""
+    cdef Word old
+    if value == NULL or PyLong_CheckExact(value):
+        number[0] = 0 if value == NULL else PyLong_AsLongLong(value)
+        return True
+    if not PyBytes_CheckExact(value):
+        return False
+    old = word(PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
+    return integer(&old, number)
+
+
+cdef int count_by(Lane lane, Request *request, long long by) except -1:
+    cdef long long number = 0
+    if not read_counter(request.value, &number):
+        return LEFT
+    if (number > LLONG_MAX - by) if by > 0 else (number < LLONG_MIN - by):
+        return LEFT
+    number += by
+    lane.put(request, number)
+    lane.changed(request, 1)
+    return say_integer(lane, number)
+
+
+cdef int incr(Lane lane, Request *request) except -1:
+    return count_by(lane, request, 1)
+
+
+cdef int decr(Lane lane, Request *request) except -1:
+    return count_by(lane, request, -1)
+
+
+cdef int incrby(Lane lane, Request *request) except -1:
+    cdef long long by
+    return count_by(lane, request, by) if integer(&request.word[2], &by) else LEFT
+
+
+cdef int decrby(Lane lane, Request *request) except -1:
+    cdef long long by
+    return count_by(lane, request, -by) if integer(&request.word[2], &by) else LEFT
+
+
+# ---- INCREX
+
+cdef enum:  #: its options, as bits
+    INCREMENT = 1
+    LBOUND = 2
+    UBOUND = 4
+    EXPIRY = 8
+    SATURATE = 16
+    ENX = 32
+
+cdef struct Bounded:
+    int given
+    bint floats
+    long long milliseconds
+    Word *by
+    Word *low
+    Word *high
+
+
+cdef inline bint safe_integer(Word *given, long long *number) noexcept:
+    """Reads a number, if one is given."""
+    return given == NULL or (integer(given, number) and -SAFE < number[0] < SAFE)
+
+
+cdef bint parse_bounded(Request *request, Bounded *asked) noexcept:
+    """The options, with EX or PX as the only expiries."""
+    cdef int at = 2, option
+    cdef long long number = 0
+    cdef Word *token
+    cdef Word *value
+    while at < request.count:
+        token = &request.word[at]
+        at += 1
+        option = SATURATE if is_word(token, b"SATURATE", 8) else ENX if is_word(token, b"ENX", 3) else 0
+        if not option and at < request.count:
+            value = &request.word[at]
+            at += 1
+            if is_word(token, b"BYINT", 5) or is_word(token, b"BYFLOAT", 7):
+                option, asked.by, asked.floats = INCREMENT, value, token.size == 7
+            elif is_word(token, b"LBOUND", 6):
+                option, asked.low = LBOUND, value
+            elif is_word(token, b"UBOUND", 6):
+                option, asked.high = UBOUND, value
+            elif not safe_integer(value, &number) or number <= 0:
+                return False
+            elif is_word(token, b"PX", 2):
+                option, asked.milliseconds = EXPIRY, number
+            elif is_word(token, b"EX", 2) and number < SAFE // 1000:
+                option, asked.milliseconds = EXPIRY, 1000 * number
+        if not option or asked.given & option:
+            return False
+        asked.given |= option
+    return asked.given & (ENX | EXPIRY) != ENX
+
+
+cdef int increx(Lane lane, Request *request) except -1:
+    cdef Bounded asked = Bounded(0, False, 0, NULL, NULL, NULL)
+    if not lane.now or not parse_bounded(request, &asked):
+        return LEFT
+    if request.timed and asked.given & ENX:
+        asked.milliseconds = 0
+    return add_float(lane, request, &asked) if asked.floats else add_integer(lane, request, &asked)
+
+
+cdef int add_integer(Lane lane, Request *request, Bounded *asked) except -1:
+    cdef long long old = 0, by = 1, low = LLONG_MIN, high = LLONG_MAX, total
+    cdef char[24] text
+    cdef char *end
+    if not (safe_integer(asked.by, &by) and safe_integer(asked.low, &low) and safe_integer(asked.high, &high)):
+        return LEFT
+    if low > high or not read_counter(request.value, &old) or not -SAFE < old < SAFE:
+        return LEFT
+    total = max(low, min(old + by, high))
+    if total == old + by or asked.given & SATURATE:
+        text[0] = c"-"
+        end = digits(text + 1, -total) if total < 0 else digits(text, total)
+        store(lane, request, total, word(text, end - text), asked.milliseconds)
+    else:
+        total = old
+        if request.value != NULL:
+            used(lane, request)
+    say_number(lane, c"*", 2)
+    say_integer(lane, total)
+    return say_integer(lane, total - old)
+
+
+cdef inline bytes text_or_none(Word *given):
+    return None if given == NULL else given.text[: given.size]
+
+
+cdef int add_float(Lane lane, Request *request, Bounded *asked) except -1:
+    cdef bytes total, applied, shown
+    if request.value == NULL or not PyBytes_CheckExact(request.value):
+        return LEFT
+    low, high = text_or_none(asked.low), text_or_none(asked.high)
+    result = bounded_sum(<bytes>request.value, text_or_none(asked.by), low, high, asked.given & SATURATE)
+    if result is None:
+        return LEFT
+    total, applied, accepted = result
+    if accepted:
+        store(lane, request, total, word(total, len(total)), asked.milliseconds)
+    else:
+        used(lane, request)
+    say_number(lane, c"*", 2)
+    for shown in (total, applied):
+        if lane.resp3:
+            say(lane, b",", 1)
+            say(lane, shown, len(shown))
+            say(lane, b"\r\n", 2)
+        else:
+            say_bulk(lane, shown, len(shown))
+    return DONE
+
+
+cdef int store(Lane lane, Request *request, object total, Word text, long long milliseconds) except -1:
+    """Set a number and, unless ``milliseconds`` is 0, its expiry; both are propagated as a SET."""
+    cdef char[24] moment
+    cdef Word[5] told
+    lane.put(request, total)
+    told[0] = word(b"SET", 3)
+    told[1] = request.word[1]
+    told[2] = text
+    told[3] = word(b"KEEPTTL", 7)
+    if milliseconds:
+        lane.expire_at(request, lane.now + milliseconds)
+        told[3] = word(b"PXAT", 4)
+        told[4] = word(moment, digits(moment, lane.now + milliseconds) - moment)
+    used(lane, request)
+    lane.dirtied(1)
+    return lane.tell(told, 5 if milliseconds else 4)
+
+
+def install(Lane lane):
+    """Let the lane answer these commands."""
+    lane.add_path("incr", incr)
+    lane.add_path("decr", decr)
+    lane.add_path("incrby", incrby)
+    lane.add_path("decrby", decrby)
+    lane.add_path("increx", increx)
