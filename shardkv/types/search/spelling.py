@@ -62,7 +62,7 @@ class SpellCheck:
 
     def find(self) -> Steps[Findings]:
         """What this node's documents and dictionaries suggest. Words that the timeout leaves unchecked get nothing."""
-        yield from self._index.backlog.catch_up()
+        yield from self._index.catch_up()
         deadline = Deadline(self._index, self.options, [])
         found: list[dict[bytes, int] | None] = []
         for term in self._terms:
