@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from ...config.kinds import LONG_MAX, BadValue, Choice, Flag, Integer
+from ...config.kinds import LONG_MAX, BadValue, Choice, Flag, Integer, Text
 from ...config.schema import IMMUTABLE, Option, Table
 
 #: The largest number of results; FT.CONFIG shows it as "unlimited".
@@ -16,6 +16,8 @@ _POSITIVE: Final = Integer(1, LONG_MAX)
 _NO_FORK: Final = "deleted documents are removed by a background job, without a fork"
 _NO_THREADS: Final = "queries and indexing run in slices on the main thread"
 _NO_ITERATORS: Final = "queries are evaluated on bitmaps"
+_OWN_LAYOUT: Final = "indexes have another layout here"
+_BUILT_IN: Final = "only the built-in scorers and tokenizers exist"
 _GROWS: Final = "indexes grow as needed"
 
 
@@ -66,7 +68,7 @@ class SearchOptions(Table, title="search"):
         _POSITIVE, 100, "Keys scanned between pauses of indexing.", mutable=IMMUTABLE, no_effect=_NO_THREADS
     )
     search_no_gc = Option(Flag(), False, "Disables garbage collection.", mutable=IMMUTABLE, no_effect=_NO_FORK)
-    search_gc_scan_size = Option(_POSITIVE, 100, "Blocks per collection.", mutable=IMMUTABLE, no_effect=_NO_FORK)
+    search_gc_scan_size = Option(_POSITIVE, 100, "Blocks per collection.", no_effect=_NO_FORK)
     search_fork_gc_run_interval = Option(_POSITIVE, 30, "Seconds between collections.", no_effect=_NO_FORK)
     search_fork_gc_retry_interval = Option(_POSITIVE, 5, "Seconds before a collection is retried.", no_effect=_NO_FORK)
     search_fork_gc_clean_threshold = Option(_COUNT, 100, "Deletions that start a collection.", no_effect=_NO_FORK)
@@ -76,3 +78,24 @@ class SearchOptions(Table, title="search"):
         Integer(1, 100_000_000), 1_000_000, "Buckets of the document table.", mutable=IMMUTABLE, no_effect=_GROWS
     )
     search_vss_max_resize = Option(_COUNT, 0, "Bytes by which a vector index grows at once.", no_effect=_GROWS)
+    search_no_mem_pools = Option(Flag(), False, "Disables memory pools.", mutable=IMMUTABLE, no_effect=_OWN_LAYOUT)
+    search_raw_docid_encoding = Option(
+        Flag(), False, "Stores document ids uncompressed.", mutable=IMMUTABLE, no_effect=_OWN_LAYOUT
+    )
+    search_partial_indexed_docs = Option(
+        Flag(),
+        False,
+        "Skips writes to fields outside the schema.",
+        mutable=IMMUTABLE,
+        no_effect="every write indexes its document again",
+    )
+    search_tiered_hnsw_buffer_limit = Option(
+        _COUNT, 1024, "Vectors that may wait for a worker thread.", mutable=IMMUTABLE, no_effect=_NO_THREADS
+    )
+    search_ext_load = Option(Text(), "", "A library of scorers and expanders.", mutable=IMMUTABLE, no_effect=_BUILT_IN)
+    search_friso_ini = Option(
+        Text(), "", "The configuration of the Chinese tokenizer.", mutable=IMMUTABLE, no_effect=_BUILT_IN
+    )
+    search_enable_unstable_features = Option(
+        Flag(), False, "Enables preview features.", no_effect="COLLECT is always available"
+    )

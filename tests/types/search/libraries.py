@@ -36,6 +36,9 @@ import shardkv
 
 pytestmark = pytest.mark.filterwarnings("default")  # the libraries warn of their own deprecations
 
+#: For libraries that do not accept a RedisCluster.
+plain_client = pytest.mark.parametrize("target", ["process", "node", "proxy"], indirect=True)
+
 DIMENSION = 64
 TEXTS = ["red running shoes", "blue winter jacket", "green garden hose", "red wine glasses"]
 
@@ -78,11 +81,11 @@ def target(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> I
         yield started
 
 
-@pytest.mark.parametrize("target", ["process", "node", "proxy"], indirect=True)  # it cannot use a RedisCluster
+@plain_client
 def test_redis_om_finds_its_models(target: Target) -> None:
     client = target.client(decode_responses=True)
 
-    class Address(EmbeddedJsonModel):
+    class Address(EmbeddedJsonModel, index=True):
         city: str = Field(index=True)
 
         class Meta:
@@ -138,7 +141,8 @@ def test_redisvl_filters_and_ranks(target: Target, storage: str) -> None:
     assert found(FilterQuery((Num("price") >= 1) & (Text("text") % "jack*"), ["text"])) == [1]
     assert found(FilterQuery(Geo("place") == GeoRadius(2, 50, 10, "km"), ["text"])) == [2]
     assert index.query(CountQuery(Tag("color") != "red")) == 2
-    for hybrid in (AggregateHybridQuery, HybridQuery):
+    # RedisCluster has no route for FT.HYBRID.
+    for hybrid in [AggregateHybridQuery] if target.clustered else [AggregateHybridQuery, HybridQuery]:
         assert found(hybrid("red wine", "text", embed("glasses"), "v", return_fields=["text"], stopwords=None))[0] == 3
     assert SearchIndex.from_existing("shop", redis_client=target.client()).schema.field_names == [*kinds, "v"]
     index.delete()
@@ -163,6 +167,7 @@ def test_redisvl_caches_remembers_and_routes(target: Target) -> None:
     assert SemanticRouter("topics", routes, **shared)("garden hose").name == "home"
 
 
+@plain_client
 def test_langchain_stores_vectors_answers_and_messages(target: Target) -> None:
     client = target.client()
     store = RedisVectorStore(HashedWords(), redis_client=client, metadata_schema=[{"name": "color", "type": "tag"}])
@@ -186,6 +191,7 @@ class State(TypedDict):
     seen: Annotated[list[str], add]
 
 
+@pytest.mark.parametrize("target", ["process", "node", "cluster"], indirect=True)  # a plain client gets CROSSSLOT
 def test_langgraph_resumes_threads_and_recalls_memories(target: Target) -> None:
     saver = RedisSaver(redis_client=target.client())
     saver.setup()

@@ -71,6 +71,11 @@ def test_sorting_by_several_keys_puts_missing_values_last(large: Any, offset: in
     assert list(paged(large, arguments)) == found
 
 
+def test_collect_keeps_the_first_rows_of_a_group(large: Any) -> None:
+    found = rows(large, "* GROUPBY 0 REDUCE COLLECT 11 FIELDS 2 @id @price SORTBY 2 @id DESC LIMIT 2 2 AS last")
+    assert found == [{"last": [["id", "2297", "price", str(ITEMS[2297]["price"])], ["id", "2296"]]}]
+
+
 def test_withcount_counts_the_rows_that_pass_the_filters(large: Any) -> None:
     assert ask(large, "FT.AGGREGATE shop * WITHCOUNT FILTER @id%2 LIMIT 1 1") == [1150, ["id", "3"]]
 

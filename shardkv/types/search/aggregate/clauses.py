@@ -11,14 +11,16 @@ from shardkv.module import ReplyError
 from ..arguments import Arguments, bad_argument, shown
 from ..expressions.parser import parse_expression
 from ..options import SearchOptions
+from .collecting import Collect
 from .grouping import Group
 from .reducers import REDUCERS, Reducer
+from .sorting import read_sort_keys
 from .stages import Apply, Filter
 
 #: Stages call each other, so their number is limited by the stack.
 MAX_STEPS: Final = 128
 MAX_PROPERTIES: Final = 1024
-_MAX_SORT_KEYS: Final = 8
+_REDUCERS: Final = REDUCERS | {"COLLECT": Collect}
 _UINT32_MAX: Final = (1 << 32) - 1
 
 
@@ -94,16 +96,7 @@ class Clauses:
         step = self.arrange()
         if step.keys is not None:
             raise ReplyError("Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
-        keys = step.keys = []
-        for word in args.counted("SORTBY"):
-            if word.startswith(b"@"):
-                keys.append((word[1:], True))
-            elif keys and word.upper() in (b"ASC", b"DESC"):
-                keys[-1] = (keys[-1][0], word.upper() == b"ASC")
-            else:
-                raise ReplyError(f"MISSING ASC or DESC after sort field ({shown(word)})")
-        if len(keys) > _MAX_SORT_KEYS:
-            raise ReplyError(f"Cannot sort by more than {_MAX_SORT_KEYS} fields")
+        step.keys = read_sort_keys(args)
         if args.accept(b"MAX"):
             step.count = args.integer("MAX", high=_UINT32_MAX) or None
 
@@ -142,11 +135,11 @@ class Clauses:
     def _reducer(self, args: Arguments) -> tuple[bytes, Reducer]:
         word = args.word("REDUCE")
         function, arguments = shown(word).upper(), args.counted(shown(word))
-        if function not in REDUCERS:
+        if function not in _REDUCERS:
             raise ReplyError(f"No such reducer: {shown(word)}")
         generated = b"__generated_alias" + word + b",".join(argument.lstrip(b"@") for argument in arguments)
         name = args.word("AS") if args.accept(b"AS") else generated.lower()
-        return name, REDUCERS[function](function, Arguments(arguments), self.random)
+        return name, _REDUCERS[function](function, Arguments(arguments), self.random)
 
 
 def _unique(name: bytes, taken: set[bytes]) -> bytes:

@@ -13,7 +13,7 @@ from shardkv.module import ReplyError
 from ..arguments import Steps, shown
 from ..expressions.values import Value
 from ..index import Index
-from ..query.nodes import Knn, Node, VectorRange
+from ..query.nodes import Knn, Node, Tags, VectorRange
 from ..query.parser import parse_query
 from ..query.running import run_query
 from ..vectors.index import VectorIndex
@@ -29,6 +29,9 @@ def _parsed(text: bytes, index: Index, request: HybridRequest, section: str) -> 
     root = parse_query(text, index.schema, request.options)
     if any(isinstance(node, Knn | VectorRange) for node in root.walk()):
         raise ReplyError(f"Vector expressions are not allowed in FT.HYBRID {section}")
+    for node in root.walk():
+        if isinstance(node, Tags) and node.weight == 1:
+            node.weight = 0.0  # as in Redis, tags only filter here unless they are given a weight
     return root
 
 
@@ -56,7 +59,7 @@ class Candidates(Prepared):
         """See Origin."""
         matches = self.matches = yield from run_query(self._index, self._root, self._request.options)
         scores = dict((yield from matches.best(self._request.window)))
-        self.warnings += matches.warnings
+        self.warnings += [f"{warning} (SEARCH)" for warning in matches.warnings]
         nearest = nsmallest(_vector_window(self._request), (yield from self._distances()).items(), itemgetter(1, 0))
         euclidean = self._vectors.spec["DISTANCE_METRIC"] == "L2"
         similarities = {doc: 1 / (1 + distance) if euclidean else 1 - distance / 2 for doc, distance in nearest}
@@ -74,7 +77,7 @@ class Candidates(Prepared):
         else:
             search = vectors.within(blob, request.radius, request.attributes)
         distances = yield from allowed.deadline.limit(search, {})
-        self.warnings += allowed.warnings
+        self.warnings += [f"{warning} (VSIM)" for warning in allowed.warnings]
         return {doc: distance for doc, distance in distances.items() if doc in allowed.ids}
 
 

@@ -13,6 +13,7 @@ from shardkv.resp.replies import Encoded, Reply
 from ..arguments import Steps, number_text
 from ..expressions.values import NULL, Value
 from .batches import ALL_FIELDS, BATCH, Batch, displayed
+from .collecting import Entry
 from .plan import Plan
 from .stages import Collector, Limit, connect, in_slices
 from .timer import Timer
@@ -103,4 +104,6 @@ def _shown(value: Value, expand: bool) -> Reply:
         return b"-nan" if value != value and math.copysign(1, value) < 0 else number_text(value)
     if kind is tuple:
         return [_shown(item, expand) for item in value]
+    if kind is Entry:
+        return {name: _shown(item, expand) for name, item in value}
     return None if value is NULL else value

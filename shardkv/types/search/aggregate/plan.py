@@ -12,6 +12,7 @@ from ..expressions.parser import MATCHED_TERMS
 from ..index import Index
 from ..query.options import QueryOptions
 from .clauses import Arranging, Loading, Step
+from .collecting import Collect
 from .grouping import Group
 from .loading import Load
 from .sorting import Sort
@@ -107,6 +108,8 @@ class Plan:
         self._require(stage.names, "No such property `{}`")
         for reducer in stage.reducers.values():
             self._require(reducer.properties, "Property `{}` not present in document or pipeline")
+            if isinstance(reducer, Collect):
+                reducer.resolve(self.names)
         self.stages.append(stage)
         self.names = dict.fromkeys((*stage.names, *stage.reducers))
         self._grouped = True

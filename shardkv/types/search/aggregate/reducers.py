@@ -6,15 +6,15 @@ import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Sequence
 from hashlib import blake2b
-from heapq import heappush, heappushpop, merge, nlargest
-from itertools import islice
+from heapq import heappush, heappushpop, nlargest
 from operator import itemgetter
 from typing import Any, Final
 
 from ....errors import ReplyError
 from ..arguments import Arguments, Steps, shown
 from ..expressions.values import NULL, Value, as_number, as_text, sort_key
-from .batches import BATCH, Batch
+from .batches import Batch
+from .sorting import sorted_start
 from .stages import in_slices
 
 MAX_SAMPLE: Final = 1000
@@ -171,8 +171,7 @@ class _Quantile(Reducer):
     def results(self, states: list[list[float]]) -> Steps[list[Value]]:
         found = []
         for numbers in states:
-            runs = yield from in_slices((sorted(numbers[at : at + BATCH]) for at in range(0, len(numbers), BATCH)), 4)
-            lowest = yield from in_slices(islice(merge(*runs), math.ceil(self._share * len(numbers)) or 1), BATCH)
+            lowest = yield from sorted_start(numbers, math.ceil(self._share * len(numbers)) or 1)
             found.append(lowest[-1] if lowest else math.nan)
         return found
 

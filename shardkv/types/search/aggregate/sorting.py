@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from heapq import merge
 from itertools import islice
 from typing import Any, Final
 
-from ..arguments import Steps
+from ....errors import ReplyError
+from ..arguments import Arguments, Steps, shown
 from ..expressions.values import Value, sort_key
 from .batches import BATCH, Batch, Name
 from .stages import Collector, in_slices
@@ -15,20 +16,44 @@ from .stages import Collector, in_slices
 _INVERTED: Final = bytes(range(255, -1, -1))
 #: Rows that lack the property come last in both directions.
 _LAST: Final = (9,)
+_MAX_SORT_KEYS: Final = 8
 _MERGED_PER_SLICE: Final = 128
 
 
-def _ascending(value: Value) -> tuple[Any, ...]:
+def read_sort_keys(args: Arguments) -> list[tuple[bytes, bool]]:
+    """The properties after SORTBY, each with whether it ascends."""
+    keys: list[tuple[bytes, bool]] = []
+    for word in args.counted("SORTBY"):
+        if word.startswith(b"@"):
+            keys.append((word[1:], True))
+        elif keys and word.upper() in (b"ASC", b"DESC"):
+            keys[-1] = (keys[-1][0], word.upper() == b"ASC")
+        else:
+            raise ReplyError(f"MISSING ASC or DESC after sort field ({shown(word)})")
+    if len(keys) > _MAX_SORT_KEYS:
+        raise ReplyError(f"Cannot sort by more than {_MAX_SORT_KEYS} fields")
+    return keys
+
+
+def sorted_start(values: list[Any], count: int, key: Callable[[Any], Any] | None = None) -> Steps[list[Any]]:
+    """``sorted(values, key=key)[:count]``, in slices."""
+    runs = yield from in_slices((sorted(values[at : at + BATCH], key=key) for at in range(0, len(values), BATCH)), 1)
+    return (yield from in_slices(islice(merge(*runs, key=key), count), _MERGED_PER_SLICE))
+
+
+def ascending(value: Value) -> tuple[Any, ...]:
+    """The key of a value for SORTBY ASC."""
     return _LAST if value is None else sort_key(value)
 
 
-def _descending(value: Value) -> tuple[Any, ...]:
+def descending(value: Value) -> tuple[Any, ...]:
+    """The key of a value for SORTBY DESC."""
     kind = type(value)
     if kind is float:
         return (-1, -value) if value == value else (-2,)
     if kind is bytes:
         return (-3, value.translate(_INVERTED).decode("latin-1") + "\u0100")  # a prefix follows its extensions
-    return (-4, *map(_descending, value), _LAST) if kind is tuple else _ascending(value)
+    return (-4, *map(descending, value), _LAST) if kind is tuple else ascending(value)
 
 
 class Sort(Collector):
@@ -66,7 +91,7 @@ class Sort(Collector):
         batch = self._contenders(batch)
         keys = []
         for name, ascends in self._keys:
-            keys.append(list(map(_ascending if ascends else _descending, batch.column(name))))
+            keys.append(list(map(ascending if ascends else descending, batch.column(name))))
             yield
         step = -1 if self._keys and not self._keys[-1][1] else 1
         sequence = range(step * (self.upstream.produced - batch.size), step * self.upstream.produced, step)

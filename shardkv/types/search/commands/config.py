@@ -16,6 +16,8 @@ from ..options import UNLIMITED, SearchOptions
 
 #: Old names that are not simply the new one in upper case.
 _IRREGULAR: Final = {
+    "EXTLOAD": SearchOptions.search_ext_load,
+    "FRISOINI": SearchOptions.search_friso_ini,
     "NOGC": SearchOptions.search_no_gc,
     "MINPREFIX": SearchOptions.search_min_prefix,
     "MINSTEMLEN": SearchOptions.search_min_stem_len,
@@ -62,11 +64,13 @@ def _help(option: Option[Any]) -> Simple:
     return Simple(f"{option.doc} ({option.effect})" if option.effect else option.doc)
 
 
-def _text(settings: SearchOptions, name: str) -> bytes:
+def _text(settings: SearchOptions, name: str) -> bytes | None:
     value = getattr(settings, _OPTIONS[name].attribute)
     if isinstance(value, bool):
         return b"true" if value else b"false"
-    return b"unlimited" if name in _LIMITS and value == UNLIMITED else str(value).encode()
+    return (
+        b"unlimited" if name in _LIMITS and value == UNLIMITED else str(value).encode(errors="surrogateescape") or None
+    )
 
 
 def _parsed(name: str, option: Option[Any], word: bytes) -> Any:
@@ -93,4 +97,6 @@ def _integer(name: str, kind: Integer, word: bytes) -> int:
         return UNLIMITED
     if name == "DEFAULT_DIALECT" and number > kind.most:
         raise ReplyError(f"Default dialect version cannot be higher than {kind.most}")
+    if name == "MINSTEMLEN" and 0 < number < kind.least:
+        raise ReplyError(f"Minimum stem length cannot be lower than {kind.least}")
     raise ReplyError(OUT_OF_BOUNDS)

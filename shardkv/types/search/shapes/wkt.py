@@ -64,8 +64,6 @@ class _Reader:
             raise self.error(f"Expected '{token.decode()}'")
 
     def _coordinate(self) -> float:
-        if self.token in (b",", b")"):
-            return 0.0  # as in Redis
         number = to_number(self.token) if self.token else None
         if number is None or not abs(number) < _LARGEST_COORDINATE:
             raise self.error("bad lexical cast: expected a coordinate")
@@ -83,6 +81,8 @@ class _Reader:
         rings: list[list[Point]] = []
         while not rings or self.token != b")":
             self.expect(b"(")
+            if self.token == b")":
+                raise _invalid("too few points")
             rings.append([self.point()])
             while not self.accept(b")"):
                 self.accept(b",")
