@@ -82,7 +82,8 @@ class SpellCheck:
                 counts |= {spellings[word]: 0 for word in near}
                 yield
         for word in (yield from text.similar(term.text, self._distance)):
-            if documents := (yield from text.documents(word, term.fields)):
+            documents = yield from text.documents(word)
+            if documents and (term.fields is None or (yield from text.documents(word, term.fields))):
                 counts[word] = len(documents)
             yield
         return counts

@@ -55,12 +55,14 @@ class VectorIndex(FieldIndex):
     def add(self, doc: int, prepared: list[bytes]) -> None:
         """See FieldIndex."""
         self._store.add(doc, prepared)
+        self.records = len(self._store.live)
         if self._successor is not None:
             self._successor.add(doc, prepared)
 
     def remove(self, doc: int) -> None:
         """See FieldIndex."""
         self._store.remove(doc)
+        self.records = len(self._store.live)
         if self._successor is not None:
             self._successor.remove(doc)
 
