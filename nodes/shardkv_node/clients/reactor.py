@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 import trio
@@ -80,6 +81,7 @@ class Reactor:
         self._patience = WAIT_SECONDS
         self.delay = 0.0  #: how long clients wait before they are served, by order of DEBUG DELAY-CLIENTS
         self._hurries: dict[str, None] = {}  #: why other tasks must not wait
+        self._sleep: tuple[trio.CancelScope, float | None] | None = None  #: while ``run`` waits, with its deadline
         self._unswept: list[Connection] = []
         self._portion = SWEPT_LEAST
         self._fast = make_rounds(engine, self, self._poller, self._answered, self._woken, self._postponed)
@@ -155,13 +157,13 @@ class Reactor:
         busy = False
         while True:
             deadline = engine.deadline
-            if busy:
+            if busy or self._postponed:
                 await trio.lowlevel.checkpoint()
-            elif deadline is None:
-                await trio.lowlevel.wait_readable(self._poller.fileno())
             else:
-                with trio.move_on_after(max(0.0, (deadline - unix_ms()) / 1000)):
+                with trio.move_on_after(inf if deadline is None else max(0.0, (deadline - unix_ms()) / 1000)) as scope:
+                    self._sleep = scope, deadline
                     await trio.lowlevel.wait_readable(self._poller.fileno())
+                self._sleep = None
             if not busy:
                 set_shortest_interval(0.0)
             self._wait_for(0.0 if self._hurries or self.delay else WAIT_SECONDS)
@@ -174,7 +176,7 @@ class Reactor:
     def tick(self) -> None:
         """Let the engine end what has lasted long enough, and send what that makes."""
         self._engine.tick(unix_ms())
-        self._end_round()
+        self.flush_woken()
 
     def _rounds(self, seconds: float, wait: float) -> bool:
         """Serve clients for so long, and wait ``wait`` seconds for the first; whether there was work to the end."""
@@ -703,6 +705,9 @@ class Reactor:
     def flush_woken(self) -> None:
         """Send what was queued from outside the loop (timers, the bus)."""
         self._end_round()
+        # The requests that went on may have left a pipeline unfinished, or begun a wait with an earlier end.
+        if self._sleep is not None and (self._postponed or self._engine.deadline != self._sleep[1]):
+            self._sleep[0].cancel()
 
     def duplicate(self, session: Session) -> Sharing | None:
         """A second descriptor of a client's socket, to be closed by the caller; None if the client is gone."""

@@ -1,0 +1,32 @@
+"""On a real node, where indexing and long queries run in slices."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from random import Random
+from typing import Any
+
+import pytest
+import redis
+
+from tests.support.processes import Node
+
+from . import corpus
+
+pytestmark = pytest.mark.wire
+
+
+@pytest.fixture
+def client() -> Iterator[Any]:
+    with Node(save="") as node, redis.Redis(node.host, node.port, protocol=2, socket_timeout=60) as client:
+        yield client
+
+
+def test_a_pipeline_of_sliced_queries_sees_its_writes_and_ends(client: Any) -> None:
+    rng, pipeline = Random(1), client.pipeline(transaction=False)
+    pipeline.execute_command(*corpus.create("i"))
+    for number in range(3000):
+        pipeline.execute_command(*corpus.hset(f"d{number % 1500}", corpus.document(rng)))
+    for order in [["SORTBY", "m"], *[[]] * 100] * 3:
+        pipeline.execute_command("FT.SEARCH", "i", "*", *order, "TIMEOUT", 0)
+    assert {reply[0] for reply in pipeline.execute()[3001:]} == {1500}
