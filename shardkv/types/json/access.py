@@ -166,3 +166,4 @@ def equal(left: Node, right: Node, *, strict: bool) -> Steps[bool]:
 if not TYPE_CHECKING:
     with suppress(ImportError):
         from .kernels import find as find
+        from .paging import text_of as text_of

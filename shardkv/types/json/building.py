@@ -5,8 +5,8 @@ from __future__ import annotations
 from bisect import bisect_right
 
 from . import access, name_index
-from .editing import FANOUT, assembled, branches, with_member
-from .nodes import ENCLOSE, FILL, OBJECT, Member, NameIndex, Node, Run, Steps, Tree
+from .editing import assembled, branches, with_member
+from .nodes import ENCLOSE, FANOUT, FILL, OBJECT, Member, NameIndex, Node, Run, Steps, Tree
 
 
 class Builder:

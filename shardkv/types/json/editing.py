@@ -6,14 +6,25 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from itertools import accumulate
-from typing import Final
 
 from . import access, name_index
-from .nodes import ENCLOSE, OBJECT, PAGE, STRING, Key, Location, Member, NameIndex, Node, Part, Run, Tree, size_of
+from .nodes import (
+    ENCLOSE,
+    FANOUT,
+    OBJECT,
+    PAGE,
+    STRING,
+    Key,
+    Location,
+    Member,
+    NameIndex,
+    Node,
+    Part,
+    Run,
+    Tree,
+    size_of,
+)
 from .scanning import offset
-
-#: The most parts of a branch.
-FANOUT: Final = 32
 
 #: The compiled ``replaced`` for changes that stay within a page; it returns None for the others.
 _replace_in_page: Callable[[Node, Location, bytes], Node | None] | None = None

@@ -1,5 +1,24 @@
-"""What the lane uses of the kernels."""
+"""What ``paging`` and the lane use of the kernels."""
 
+from libc.stdint cimport uint32_t
+
+ctypedef const char *Text
+
+cdef struct Record:
+    uint32_t code
+    uint32_t position
+
+cdef enum:  # fields of a Tree
+    KIND, PARTS, COUNTS, LENGTH, SIZE, NAMES
+
+cdef enum:  # fields of a Member
+    NAME, VALUE
+
+cdef object with_record(object index, Record record, int shift)
+cdef Text after_string(Text start) noexcept
+cdef Text member_end(Text at) noexcept
+cdef object reach(object node, tuple location, Text *at, list trail)
+cdef object rebuilt(bytes page, Text start, Text end, bytes new, list trail, Py_ssize_t grown_from)
 cpdef object find(object node, tuple location)
 cpdef object replace_in_page(object node, tuple location, bytes value)
 cdef object append_in_page(object node, tuple location, bytes value, Py_ssize_t *length)

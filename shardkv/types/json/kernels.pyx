@@ -8,24 +8,20 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.ref cimport Py_INCREF
 from cpython.tuple cimport PyTuple_New, PyTuple_SET_ITEM
 from libc.stdint cimport uint32_t
-from libc.string cimport memchr, memcpy, strncmp
+from libc.string cimport memchr, memcpy, strchr, strncmp
 
 from . import nodes
 
-ctypedef const char *Text
-
-cdef struct Record:
-    uint32_t code
-    uint32_t position
-
-cdef enum:  # fields of a Tree
-    KIND, PARTS, COUNTS, LENGTH, SIZE, NAMES
-
-cdef enum:  # fields of a Member
-    NAME, VALUE
-
 cdef enum:
     BUCKET_BYTES = 512
+
+cdef enum:  # roles of bytes
+    QUOTE = 1, BACKSLASH, OPENER, CLOSER
+
+cdef unsigned char[256] ROLES
+ROLES[c'"'], ROLES[c"\\"] = QUOTE, BACKSLASH
+ROLES[c"["] = ROLES[c"{"] = OPENER
+ROLES[c"]"] = ROLES[c"}"] = CLOSER
 
 cdef object Tree = nodes.Tree, Member = nodes.Member, new_tuple = tuple.__new__
 cdef Py_ssize_t FILL = nodes.FILL, PAGE = nodes.PAGE
@@ -34,17 +30,20 @@ cdef Py_ssize_t FILL = nodes.FILL, PAGE = nodes.PAGE
 # ---- texts from clients
 
 
-cdef inline Text closing_quote(Text at, Text end) noexcept:
-    cdef Text start = at
-    cdef Text before
+cdef inline bint is_escaped(Text quote, Text start) noexcept:
+    cdef Text before = quote
+    while before > start and (before - 1)[0] == c"\\":
+        before -= 1
+    return (quote - before) & 1
+
+
+cdef inline Text closing_quote(Text start, Text end) noexcept:
+    cdef Text at = start
     while at < end:
         at = <Text>memchr(at, c'"', end - at)
         if at == NULL:
             break
-        before = at
-        while before > start and (before - 1)[0] == c"\\":
-            before -= 1
-        if (at - before) % 2 == 0:
+        if not is_escaped(at, start):
             return at
         at += 1
     return end
@@ -107,31 +106,38 @@ def is_ordinary(bytes text not None, int max_depth):
 # ---- pages
 
 
-cdef inline Text after_string(Text at) noexcept:
-    at += 1
-    while at[0] != c'"':
-        if at[0] == c"\\":
-            at += 1
-        at += 1
+cdef Text after_string(Text start) noexcept:
+    cdef Text at = strchr(start + 1, c'"')
+    while is_escaped(at, start):
+        at = strchr(at + 1, c'"')
     return at + 1
 
 
-cdef inline Text member_end(Text at) noexcept:
-    """The comma, bracket or final NUL after the member or value that starts here."""
-    cdef int depth = 0
+cdef Text after_container(Text at) noexcept:
+    """Quotes are only counted, so that the loop branches at brackets and backslashes but not at each string."""
+    cdef unsigned int depth = 0, quotes = 0, role
     while True:
-        if at[0] == c'"':
-            at = after_string(at)
-            continue
-        if at[0] in b"[{":
-            depth += 1
-        elif at[0] in b"]}":
+        role = ROLES[<unsigned char>at[0]]
+        at += 1
+        while role <= QUOTE:
+            quotes ^= role
+            role = ROLES[<unsigned char>at[0]]
+            at += 1
+        if role == BACKSLASH:
+            at += 1
+        elif not quotes:
+            depth += 1 if role == OPENER else -1
             if not depth:
                 return at
-            depth -= 1
-        elif at[0] in b",\0" and not depth:
-            return at
-        at += 1
+
+
+cdef Text member_end(Text at) noexcept:
+    """The comma, bracket or final NUL after the member or value that starts here."""
+    while at[0] not in b",]}\0":
+        if at[0] in b"[{":
+            return after_container(at)
+        at = after_string(at) if at[0] == c'"' else at + 1
+    return at
 
 
 cdef inline Text first_member(Text container) noexcept:

@@ -10,20 +10,21 @@ from libc.string cimport memcpy
 from ...engine.lane.borrowed cimport slot_get, slot_offset, slot_set
 from ...engine.lane.core cimport Lane
 from ...engine.lane.keyspace cimport SOUGHT_MOST, miss, used
-from ...engine.lane.output cimport DONE, LEFT, say, say_bulk, say_integer, say_nil, say_number
-from ...engine.lane.requests cimport Request, Word, integer, word
+from ...engine.lane.output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil, say_number
+from ...engine.lane.requests cimport Request, Word, integer, is_word, word
 from . import nodes
 from .codec import dumps, number
 from .document import Document
-from .kernels cimport append_in_page, find, replace_in_page
-from .parsing import parse_small
+from .kernels cimport SIZE, Text, append_in_page, find, member_end, reach, rebuilt, replace_in_page
+from .paging import text_of
+from .parsing import parse_at_once
 
 cdef enum:
     LONGEST_PATH = 256  #: so short that it cannot lead near the limit of nesting
 
 cdef Py_ssize_t ROOT = slot_offset(Document, b"root")
-cdef Py_ssize_t PAGE = nodes.PAGE
-cdef object MAX_SIZE = nodes.MAX_SIZE
+cdef Py_ssize_t PAGE = nodes.PAGE, AT_ONCE = nodes.AT_ONCE
+cdef long long MAX_SIZE = nodes.MAX_SIZE
 
 
 cdef inline bint in_name(char byte) noexcept:
@@ -39,7 +40,7 @@ cdef bytes quoted(const char *text, Py_ssize_t size):
 
 
 cdef inline bint is_legacy(Word *path) noexcept:
-    return path.text[0] == c"."
+    return path.text[0] != c"$"
 
 
 cdef tuple location_of(Word *path):
@@ -50,12 +51,14 @@ cdef tuple location_of(Word *path):
     cdef long long index
     cdef char opener
     cdef list keys = []
-    if not 0 < path.size <= LONGEST_PATH or at[0] not in b"$.":
+    if not 0 < path.size <= LONGEST_PATH:
         return None
-    at += path.size == 1 or at[0] == c"$"
+    at += at[0] == c"$" or (at[0] == c"." and path.size == 1)
     while at < end:
-        opener = at[0]
-        at += 1
+        opener = c"."
+        if at != path.text or not in_name(at[0]):  # a legacy path may start with a name
+            opener = at[0]
+            at += 1
         key.text = at
         while at < end and in_name(at[0]):
             at += 1
@@ -77,10 +80,27 @@ cdef inline object root_of(Request *request):
     return <object>slot_get(request.value, ROOT)
 
 
-cdef bytes small_match(Request *request, tuple location):
+cdef inline Py_ssize_t size_of(object node) except -1:
+    return len(<bytes>node) if type(node) is bytes else <Py_ssize_t>(<tuple>node)[SIZE]
+
+
+cdef bytes match_text(Request *request, tuple location):
     root = root_of(request)
     node = None if root is None or location is None else find(root, location)
-    return <bytes>node if type(node) is bytes else None
+    if node is None or type(node) is bytes:
+        return node
+    return text_of(node) if size_of(node) <= AT_ONCE else None
+
+
+cdef bint is_plain_string(Word *text) noexcept:
+    """Whether it is a JSON string of printable ASCII without escapes, which is compact as it is."""
+    cdef Py_ssize_t i
+    if text.size < 2 or text.text[0] != c'"':
+        return False
+    for i in range(1, text.size - 1):
+        if not c" " <= text.text[i] <= c"~" or text.text[i] in b'"\\':
+            return False
+    return text.text[text.size - 1] == c'"'
 
 
 cdef bytes small_value(Word *text):
@@ -88,7 +108,8 @@ cdef bytes small_value(Word *text):
     if text.size > PAGE:
         return None
     value = text.text[:text.size]
-    return value if integer(text, &ignored) else parse_small(value)
+    node = value if integer(text, &ignored) or is_plain_string(text) else parse_at_once(value)
+    return node if type(node) is bytes else None
 
 
 cdef int say_match(Lane lane, bytes text, bint legacy) except -1:
@@ -102,21 +123,28 @@ cdef int say_match(Lane lane, bytes text, bint legacy) except -1:
 
 cdef bint stored(Lane lane, Request *request, object root) except -1:
     """Makes a new root the current one, if there is one."""
-    if root is None or (type(root) is not bytes and root.size > MAX_SIZE):
+    if root is None or size_of(root) > MAX_SIZE:
         return False
     slot_set(request.value, ROOT, root)
     lane.changed(request, 1)
     return True
 
 
+cdef bint is_option(Word *name) noexcept:
+    return (
+        is_word(name, b"INDENT", 6) or is_word(name, b"NEWLINE", 7) or is_word(name, b"SPACE", 5)
+        or is_word(name, b"FORMAT", 6) or is_word(name, b"NOESCAPE", 8)
+    )
+
+
 cdef int get(Lane lane, Request *request) except -1:
     cdef Word path = request.word[2] if request.count == 3 else word(b".", 1)
     location = location_of(&path)
-    if request.count > 3 or location is None:
+    if request.count > 3 or location is None or is_option(&path):
         return LEFT
     if request.value == NULL:
         return say_nil(lane) if miss(lane) else LEFT
-    text = small_match(request, location)
+    text = match_text(request, location)
     if text is None:
         return LEFT
     lane.hits += 1
@@ -135,7 +163,7 @@ cdef list matches_at_keys(Lane lane, Request *request, Request *others, int coun
     for i in range(count):
         if i and (not lane.seek(&others[i], &request.word[i + 1]) or (lane.clustered and others[i].slot != request.slot)):
             return None
-        text = small_match(&others[i], location)
+        text = match_text(&others[i], location)
         if text is None and (others[i].value != NULL or lane.attended):
             return None
         texts.append(text)
@@ -169,17 +197,43 @@ cdef int mget(Lane lane, Request *request) except -1:
     return DONE
 
 
+cdef bint set_document(Lane lane, Request *request, Word *text) except -1:
+    old = root_of(request)
+    if text.size > AT_ONCE or (request.value != NULL and (old is None or size_of(old) > AT_ONCE)):
+        return False
+    root = parse_at_once(text.text[:text.size])
+    if root is None or old is not None:
+        return stored(lane, request, root)
+    lane.put(request, Document(root))
+    lane.changed(request, 1)
+    return True
+
+
+cdef object with_new_member(object root, tuple location, bytes value):
+    """The root with a member added to an object that lies within a page, or None."""
+    cdef Text at = NULL
+    cdef list trail = []
+    name = location[len(location) - 1]
+    page = reach(root, location[:len(location) - 1], &at, trail)
+    if type(name) is not bytes or type(page) is not bytes or at[0] != c"{" or find(root, location) is not None:
+        return None
+    member = b"".join((b"" if at[1] == c"}" else b",", name, b":", value))
+    at = member_end(at) - 1
+    return rebuilt(page, at, at, member, trail, len(trail))
+
+
+cdef bint set_member(Lane lane, Request *request, tuple location) except -1:
+    root, value = root_of(request), small_value(&request.word[3])
+    if root is None or value is None:
+        return False
+    return stored(lane, request, replace_in_page(root, location, value) or with_new_member(root, location, value))
+
+
 cdef int set_(Lane lane, Request *request) except -1:
-    if request.count != 4:
+    location = location_of(&request.word[2]) if request.count == 4 else None
+    if location is None:
         return LEFT
-    root, location = root_of(request), location_of(&request.word[2])
-    value = None if location is None else small_value(&request.word[3])
-    if value is None:
-        return LEFT
-    if request.value == NULL and not location:
-        lane.put(request, Document(value))
-        lane.changed(request, 1)
-    elif root is None or not stored(lane, request, replace_in_page(root, location, value)):
+    if not (set_member(lane, request, location) if location else set_document(lane, request, &request.word[3])):
         return LEFT
     return say(lane, b"+OK\r\n", 5)
 
@@ -198,15 +252,21 @@ cdef object sum_of(bytes old, Word *increment):
 
 
 cdef int numincrby(Lane lane, Request *request) except -1:
-    if request.count != 4:
+    cdef Text start = NULL
+    cdef Text end
+    cdef char[24] decimal
+    cdef list trail = []
+    cdef bytes text
+    location = location_of(&request.word[2]) if request.count == 4 else None
+    page = None if location is None else reach(root_of(request), location, &start, trail)
+    if type(page) is not bytes:
         return LEFT
-    location = location_of(&request.word[2])
-    old = small_match(request, location)
-    total = None if old is None else sum_of(old, &request.word[3])
+    end = member_end(start)
+    total = sum_of(start[:end - start], &request.word[3])
     if total is None:
         return LEFT
-    text = dumps(total)
-    if not stored(lane, request, replace_in_page(root_of(request), location, text)):
+    text = decimal[:digits(decimal, total) - decimal] if type(total) is int and total >= 0 else dumps(total)
+    if not stored(lane, request, rebuilt(page, start, end, text, trail, len(trail))):
         return LEFT
     return lane.respond([total]) if lane.resp3 else say_match(lane, text, is_legacy(&request.word[2]))
 

@@ -13,6 +13,10 @@ from typing import Final, NamedTuple, TypeAlias, TypeVar
 #: Bytes from which a page that is being built is full, and to which it may grow before it is split.
 FILL: Final = 1024
 PAGE: Final = 2048
+#: The most parts of a branch.
+FANOUT: Final = 32
+#: Bytes of text that are parsed or joined without a pause.
+AT_ONCE: Final = 192 * 1024
 #: Levels of nesting in one argument, as in Redis, and in a whole document.
 MAX_VALUE_DEPTH: Final = 127
 MAX_DEPTH: Final = 512

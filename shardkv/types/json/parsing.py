@@ -6,6 +6,8 @@ structure between those runs, and reads token by token what msgspec refuses or w
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextlib import suppress
 from math import isinf
 from typing import Final
 
@@ -13,7 +15,7 @@ from ...errors import ReplyError
 from .access import text_of
 from .building import Builder
 from .codec import INT64, dumps, pattern, rewritten
-from .nodes import ARRAY, CONTAINERS, ENCLOSE, MAX_VALUE_DEPTH, NUMBERS, OBJECT, PAGE, STRING, Node, Steps
+from .nodes import ARRAY, AT_ONCE, CONTAINERS, ENCLOSE, MAX_VALUE_DEPTH, NUMBERS, OBJECT, PAGE, STRING, Node, Steps
 from .scanning import is_ordinary, run_end, string_end
 
 NOT_UTF8: Final = "Couldn't parse as UTF-8 string"
@@ -26,6 +28,12 @@ _CHARACTERS: Final = (
     rb"|\\u(?i:(?!d[89a-f])[0-9a-f]{4})|\\u(?i:d[89ab][0-9a-f]{2})\\u(?i:d[c-f][0-9a-f]{2}))*+"
 )
 _END: Final = -1
+
+_paged: Callable[[bytes], Node] | None = None
+with suppress(ImportError):
+    from .paging import paged
+
+    _paged = paged
 
 
 class _Invalid(Exception):
@@ -40,14 +48,22 @@ def utf8(word: bytes) -> str:
         raise ReplyError(NOT_UTF8) from None
 
 
-def parse_small(text: bytes, max_depth: int = MAX_VALUE_DEPTH) -> bytes | None:
-    """The compact form of a valid text that fits into a page; None if it needs ``parse``."""
+def _page(text: bytes, max_depth: int) -> bytes | None:
+    """The compact form of a valid text that fits into a page, if msgspec can make it."""
     return rewritten(text) if len(text) <= PAGE and is_ordinary(text, max_depth) else None
+
+
+def parse_at_once(text: bytes, max_depth: int = MAX_VALUE_DEPTH) -> Node | None:
+    """The value of a valid text that is short enough to need no pause; None if it needs ``parse``."""
+    if _paged is None:
+        return _page(text, max_depth)
+    compact = rewritten(text) if len(text) <= AT_ONCE and is_ordinary(text, max_depth) else None
+    return compact and _paged(compact)
 
 
 def parse(text: bytes, *, max_depth: int = MAX_VALUE_DEPTH, prefix: str = "", lenient: bool = False) -> Steps[Node]:
     """The value of a JSON text. ``prefix`` starts syntax errors. ``lenient`` ignores what follows the value."""
-    node: Node | None = parse_small(text, max_depth)
+    node = parse_at_once(text, max_depth)
     if node is not None:
         return node
     parser = _Parser(text)
@@ -117,7 +133,7 @@ class _Parser:
         while more:
             page = None
             if self.at >= tried and (tried := run_end(text, self.at)) > self.at:
-                page = parse_small(enclose % text[self.at : tried], depth)
+                page = _page(enclose % text[self.at : tried], depth)
             if page is not None:
                 builder.add_leaf(page)
                 self.at = tried

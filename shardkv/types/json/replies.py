@@ -11,7 +11,7 @@ from ...resp.encoder import encode
 from ...resp.replies import Encoded, Reply, Simple
 from . import access
 from .codec import number, pattern, unquoted
-from .nodes import BOOLEANS, CONTAINERS, MAX_SIZE, NUMBERS, OBJECT, STRING, Node, Steps, Tree, size_of
+from .nodes import AT_ONCE, BOOLEANS, CONTAINERS, MAX_SIZE, NUMBERS, OBJECT, STRING, Node, Steps, Tree, size_of
 
 #: Levels of nesting in a RESP reply; the encoder and many clients are recursive.
 MAX_REPLY_DEPTH: Final = 128
@@ -41,7 +41,7 @@ def as_text(node: Node, indent: bytes = b"", newline: bytes = b"", space: bytes 
     _check_size(size_of(node))
     if indent or newline or space:
         return (yield from _joined(_formatted(access.chunks(node), indent, newline, space)))
-    return node if isinstance(node, bytes) else (yield from _joined(access.chunks(node)))
+    return access.text_of(node) if size_of(node) <= AT_ONCE else (yield from _joined(access.chunks(node)))
 
 
 def _formatted(chunks: Iterable[bytes], indent: bytes, newline: bytes, space: bytes) -> Iterator[bytes]:

@@ -11,7 +11,7 @@ SCALARS = [None, True, False, 0, 1, 2, -7, 2**63 - 1, 2**63, 0.5, 1.0, -0.0, 1e1
 _SELECTORS = [".a", ".b", ".c", ".ab", ".d-1", "[0]", "[1]", "[-1]", "[-9]", "[70]", '["é"]', "['x y']"]
 _BRANCHING = [".*", "..a", "..*", "..[0]", "[1:]", "[:-1:2]", "[0,2]", "['b','a']"]
 _OPERANDS = ["@", "@.a", "@[0]", "@..b", "$.a", "1", "0.5", '"a"', "'^.b'", "true", "null"]
-_NOISE = [*(bytes([byte]) for byte in b'[]{}(),:.*?@$"\'\\ -+01eEau\n\0\xff'), b"\\ud83d", b"&&", b"==", b"9" * 20]
+_NOISE = [*(bytes([byte]) for byte in b"[]{}(),:.*?@$\"'\\ -+01eEau\n\0\xff"), b"\\ud83d", b"&&", b"==", b"9" * 20]
 
 
 def value(rng: Random, size: int = 12) -> Any:
@@ -44,7 +44,7 @@ def path(rng: Random) -> bytes:
     """A valid JSONPath or legacy path."""
     kinds = [_SELECTORS, _SELECTORS[:3], _SELECTORS[5:8], _BRANCHING, [f"[?{_condition(rng)}]"]]
     steps = "".join(rng.choice(rng.choice(kinds)) for _ in range(rng.choice([0, 1, 1, 1, 2, 2, 3])))
-    return ("$" + steps if rng.random() < 0.7 else steps or ".").encode()
+    return ("$" + steps if rng.random() < 0.7 else rng.choice([steps, steps.removeprefix(".")]) or ".").encode()
 
 
 def damaged(rng: Random, original: bytes) -> bytes:
