@@ -47,7 +47,7 @@ def rewritten(text: bytes) -> bytes | None:
         compact: bytes = encode(decode(text))
     except ValueError:
         return None
-    return compact
+    return bytes(memoryview(compact))  # msgspec leaves up to half as much again allocated behind its result
 
 
 def split(text: bytes) -> tuple[list[str], list[bytes]]:

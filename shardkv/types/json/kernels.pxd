@@ -14,7 +14,7 @@ cdef enum:  # fields of a Tree
 cdef enum:  # fields of a Member
     NAME, VALUE
 
-cdef object with_record(object index, Record record, int shift)
+cdef object index_of(bytes bucket, int shift)
 cdef Text after_string(Text start) noexcept
 cdef Text member_end(Text at) noexcept
 cdef object reach(object node, tuple location, Text *at, list trail)

@@ -8,7 +8,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.ref cimport Py_INCREF
 from cpython.tuple cimport PyTuple_New, PyTuple_SET_ITEM
 from libc.stdint cimport uint32_t
-from libc.string cimport memchr, memcpy, strchr, strncmp
+from libc.string cimport memchr, memcpy, memset, strchr, strncmp
 
 from . import nodes
 
@@ -243,22 +243,34 @@ cpdef list candidates(object index, bytes name):
     return [records[i].position for i in range(len(<bytes>index) // 8) if records[i].code == code]
 
 
+cdef object index_of(bytes bucket, int shift):
+    """The index of any number of records."""
+    cdef Record *records = <Record *>PyBytes_AS_STRING(bucket)
+    cdef Record *ends[16]
+    cdef Py_ssize_t sizes[16]
+    cdef Py_ssize_t i, digit
+    if len(bucket) <= BUCKET_BYTES or shift == 32:
+        return bucket
+    memset(sizes, 0, sizeof(sizes))
+    for i in range(len(bucket) // 8):
+        sizes[records[i].code >> shift & 15] += 8
+    buckets = [PyBytes_FromStringAndSize(NULL, sizes[digit]) for digit in range(16)]
+    for digit in range(16):
+        ends[digit] = <Record *>PyBytes_AS_STRING(buckets[digit])
+    for i in range(len(bucket) // 8):
+        digit = records[i].code >> shift & 15
+        ends[digit][0] = records[i]
+        ends[digit] += 1
+    return [index_of(smaller, shift + 4) for smaller in buckets]
+
+
 cdef object with_record(object index, Record record, int shift):
-    cdef Py_ssize_t i
-    cdef Record *records
-    cdef list buckets
-    if type(index) is list:
-        i = record.code >> shift & 15
-        (<list>index)[i] = with_record((<list>index)[i], record, shift + 4)
-        return index
-    index = <bytes>index + (<char *>&record)[:8]
-    if len(<bytes>index) <= BUCKET_BYTES or shift == 32:
-        return index
-    buckets = [b""] * 16
-    records = <Record *>PyBytes_AS_STRING(index)
-    for i in range(len(<bytes>index) // 8):
-        buckets[records[i].code >> shift & 15] += (<char *>&records[i])[:8]
-    return buckets
+    cdef Py_ssize_t digit
+    if type(index) is not list:
+        return index_of(<bytes>index + (<char *>&record)[:8], shift)
+    digit = record.code >> shift & 15
+    (<list>index)[digit] = with_record((<list>index)[digit], record, shift + 4)
+    return index
 
 
 def extended(index, list names not None, Py_ssize_t first):

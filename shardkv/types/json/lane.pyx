@@ -14,6 +14,7 @@ from ...engine.lane.output cimport DONE, LEFT, digits, say, say_bulk, say_intege
 from ...engine.lane.requests cimport Request, Word, integer, is_word, word
 from . import nodes
 from .codec import dumps, number
+from .compacting import compacted
 from .document import Document
 from .kernels cimport SIZE, Text, append_in_page, find, member_end, reach, rebuilt, replace_in_page
 from .paging import text_of
@@ -24,6 +25,7 @@ cdef enum:
 
 cdef Py_ssize_t ROOT = slot_offset(Document, b"root")
 cdef Py_ssize_t PAGE = nodes.PAGE, AT_ONCE = nodes.AT_ONCE
+cdef object MAX_VALUE_DEPTH = nodes.MAX_VALUE_DEPTH
 cdef long long MAX_SIZE = nodes.MAX_SIZE
 
 
@@ -92,24 +94,8 @@ cdef bytes match_text(Request *request, tuple location):
     return text_of(node) if size_of(node) <= AT_ONCE else None
 
 
-cdef bint is_plain_string(Word *text) noexcept:
-    """Whether it is a JSON string of printable ASCII without escapes, which is compact as it is."""
-    cdef Py_ssize_t i
-    if text.size < 2 or text.text[0] != c'"':
-        return False
-    for i in range(1, text.size - 1):
-        if not c" " <= text.text[i] <= c"~" or text.text[i] in b'"\\':
-            return False
-    return text.text[text.size - 1] == c'"'
-
-
 cdef bytes small_value(Word *text):
-    cdef long long ignored
-    if text.size > PAGE:
-        return None
-    value = text.text[:text.size]
-    node = value if integer(text, &ignored) or is_plain_string(text) else parse_at_once(value)
-    return node if type(node) is bytes else None
+    return compacted(text.text[:text.size], MAX_VALUE_DEPTH) if text.size <= PAGE else None
 
 
 cdef int say_match(Lane lane, bytes text, bint legacy) except -1:

@@ -6,7 +6,7 @@ from libc.stdint cimport uint32_t
 from libc.string cimport memchr, memcpy
 
 from . import nodes
-from .kernels cimport KIND, LENGTH, NAME, PARTS, SIZE, VALUE, Record, Text, after_string, member_end, with_record
+from .kernels cimport KIND, LENGTH, NAME, PARTS, SIZE, VALUE, Record, Text, after_string, index_of, member_end
 
 cdef object Tree = nodes.Tree, Member = nodes.Member, new_tuple = tuple.__new__
 cdef Py_ssize_t FILL = nodes.FILL, PAGE = nodes.PAGE, FANOUT = nodes.FANOUT
@@ -56,7 +56,9 @@ cdef object large_value(Text start, Text end):
     cdef Py_ssize_t position = 0, pending = 0
     cdef list parts = [], counts = []
     cdef bytes name = b""
-    cdef object names = b"" if kind == c"{" else None
+    # A member of an object has at least five bytes.
+    cdef bytes room = PyBytes_FromStringAndSize(NULL, (end - start) // 5 * sizeof(Record) if kind == c"{" else 0)
+    cdef Record *records = <Record *>PyBytes_AS_STRING(room)
     if kind == c'"':
         return string_tree(start, end)
     while at < end:
@@ -64,7 +66,7 @@ cdef object large_value(Text start, Text end):
         if kind == c"{":
             value = after_string(at) + 1
             name = at[:value - 1 - at]
-            names = with_record(names, Record(<uint32_t>hash(name), position), 0)
+            records[position] = Record(<uint32_t>hash(name), position)
         after = member_end(value)
         if pending and after - page > PAGE:
             parts.append(enclosed(kind, page, at - 1))
@@ -78,7 +80,7 @@ cdef object large_value(Text start, Text end):
                 parts.append(enclosed(kind, page, after))
             counts.append(pending)
             page, pending = at, 0
-    return tree_of(kind, parts, counts, names)
+    return tree_of(kind, parts, counts, index_of(room[:position * sizeof(Record)], 0) if kind == c"{" else None)
 
 
 def paged(bytes text not None):

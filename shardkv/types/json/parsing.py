@@ -1,7 +1,7 @@
 """Turns JSON text into a stored value, page by page, with RedisJSON's error messages.
 
-msgspec does nearly all the work: it gets a small text whole and a large one in runs of members. ``_Parser`` walks the
-structure between those runs, and reads token by token what msgspec refuses or would read differently.
+``compacting`` and msgspec do nearly all the work, on a short text whole and on a long one in runs of members.
+``_Parser`` walks the structure between those runs, and reads token by token what they refuse.
 """
 
 from __future__ import annotations
@@ -29,11 +29,14 @@ _CHARACTERS: Final = (
 )
 _END: Final = -1
 
+# Compiled shortcuts.
+_compacted: Callable[[bytes, int], bytes | None] | None = None
 _paged: Callable[[bytes], Node] | None = None
 with suppress(ImportError):
+    from .compacting import compacted
     from .paging import paged
 
-    _paged = paged
+    _compacted, _paged = compacted, paged
 
 
 class _Invalid(Exception):
@@ -48,17 +51,17 @@ def utf8(word: bytes) -> str:
         raise ReplyError(NOT_UTF8) from None
 
 
-def _page(text: bytes, max_depth: int) -> bytes | None:
-    """The compact form of a valid text that fits into a page, if msgspec can make it."""
-    return rewritten(text) if len(text) <= PAGE and is_ordinary(text, max_depth) else None
+def _compact(text: bytes, max_depth: int) -> bytes | None:
+    """The compact form of a valid text; None if it has to be read token by token."""
+    if _compacted and (compact := _compacted(text, max_depth)):
+        return compact
+    return rewritten(text) if is_ordinary(text, max_depth) else None
 
 
 def parse_at_once(text: bytes, max_depth: int = MAX_VALUE_DEPTH) -> Node | None:
     """The value of a valid text that is short enough to need no pause; None if it needs ``parse``."""
-    if _paged is None:
-        return _page(text, max_depth)
-    compact = rewritten(text) if len(text) <= AT_ONCE and is_ordinary(text, max_depth) else None
-    return compact and _paged(compact)
+    compact = _compact(text, max_depth) if len(text) <= (AT_ONCE if _paged else PAGE) else None
+    return _paged(compact) if _paged and compact else compact
 
 
 def parse(text: bytes, *, max_depth: int = MAX_VALUE_DEPTH, prefix: str = "", lenient: bool = False) -> Steps[Node]:
@@ -133,7 +136,7 @@ class _Parser:
         while more:
             page = None
             if self.at >= tried and (tried := run_end(text, self.at)) > self.at:
-                page = _page(enclose % text[self.at : tried], depth)
+                page = _compact(enclose % text[self.at : tried], depth)
             if page is not None:
                 builder.add_leaf(page)
                 self.at = tried
@@ -214,12 +217,12 @@ class _Parser:
         end = string_end(text, start, min(start + _STRING_PAGE, len(text)))
         for _ in range(3):  # back to the first byte of a character
             end -= end < len(text) and text[end] & 0xC0 == 0x80
-        page = rewritten(b'"%b"' % text[start:end])
+        page = _compact(b'"%b"' % text[start:end], 0)
         if page is None:  # an escape was cut, or there is an error
             valid = pattern(_CHARACTERS).match(text, start, end)
             if valid is None or (end := valid.end()) == start:
                 raise self._bad_character()
-            page = rewritten(b'"%b"' % text[start:end])
+            page = _compact(b'"%b"' % text[start:end], 0)
             if page is None:
                 raise ReplyError(NOT_UTF8)
         self.at = end

@@ -58,6 +58,7 @@ def outcome(text: bytes) -> bytes | str:
 def _layout(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     if request.param != "as configured":
         monkeypatch.setattr(parsing, "_paged", None)
+        monkeypatch.setattr(parsing, "_compacted", None)
         for module in (editing, building):
             monkeypatch.setattr(module, "FANOUT", 4)
 
@@ -68,10 +69,12 @@ def test_a_text_of_any_size_keeps_its_value(rng: Random) -> None:
         assert_holds(finish(parse(text)), json.loads(text))
 
 
-def test_the_library_and_the_exact_parser_agree_on_damaged_texts(rng: Random, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_shortcuts_and_the_exact_parser_agree_on_damaged_texts(
+    rng: Random, monkeypatch: pytest.MonkeyPatch
+) -> None:
     texts = [examples.damaged(rng, examples.text(rng, size)) for size in [6] * 1500 + [400] * 30]
     fast = list(map(outcome, texts))
-    monkeypatch.setattr(parsing, "is_ordinary", lambda text, depth: False)
+    monkeypatch.setattr(parsing, "_compact", lambda text, depth: None)
     for text, expected in zip(texts, fast, strict=True):
         assert outcome(text) == expected, text
         if isinstance(expected, bytes):
@@ -85,6 +88,14 @@ def test_a_long_string_may_be_cut_at_any_character(ascii_only: bool) -> None:
         node = finish(parse(json.dumps(text, ensure_ascii=ascii_only).encode()))
         assert_holds(node, text)
         assert access.length(node) == len(text.encode())
+
+
+def test_a_decimal_becomes_the_shortest_text_of_the_nearest_float(rng: Random) -> None:
+    for _ in range(3000):
+        whole, fraction = (rng.randrange(10 ** rng.randrange(12)) for _ in range(2))
+        text = b"%b%d.%0*d" % (rng.choice([b"", b"-"]), whole, rng.randrange(12), fraction)
+        assert outcome(text) == dumps(float(text))
+    assert outcome(b"[%b]" % b",".join([b'1e15,"%b"' % (b"x" * 50)] * 200)) == dumps([1e15, "x" * 50] * 200)
 
 
 def test_an_error_in_a_large_text_has_its_line_and_column() -> None:

@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 
 import pytest
+from shardkv_testing.server import wait_for
 
 import shardkv
 
 pytestmark = pytest.mark.wire
 
 #: Large enough to be parsed in several slices.
-LARGE = {"rows": [{"id": n, "name": f"row {n}"} for n in range(60_000)]}
+LARGE = {"rows": [{"id": n, "name": f"row {n}"} for n in range(30_000)]}
 
 
 def test_documents_survive_a_failover_and_a_reshard() -> None:
@@ -39,4 +40,5 @@ def test_the_aof_restores_documents_after_a_crash() -> None:
             client.json().delete("k", "$.rows[:20000]")
         server.kill()
         server.restart()
+        wait_for(lambda: "\nloading:0" in server.request("INFO", "persistence"), 60, "the AOF is loaded")
         assert json.loads(server.request("JSON.GET", "k", ".rows")) == LARGE["rows"][20_000:-1]

@@ -1,0 +1,3 @@
+"""Types of the compiled shortcut for parsing."""
+
+def compacted(text: bytes, max_depth: int) -> bytes | None: ...
