@@ -43,12 +43,9 @@ class Document(Value, name="ReJSON-RL", version=3):
 
     @classmethod
     def load(cls, source: Reader, version: int) -> Self:
-        """Reads what any RedisJSON before 8.8 saved."""
-        if version not in (0, 2, 3):
-            raise Malformed(f"a JSON document in encoding version {version}; versions 0, 2 and 3 are supported")
+        """Reads what any release of RedisJSON saved."""
         try:
-            text = source.text() if version else dumps(_old_tree(source, MAX_DEPTH))
-            root = finish(parse(text, max_depth=MAX_DEPTH))
+            root = finish(parse(source.text() if version in (2, 3) else _as_text(source, version), max_depth=MAX_DEPTH))
         except ReplyError as error:
             raise Malformed(f"an invalid JSON document: {error.text}") from None
         if version == 2 and source.number():
@@ -76,6 +73,14 @@ class Document(Value, name="ReJSON-RL", version=3):
             if isinstance(part, Tree):
                 parts += part.parts
                 yield
+
+
+def _as_text(source: Reader, version: int) -> bytes:
+    from .binary_formats import from_cbor  # rarely needed
+
+    if version not in (0, 4):
+        raise Malformed(f"a JSON document in the unknown encoding version {version}")
+    return from_cbor(source.text()) if version else dumps(_old_tree(source, MAX_DEPTH))
 
 
 def _old_tree(source: Reader, depth: int) -> object:

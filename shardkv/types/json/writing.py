@@ -69,25 +69,38 @@ def _assigned(ctx: Context, original: Node | None, path: Path, value: Node, mode
     return root if root or mode == "XX" else _added(original, path, value)
 
 
-def _mode(ctx: Context, options: list[bytes], mode: str) -> str:
+def _with_options(ctx: Context, text: bytes, options: list[bytes], mode: str) -> Steps[tuple[Node, str]]:
+    """The value to be stored, and the mode."""
+    settings = {}
     rest = map(utf8, options)
     for option in map(str.upper, rest):
         if option in ("NX", "XX") and not mode:
             mode = option
-        elif option != "FORMAT":
+        elif option != "FORMAT" and (option != "FPHA" or mode == "MERGE"):
             raise SyntaxFault
-        elif (form := next(rest, None)) is None:
+        elif (setting := next(rest, None)) is None:
             raise wrong_arity(ctx)
-        elif form not in ("JSON", "STRING"):
-            raise ReplyError("ERR wrong format")
-    return mode
+        else:
+            settings[option] = setting
+    return (yield from _converted(ctx, text, settings) if settings else json_value(ctx, text)), mode
+
+
+def _converted(ctx: Context, text: bytes, settings: dict[str, str]) -> Steps[Node]:
+    from .binary_formats import from_bson  # rarely needed
+    from .precision import DIGITS, rounded
+
+    form, precision = settings.get("FORMAT", "JSON"), settings.get("FPHA", "").upper()
+    if form not in ("JSON", "STRING", "BSON"):
+        raise ReplyError("ERR wrong format")
+    if "FPHA" in settings and precision not in DIGITS:
+        raise ReplyError("ERR invalid FPHA type")
+    value = yield from json_value(ctx, from_bson(text) if form == "BSON" else text)
+    return (yield from rounded(value, precision)) if precision else value
 
 
 def _write(ctx: Context, words: list[bytes], mode: str) -> Steps[Reply]:
     key, path = words[1], path_of(words[2])
-    if len(words) > 4:
-        mode = _mode(ctx, words[4:], mode)
-    value = yield from json_value(ctx, words[3])
+    value, mode = yield from _with_options(ctx, words[3], words[4:], mode)
     root = yield from on_current(ctx, (key,), lambda original: _assigned(ctx, original, path, value, mode))
     if root is None:
         return None
@@ -95,7 +108,15 @@ def _write(ctx: Context, words: list[bytes], mode: str) -> Steps[Reply]:
     return OK
 
 
-@command("JSON.SET", CHANGES, PATH, VALUE, maybe(one_of("condition", flag("NX"), flag("XX"))), complexity=PER_BYTE)
+@command(
+    "JSON.SET",
+    CHANGES,
+    PATH,
+    VALUE,
+    maybe(one_of("condition", flag("NX"), flag("XX"))),
+    maybe(one_of("fpha", *map(flag, ("BF16", "FP16", "FP32", "FP64")), token="FPHA")),
+    complexity=PER_BYTE,
+)
 def set_(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """Replaces the values at a path, adds a member to an object, or creates a document."""
     return _write(ctx, words, "")
@@ -121,8 +142,15 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 
     def work(*originals: Node | None) -> Steps[list[tuple[bytes, Node, bool]]]:
         roots, changes = dict(zip(keys, originals, strict=True)), []
-        for key, path, value in assignments:
-            if root := (yield from _assigned(ctx, roots[key], path, value, "")):
+        for (key, path, value), original in zip(assignments, originals, strict=True):
+            try:
+                root = yield from _assigned(ctx, roots[key], path, value, "")
+            except ReplyError:
+                # As in Redis, it is no error if an earlier triplet has removed what the path matched.
+                if not (yield from _assigned(ctx, original, path, value, "")):
+                    raise
+                continue
+            if root:
                 roots[key] = root
                 changes.append((key, root, root is value))
         return changes

@@ -41,9 +41,9 @@ def test_redis_py_works_in_process() -> None:
 
 
 def test_clients_find_the_module_by_its_name(kv: EngineClient) -> None:
-    assert b"ReJSON\r\n$3\r\nver\r\n:80200" in kv.raw("MODULE", "LIST")
+    assert b"ReJSON\r\n$3\r\nver\r\n:80800" in kv.raw("MODULE", "LIST")
     assert b"ReJSON" in kv.raw("HELLO")
-    assert b"module:name=ReJSON,ver=80200" in kv.raw("INFO")
+    assert b"module:name=ReJSON,ver=80800" in kv.raw("INFO")
 
 
 @pytest.mark.parametrize(
@@ -96,6 +96,30 @@ def test_a_document_at_the_limit_of_nesting_stays_usable(kv: EngineClient, paddi
     kv("RESTORE", "copy", 0, kv("DUMP", "k"))
     assert kv("JSON.GET", "copy") == "[" * 512 + f'"{padding}"' + "]" * 512
     assert kv("JSON.DEL", "k", '$..[?@>=""]') == 1
+
+
+@pytest.mark.parametrize(
+    ("precision", "pi"), [("BF16", 3.14), ("fp16", 3.14), ("FP32", 3.1415927), ("FP64", 3.14159265358)]
+)
+def test_fpha_rounds_the_numbers_of_arrays(kv: EngineClient, precision: str, pi: float) -> None:
+    kv("JSON.SET", "k", "$", '{"v":[[3.14159265358,0.3,1]],"n":1}', "FPHA", precision)
+    with refused("value out of range for F16"):
+        kv("JSON.SET", "k", "$", "[1e5]", "FPHA", "FP16")
+    assert kv("JSON.GET", "k") == f'{{"v":[[{pi},0.3,1.0]],"n":1}}'
+
+
+def test_the_first_member_of_a_bson_document_is_stored(kv: EngineClient) -> None:
+    bson = bytes.fromhex("1d000000 036400 15000000 0261000200000062 00 106e0007000000 00 00")
+    kv("JSON.SET", "k", "$", bson, "FORMAT", "BSON")
+    for end in range(len(bson)):
+        assert kv.raw("JSON.SET", "k", "$", bson[:end], "FORMAT", "BSON").startswith(b"-ERR invalid BSON")
+    assert document(kv) == {"a": "b", "n": 7}
+
+
+def test_mset_skips_a_path_whose_match_it_has_removed(kv: EngineClient) -> None:
+    kv("JSON.SET", "k", "$", '{"a":[1]}')
+    kv("JSON.MSET", "k", "$.a", "{}", "k", "$.a[0]", 2, "k", "$.b", 3)
+    assert document(kv) == {"a": {}, "b": 3}
 
 
 def test_a_large_document_is_returned_in_every_form(kv: EngineClient) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 from tests.support.recordings import Difference, check
 
 KNOWN = [
+    Difference("FPHA exists since Redis 8.8", request=r"JSON.SET k \$ 1 FPHA FP16"),
     Difference("an unknown command is refused in the words of Redis 8.8", request="JSON.SETX$", aspect="resp"),
     Difference(
         "text after the value is refused, as since Redis 8.4",

@@ -11,7 +11,7 @@ import pytest
 
 from shardkv.errors import ReplyError
 from shardkv.types.json import access, building, editing, parsing
-from shardkv.types.json.codec import dumps
+from shardkv.types.json.codec import dumps, rewritten
 from shardkv.types.json.nodes import FANOUT, OBJECT, PAGE, Member, Node, Part, Tree, finish, size_of
 from shardkv.types.json.parsing import parse
 from tests.types.json import examples
@@ -74,7 +74,7 @@ def test_the_shortcuts_and_the_exact_parser_agree_on_damaged_texts(
 ) -> None:
     texts = [examples.damaged(rng, examples.text(rng, size)) for size in [6] * 1500 + [400] * 30]
     fast = list(map(outcome, texts))
-    monkeypatch.setattr(parsing, "_compact", lambda text, depth: None)
+    monkeypatch.setattr(parsing, "_compact", lambda text, depth: None if depth else rewritten(text))
     for text, expected in zip(texts, fast, strict=True):
         assert outcome(text) == expected, text
         if isinstance(expected, bytes):
