@@ -8,7 +8,6 @@ import secrets
 import sys
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
-from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -32,6 +31,7 @@ from .disk.durable_files import close, write_atomically
 from .disk.loading import LoadFault
 from .disk.saving_child import Children
 from .process import clock, collation, process
+from .process.shutdown import Shutdown
 
 if TYPE_CHECKING:
     from shardkv.engine.engine import Engine
@@ -46,18 +46,9 @@ if TYPE_CHECKING:
     from .replication.manager import ReplicationManager
 
 
-@dataclass(frozen=True, slots=True)
-class Shutdown:
-    """How the node is to stop. ``save``: a last snapshot; None: if there are save points. ``force``: whatever goes
-    wrong."""
-
-    save: bool | None
-    force: bool
-
-
-#: What INFO tells of the platform, which takes Python long to find out.
 #: How long what INFO says of the size of the process may be old.
 WEIGHED_MS: Final = 100
+#: The platform for INFO; Python is slow to determine it.
 _OS: Final = f"{platform.system()} {platform.release()} {platform.machine()}"
 _PYTHON, _COMPILER = platform.python_version(), platform.python_compiler()
 

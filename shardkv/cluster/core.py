@@ -23,7 +23,7 @@ from .view import ClusterView
 if TYPE_CHECKING:
     from random import Random
 
-    from .election import Candidacy
+    from .candidacy import Candidacy
     from .settings import Settings
 
 _LONGEST_REDIAL = 1.0

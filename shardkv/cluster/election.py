@@ -17,8 +17,7 @@ slots, those that fail included; the winner's config epoch is the election's), w
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-
+from .candidacy import Candidacy
 from .core import Core
 from .durability import evidence, objection
 from .effects import Follow
@@ -36,21 +35,6 @@ _SHORTEST_ROUND = 0.5
 _LONGEST_ROUND = 1.0
 _ASK_AGAIN = 0.2
 _COMPLAIN_EVERY = 10.0
-
-
-@dataclass(slots=True)
-class Candidacy:
-    """A replica's attempt to take its primary's place. Times as everywhere."""
-
-    primary: NodeId
-    election_at: float
-    rank: int
-    epoch: int = 0
-    """The epoch in which votes were asked for; 0: not yet."""
-    asked_at: float = 0.0
-    gives_up_at: float = 0.0
-    ask_again_at: float = 0.0
-    votes: dict[NodeId, None] = field(default_factory=dict)
 
 
 # The candidate ------------------------------------------------------------------------------------------------------

@@ -22,7 +22,7 @@ def _contracts() -> list[dict[str, object]]:
 
 
 def _rows() -> list[str]:
-    [layers] = [contract["layers"] for contract in _contracts() if contract["type"] == "layers"]
+    [layers] = [contract["layers"] for contract in _contracts() if contract["name"] == "The rows of the house"]
     assert isinstance(layers, list)
     return layers
 
@@ -70,3 +70,12 @@ def test_modules_that_know_each_others_types_live_in_one_part_of_the_house() -> 
             ".".join(module.split(".")[:2]) if module.startswith("shardkv.") else "shardkv_node" for module in circle
         }
         assert len(parts) == 1, circle
+
+
+#: The import cycles that type hints still form, each by its central module, with its size. They may only shrink.
+HINT_CYCLES = {"shardkv.engine.engine": 40, "shardkv.commands.context.host": 4, "shardkv.keyspace.database": 4}
+
+
+def test_cycles_of_type_hints_only_shrink() -> None:
+    for circle in _circles(typing=True):
+        assert len(circle) <= max(HINT_CYCLES.get(module, 0) for module in circle), circle

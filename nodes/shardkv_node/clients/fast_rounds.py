@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from shardkv.engine.lane import make_lane
 
@@ -13,13 +13,26 @@ if TYPE_CHECKING:
 
     from .connection import Connection
     from .poller import Poller
-    from .reactor import Reactor
     from .rounds import Rounds
+
+
+class RoundsHost(Protocol):
+    """The methods of the reactor that the compiled rounds and the lane call."""
+
+    def attend_to(self, fd: int, bits: int) -> None: ...
+    def leave(self, connection: Connection, data: bytes) -> None: ...
+    def answered(self, connection: Connection) -> None: ...
+    def raised(self, connection: Connection, error: Exception) -> None: ...
+    def gone(self, connection: Connection) -> None: ...
+    def settle(self) -> None: ...
+    def may_answer(self) -> bool: ...
+    def send_out(self, connection: Connection) -> None: ...
+    def hold(self, replies: list[tuple[Connection, bytes]]) -> None: ...
 
 
 def make_rounds(
     engine: Engine,
-    reactor: Reactor,
+    reactor: RoundsHost,
     poller: Poller,
     answered: list[Connection],
     woken: dict[Session, None],

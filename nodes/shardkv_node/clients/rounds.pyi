@@ -3,7 +3,7 @@ from shardkv.engine.engine import Engine
 from shardkv.engine.lane.core import Lane
 
 from .connection import Connection
-from .reactor import Reactor
+from .fast_rounds import RoundsHost
 
 class Rounds:
     commits: bool
@@ -12,7 +12,7 @@ class Rounds:
     def __init__(
         self,
         lane: Lane,
-        reactor: Reactor,
+        reactor: RoundsHost,
         engine: Engine,
         epoll: int,
         answered: list[Connection],

@@ -21,7 +21,7 @@ from .slot_migration import ANSWER_SECONDS, JobFault, SlotJob, SlotJobs, ranges_
 if TYPE_CHECKING:
     from shardkv.config import Config
 
-    from .cluster import ClusterNode
+    from .migration_host import MigrationHost
 
 RETRY_SECONDS: Final = 1.0
 _POLL_SECONDS: Final = 0.02
@@ -47,7 +47,7 @@ def _task_of(job: SlotJob) -> MigrationTask:
 class SlotImports:
     """The import tasks of this node."""
 
-    def __init__(self, node: ClusterNode, jobs: SlotJobs, config: Config) -> None:
+    def __init__(self, node: MigrationHost, jobs: SlotJobs, config: Config) -> None:
         self._node = node
         self._jobs = jobs
         self._config = config
@@ -69,7 +69,7 @@ class SlotImports:
         ended = [id for id in reversed(self._tasks) if id not in self._running]
         for id in ended[self._config.cluster_slot_migration_log_max_len :]:
             del self._tasks[id]
-        id, me = secrets.token_hex(20), self._node.view.myself
+        id, me = secrets.token_hex(20), self._node.machine.view.myself
         self._tasks[id] = MigrationTask(id, slots, source, me, "import", "connecting", clock.unix_ms())
         self._running[id] = trio.CancelScope()
         self._orders.send_nowait(self._tasks[id])
@@ -95,7 +95,7 @@ class SlotImports:
         return next((id for id in self._running if self._tasks[id].slots == slots), name)
 
     def _is_done(self, task: MigrationTask) -> bool:
-        return not task.slots & ~self._node.view.me.slots
+        return not task.slots & ~self._node.machine.view.me.slots
 
     def _end(self, task: MigrationTask, state: str, error: str = "") -> None:
         if task.id in self._running:
@@ -121,7 +121,10 @@ class SlotImports:
 
     async def _attempt(self, task: MigrationTask) -> None:
         """Raises ReplyError if no further attempt can succeed."""
-        task.source, task.state = source_of(self._node.view, task.slots), "connecting"  # it may have failed over
+        task.source, task.state = (
+            source_of(self._node.machine.view, task.slots),
+            "connecting",
+        )  # it may have failed over
         former = self._jobs.named(task.id)
         with trio.fail_after(ANSWER_SECONDS):
             await self._ask_source(task)

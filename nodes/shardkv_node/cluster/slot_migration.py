@@ -34,7 +34,7 @@ from ..process import clock
 
 if TYPE_CHECKING:
     from ..clients.tls import Stream
-    from .cluster import ClusterNode
+    from .migration_host import MigrationHost
 
 #: Keys of one message to the target; clients are served between two.
 BATCH: Final = 100
@@ -100,7 +100,7 @@ class SlotJob:
 class SlotJobs:
     """All migrations of this node, in both directions."""
 
-    def __init__(self, node: ClusterNode, engine: Engine, log: Callable[[str, str], None]) -> None:
+    def __init__(self, node: MigrationHost, engine: Engine, log: Callable[[str, str], None]) -> None:
         self._node = node
         self._engine = engine
         self._log = log

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from shardkv.persist.rdb.writer import Snapshot
 
     from ..clients.reactor import Reactor
-    from ..world import Shutdown
+    from ..process.shutdown import Shutdown
     from .snapshots import Snapshots
 
 #: How often is looked for what is to be done in the background.

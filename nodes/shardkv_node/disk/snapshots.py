@@ -41,7 +41,7 @@ from .saving_child import Children, Outcome, Report
 from .snapshot_files import temporary_path, write_file
 
 if TYPE_CHECKING:
-    from ..world import Shutdown
+    from ..process.shutdown import Shutdown
 
 #: How often is looked whether a snapshot is wanted.
 LOOK_SECONDS: Final = 0.1

@@ -1,0 +1,14 @@
+"""The request to stop the node."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class Shutdown:
+    """How the node is to stop. ``save``: a last snapshot; None: if there are save points. ``force``: whatever goes
+    wrong."""
+
+    save: bool | None
+    force: bool
