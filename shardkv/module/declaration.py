@@ -9,6 +9,7 @@ from inspect import iscoroutinefunction, unwrap
 from typing import Any, Final, TypeVar
 
 from ..commands.context.context import Context
+from ..commands.context.upgrades import RELEASED_MODULE, with_current_replicas
 from ..commands.declaration.flags import Flags, KeySpec, KeyUse
 from ..commands.declaration.grammar import Arg, key_specs_of
 from ..commands.declaration.spec import Command, make_command
@@ -142,6 +143,8 @@ class Module:
         else:
             command.guard = supervised
             self._files[body.__module__] = getattr(body, "__globals__", {})
+        if command.is_write and self.name != RELEASED_MODULE:
+            command.run = with_current_replicas(command.run, command.word.upper())
         command.module, command.internal, command.run = self.name, internal, command.guard(command.run)
         # Stack dumps of the watchdog and of profilers then name the command.
         command.run.__code__ = command.run.__code__.replace(co_name=f"<command {command.name}>")

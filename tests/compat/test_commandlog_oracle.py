@@ -191,7 +191,7 @@ def test_the_slow_log_is_one_of_them(servers: tuple[Node, Valkey]) -> None:
             assert isinstance(slow, list)
             assert isinstance(same, list)
             assert [entry[3] for entry in slow] == [[b"PING"], [b"COMMANDLOG", b"RESET", b"slow"]]
-            assert same[1:] == slow
+            assert same[1:] == [entry[:6] for entry in slow]  # Redis 8.10 adds a field to SLOWLOG GET
             assert isinstance(client("COMMANDLOG", "HELP"), list)
             assert not isinstance(client("SLOWLOG", "RESET"), Refusal)
             assert client("COMMANDLOG", "LEN", "slow") == 0

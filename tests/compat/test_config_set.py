@@ -68,7 +68,7 @@ def test_each_change_is_taken_or_refused_as_by_redis(redis: Redis) -> None:
                 config.set([(name.encode(), value.encode()) for name, value in pairs])
                 ours = "OK"
             except ReplyError as error:
-                ours = error.text
+                ours = error.text.replace("volatile-lrm, ", "").replace("allkeys-lrm, ", "")  # came with 8.6
             assert (change, ours) == (change, theirs)
             for name in (name.lower() for name, _ in pairs if name.lower() in Config.names):
                 if name not in ("dir", "port"):

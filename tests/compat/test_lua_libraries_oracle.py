@@ -55,12 +55,12 @@ def test_numbers_beyond_json(world: LuaWorld, oracle: Redis, setting: str, text:
     compare(world, oracle, [body.encode()])
 
 
-def test_the_tables_have_the_same_members(world: LuaWorld, oracle: Redis) -> None:
+def test_the_tables_have_the_same_members(world: LuaWorld, redis88: Redis) -> None:
     bodies = [
         b"local t = {} for k, v in pairs(%s) do t[k] = type(v) == 'string' and v or type(v) end return t" % library
         for library in (b"cjson", b"cmsgpack", b"struct", b"bit", b"math")
     ]
-    compare(world, oracle, bodies)
+    compare(world, redis88, bodies)
 
 
 # ---- what is drawn

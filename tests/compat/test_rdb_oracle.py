@@ -17,6 +17,7 @@ from shardkv.keyspace.slots import SLOT_COUNT
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.payload import sealed
 from shardkv.persist.rdb.writer import Snapshot
+from tests.compat.machine.consumers import NEW_FIELDS
 from tests.compat.versions import holds
 from tests.support.differential import differences
 from tests.support.engine_client import BEGIN, EngineClient
@@ -83,7 +84,7 @@ def digests(client: Any, *keys: bytes) -> list[str]:
 
 
 #: What XINFO STREAM FULL tells that is no matter of the format: how nodes are laid out, and what 7.0 does not know.
-_LAYOUT = (b"radix-tree-keys", b"radix-tree-nodes", b"active-time", b"lag")
+_LAYOUT = (b"radix-tree-keys", b"radix-tree-nodes", b"active-time", b"lag", *NEW_FIELDS)
 
 
 def told(reply: Any) -> Any:

@@ -10,6 +10,7 @@ import pytest
 
 from tests.compat.machine.cases import Case
 from tests.compat.machine.clients import name_of
+from tests.compat.machine.consumers import as_before_8_6
 from tests.compat.machine.older import OLDER
 from tests.compat.machine.replies import UNORDERED, WALKS, equal
 from tests.support.engine_client import EngineClient, decode
@@ -35,6 +36,8 @@ OWN_VALUES: Final[dict[str, str]] = {
     "ZRANDMEMBER": "by lot",
     "RANDOMKEY": "by lot",
     "COMMAND|COUNT": "there are more in 7.4",
+    "ACL|CAT": "arrays and the built-in modules add categories",
+    "MODULE|LIST": "some are built in",
     "COMMAND|DOCS": "in our own words",
     "CLIENT|ID": "counted by each server",
     "CLIENT|INFO": "addresses and times",
@@ -118,7 +121,7 @@ def _same(name: str, ours: bytes, theirs: str) -> bool:
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row["command"])
 def test_a_reply_has_the_shape_that_it_has_in_redis(subject: EngineClient, row: dict[str, str], resp3: bool) -> None:
     theirs = (row["resp3_raw_if_different"] if resp3 else "") or row["resp2_raw"]
-    ours = _answer(subject, row, resp3=resp3)
+    ours = as_before_8_6(_answer(subject, row, resp3=resp3))
     assert _same(_name(row), ours, theirs), f"{ours!r} is not {theirs}"
 
 

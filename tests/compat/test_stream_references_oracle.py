@@ -10,6 +10,7 @@ from random import Random
 
 import pytest
 
+from tests.compat.machine.consumers import as_before_8_6
 from tests.support.differential import agree, requests_of, server_time
 from tests.support.engine_client import EngineClient
 from tests.support.oracle import RedisOfWheel
@@ -113,7 +114,7 @@ def test_random_sequences_are_answered_alike(server: RedisOfWheel, seed: int) ->
             for words in requests_of(_random_requests(Random(seed + part))):
                 if words[0] == b"XPENDING" and len(words) > 3:
                     words = words[:3]  # idle times go on
-                assert ours.raw(*words) == theirs.raw(*words), (seed + part, words)
+                assert as_before_8_6(ours.raw(*words)) == theirs.raw(*words), (seed + part, words)
             for _, value in ours.db.items():
                 value.check()
 

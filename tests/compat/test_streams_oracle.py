@@ -19,6 +19,7 @@ from random import Random
 
 import pytest
 
+from tests.compat.machine.consumers import as_before_8_6
 from tests.support.differential import agree, differences, requests_of, server_time
 from tests.support.engine_client import EngineClient
 from tests.support.oracle import Redis, Valkey
@@ -257,7 +258,9 @@ def _compare(server: Server, seed: int, *, whole: bool) -> None:
         try:
             ours.now = server_time(theirs.must("TIME"))
             for words in requests_of(_random_requests(random)):
-                expected, got = (_LAG.sub(rb"\1", data) for data in (theirs.raw(*words), ours.raw(*words)))
+                expected, got = (
+                    _LAG.sub(rb"\1", data) for data in (theirs.raw(*words), as_before_8_6(ours.raw(*words)))
+                )
                 if not whole:
                     expected, got = (_EARLY.sub(rb"\1", data) for data in (expected, got))
                 assert got == expected, (seed, words)

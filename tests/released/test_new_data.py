@@ -28,6 +28,8 @@ def test_a_released_node_hands_its_slots_over_and_stays_a_true_replica() -> None
         wait_for(lambda: link_is_up(old), 30)  # it follows the node that took its last slot
         for line in ("ARSET a 0 x", "XADD s IDMP p i * f v", "XNACK s g FAIL IDS 1 1-1", "XCFGSET s IDMP-MAXSIZE 5"):
             assert new(*line.split()).text.endswith("upgrade it first")
+        for line in ("JSON.SET j $ 1", "TS.ADD t 1 1", "BF.ADD b x"):
+            assert new(*line.split()).text.endswith("upgrade it first")
         for line in ("INCREX n", "RPUSH l 1 2", "LMOVEM l {l}2 LEFT LEFT", "HIMPORT PREPARE f a", "HIMPORT SET h f 1"):
             new.must(*line.split())
         new.must("RESTORE", "r", 0, sealed(b"\0\1x", 14))

@@ -22,7 +22,7 @@ from shardkv.persist.aof.records import Recorder
 
 from ..process import clock
 from .durable_files import Disk, close, discard, write_all
-from .saving_child import Children, Outcome
+from .saving_child import Children, Outcome, Report
 from .snapshot_files import temporary_path, write_file
 from .snapshots import paced
 
@@ -142,12 +142,11 @@ class Backup:
         self._engine.sinks.append(self._recorder.take)
         self._engine.propagation.encoded[self._recorder.take] = self._recorder.take_encoded
         snapshot, delay = self._snapshots.snapshot(for_log=True), self._config.rdb_key_save_delay
-        self._children.start(
-            _CHILD,
-            lambda report: write_file(base, paced(snapshot, delay, report)),
-            self._snapshot_ended,
-            total=snapshot.total,
-        )
+
+        def write(report: Report) -> None:
+            write_file(base, paced(snapshot, delay, report))
+
+        self._children.start(_CHILD, write, self._snapshot_ended, total=snapshot.total)
         self.status.state = "snapshotting"
 
     def _snapshot_ended(self, outcome: Outcome) -> None:

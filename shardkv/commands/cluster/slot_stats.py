@@ -81,7 +81,7 @@ def _metrics(ctx: Context) -> Metrics:
 
 def _memory(ctx: Context, slot: int) -> float:
     total = 0.0
-    for database in ctx.host.databases.opened:
+    for database in filter(None, ctx.host.databases):
         held, times = database.values[slot], database.expires[slot] or ()
         for key, stored in islice(held.items(), _SAMPLES):
             total += weight(key, stored, expires=key in times, samples=_SAMPLES) * max(1, len(held) / _SAMPLES)

@@ -7,13 +7,14 @@ from typing import Final
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.extended_values import is_extended
 from ...persist.rdb.faults import RdbFault
-from ...persist.rdb.opcodes import VERSION_FIELD_TIMES, VERSION_VALKEY
+from ...persist.rdb.opcodes import MODULE_2, VERSION_FIELD_TIMES, VERSION_VALKEY
 from ...persist.rdb.payload import dump, load, unsealed
+from ...persist.rdb.versions import version_of
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import OK, Simple
 from ...values.hashes import HashValue
 from ..context.context import Context
-from ..context.upgrades import require_current_replicas
+from ..context.upgrades import RELEASED_MODULE, require_current_replicas
 from ..declaration.flags import READ, Doc, Flags, KeyUse
 from ..declaration.grammar import flag, integer, key, maybe, value
 from ..declaration.spec import command
@@ -103,11 +104,11 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
     except RdbFault:
         raise ReplyError("ERR Bad data format") from None
 
-    if is_extended(held):
-        require_current_replicas(ctx, "arrays, idempotent producers and XNACK")
-    recent = VERSION_FIELD_TIMES < opened[1] < VERSION_VALKEY
+    if is_extended(held) or (payload[0] == MODULE_2 and held.type_name != RELEASED_MODULE):
+        require_current_replicas(ctx, f"this kind of {held.type_name} value")
+    recent = VERSION_FIELD_TIMES < opened[1] < VERSION_VALKEY and version_of(held) < opened[1]
     if recent:  # replicas and the AOF get the lowest version that holds the value
-        words = [*words[:3], dump(held, ctx.host.config), *words[4:]]
+        words = [*words[:3], dump(held, ctx.host.config, name, whole=True), *words[4:]]
     if expires_at and not absolute:
         expires_at += ctx.now
         if expires_at > INT64_MAX:

@@ -30,6 +30,7 @@ from ...keyspace.prefetch cimport Seek, prefetch
 
 from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...commands.context.context import Context
+from ...commands.context.upgrades import outdated_replica
 from ...commands.context.session import Session
 from ...commands.declaration.spec import CommandStats
 from ...errors import ReplyError
@@ -140,6 +141,13 @@ cdef inline int run_path(Lane lane, Known known, Request *request) except -1:
         return known.path(lane, request)
     finally:
         lane.usage = usage
+
+
+cdef inline bint creates_for_outdated_replica(Lane lane, Known known, Request *request) except -1:
+    """Whether the plain command has to refuse a module's new key. While one exists, no such replica can synchronise."""
+    if request.value != NULL or not known.writes or not lane.sinks or not known.command.module:
+        return False
+    return outdated_replica(lane.engine) is not None
 
 
 cdef object MODIFICATION = Modification
@@ -477,7 +485,7 @@ cdef class Lane(Keyspace):
             return run_path(self, known, request)
         if not self.served[request.slot] or (known.writes and (self.attended or self.observed[request.slot])):
             return LEFT
-        if not self.find(request) or not run_path(self, known, request):
+        if not self.find(request) or creates_for_outdated_replica(self, known, request) or not run_path(self, known, request):
             return LEFT
         if known.writes and self.followed:
             self.feed_key(request)

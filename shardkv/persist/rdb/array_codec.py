@@ -64,6 +64,6 @@ def _read_element(data: bytes, at: int) -> tuple[bytes, int]:
         raise Malformed(f"an array element of the unknown kind {kind}")
     raw, at = read_fixed(data, at, 8)
     if kind == _INTEGER:
-        return b"%d" % unpack("<q", raw), at
+        return b"%d" % int.from_bytes(raw, "little", signed=True), at
     text = format_double(*unpack("<d", raw))
     return text + b".0" if text.lstrip(b"-").isdigit() else text, at

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
@@ -54,6 +55,16 @@ BEFORE_8_8: Final = (
         "Valkey publishes set before expire",
         forgives=lambda event, suspects: event_of(event)[0] == b"expire" and b"MSETEX" in map(bytes.upper, suspects),
         telling=lambda name, words: name == "MSETEX",
+    ),
+    Difference(
+        "ACL categories",
+        "arrays and the built-in modules add some",
+        lambda case: case.words == (b"ACL", b"CAT") and [one for one in case.ours if one in case.theirs] == case.theirs,
+    ),
+    Difference(
+        "eviction policies",
+        "the error also lists the two that came with 8.6",
+        lambda case: case.both_refuse and re.sub(r"\w+-lrm, ", "", case.our_refusal) == case.refusal,
     ),
     Difference(
         "unknown command",

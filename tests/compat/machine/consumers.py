@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Final
 
 from tests.support.wire_replies import Map
@@ -9,10 +10,10 @@ from tests.support.wire_replies import Map
 from .cases import Case
 from .replies import near
 
-_NEW: Final = tuple(
+NEW_FIELDS: Final = tuple(
     b"idmp-duration idmp-maxsize pids-tracked iids-tracked iids-added iids-duplicates nacked-count".split()
 )
-_READ: Final = (b"lag", b"entries-read", *_NEW)
+_READ: Final = (b"lag", b"entries-read", *NEW_FIELDS)
 _TIMES: Final = (b"idle", b"inactive", b"seen-time", b"active-time")
 
 
@@ -32,7 +33,13 @@ def lag_apart(case: Case) -> bool:
 
 def new_fields_apart(case: Case) -> bool:
     """Theirs lacks the fields of Redis 8.6 and 8.8, and nothing else differs."""
-    return case.name == "XINFO|STREAM" and near(_without(case.ours, _NEW), _without(case.theirs, ()))
+    return case.name == "XINFO|STREAM" and near(_without(case.ours, NEW_FIELDS), _without(case.theirs, ()))
+
+
+def as_before_8_6(reply: bytes) -> bytes:
+    """The bytes of XINFO STREAM without the fields of idempotent producers; any other reply as it is."""
+    older, removed = re.subn(rb"\$\d+\r\n(%b)\r\n:\d+\r\n" % b"|".join(NEW_FIELDS), b"", reply)
+    return {b"*32": b"*20", b"%16": b"%10"}[reply[:3]] + older[3:] if removed else reply
 
 
 def _pairs(reply: Any) -> list[tuple[bytes, Any]] | None:
