@@ -63,7 +63,7 @@ def test_items_after_a_refused_growth_are_not_replicated(prefix: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "line", ["BF.ADD k a", "BF.RESERVE k 0.1 9", "CF.ADD k a", "CF.RESERVE k 99", "CF.INSERT k CAPACITY 2 ITEMS a"]
+    "line", ["BF.ADD k a", "BF.RESERVE k 0.1 9", "CF.ADD k a", "CF.RESERVE k 99", "CF.INSERT k CAPACITY 4 ITEMS a"]
 )
 def test_changed_defaults_apply_and_are_replicated(line: str) -> None:
     kv, replica, standard = EngineClient(), EngineClient(), EngineClient()
@@ -82,6 +82,13 @@ def test_the_default_error_rate_is_checked_and_capped() -> None:
             kv("CONFIG", "SET", "bf-error-rate", rate)
     kv("CONFIG", "SET", "bf-error-rate", 0.9)
     assert kv("CONFIG", "GET", "bf-error-rate") == ["bf-error-rate", "0.25"]
+
+
+def test_an_invalid_capacity_is_refused_for_an_existing_filter() -> None:
+    kv = EngineClient()
+    kv("CF.ADD", "k", "a")
+    with refused("Capacity must be at least (BucketSize * 2)"):
+        kv("CF.INSERT", "k", "CAPACITY", 3, "ITEMS", "b")
 
 
 def test_one_request_cannot_add_sub_filters_without_end() -> None:

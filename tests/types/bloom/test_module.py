@@ -15,7 +15,9 @@ from tests.types.bloom.workload import KEYS, workload
 
 
 def test_the_module_obeys_the_laws_of_modules() -> None:
-    check_module(module, [*workload(1, 250), "CMS.INITBYPROB p 0.1 0.1", "TDIGEST.RESET {k}td1"])
+    requests = workload(1, 600)
+    shortest = {words[0]: words for words in sorted(requests, key=len, reverse=True)}
+    check_module(module, [*requests[:60], *shortest.values(), "CMS.INITBYPROB p 0.1 0.1", "TDIGEST.RESET {k}td1"])
 
 
 def test_the_example_of_the_manual_runs() -> None:

@@ -14,7 +14,8 @@ from ..declaration import ITEM, ITEMS, READ_KEY, WRITE_KEY, command
 from ..limits import MAX_COUNT, MAX_UINT32
 from ..options import BloomOptions
 from ..requests import parse_float_or, required
-from .value import BloomFilter, Layer
+from .layer import Layer
+from .value import BloomFilter
 
 #: Error rate, capacity, expansion, and whether the filter grows.
 Shape: TypeAlias = tuple[float, int, int, bool]

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from ....values.murmur import murmur64
-
-if TYPE_CHECKING:
-    from .value import Layer
+from .layer import Layer
 
 _SEED: Final = 0xC6A4A7935BD1E995
 _MASK: Final = 2**64 - 1

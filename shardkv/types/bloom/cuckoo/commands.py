@@ -86,8 +86,8 @@ def _add(ctx: Context, cuckoo: CuckooFilter, item: bytes, *, unique: bool, singl
 
 def _insert(ctx: Context, words: list[bytes], *, unique: bool, single: bool) -> list[Reply]:
     given, first = ({}, 2) if single else requests.insert_options(ctx, words, _INSERT_OPTIONS)
-    if b"CAPACITY" in given:
-        parse_int_or(given[b"CAPACITY"], "Bad capacity")  # an error even if the filter exists
+    if given and not ctx.obeying:
+        _plan(given, requests.defaults(ctx))  # an invalid capacity is an error even if the filter exists
     cuckoo = ctx.edit(words[1], CuckooFilter)
     if cuckoo is not None:
         _check_expansions(ctx, cuckoo, 2)  # a filter that has never grown accepts items

@@ -2,20 +2,31 @@
 
 from __future__ import annotations
 
+from array import array
 from math import log, log1p
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 
 from ....values.murmur import murmur64
 from ..limits import MAX_UINT32
 from ..murmur32 import cells_of, murmur32
 
-if TYPE_CHECKING:
-    from .value import TopK
-
 _SEED: Final = 1919
 
 
-def _draw(top: TopK) -> float:
+class State(Protocol):
+    """The fields of a ``TopK`` that the loops work on."""
+
+    width: int
+    depth: int
+    decay: float
+    table: array[int]
+    heap: array[int]
+    items: list[bytes | None]
+    item_bytes: int
+    draws: int
+
+
+def _draw(top: State) -> float:
     """The sketch's next pseudo-random number, between 0 and 1 exclusive."""
     top.draws = top.draws + 1 & MAX_UINT32
     return ((murmur64(top.draws.to_bytes(8, "little"), _SEED) >> 12) + 0.5) / 2**52
@@ -30,7 +41,7 @@ def _failures(chance: float, draw: float, trials: int) -> int:
     return int(min(log(1 - draw) / log1p(-chance), trials))
 
 
-def _count_in(top: TopK, cell: int, fingerprint: int, increment: int) -> int:
+def _count_in(top: State, cell: int, fingerprint: int, increment: int) -> int:
     """Count an item in one cell, wearing down another item's count first. Returns the item's count there."""
     table, owner, count = top.table, 2 * cell, 2 * cell + 1
     while table[count] and table[owner] != fingerprint:
@@ -46,7 +57,7 @@ def _count_in(top: TopK, cell: int, fingerprint: int, increment: int) -> int:
     return table[count]
 
 
-def _sift_down(top: TopK, start: int) -> None:
+def _sift_down(top: State, start: int) -> None:
     """Restore the heap below an entry. As in Redis, it passes an equal child only in its first step."""
     heap, items, parent = top.heap, top.items, start
     while (child := 2 * parent + 1) < len(items):
@@ -61,13 +72,13 @@ def _sift_down(top: TopK, start: int) -> None:
         parent = child
 
 
-def topk_find(top: TopK, item: bytes) -> int:
+def topk_find(top: State, item: bytes) -> int:
     """The item's index in the heap, or -1."""
     fingerprint = murmur32(item, _SEED)
     return next((at for at, held in enumerate(top.items) if held == item and top.heap[2 * at] == fingerprint), -1)
 
 
-def topk_add(top: TopK, item: bytes, increment: int) -> bytes | None:
+def topk_add(top: State, item: bytes, increment: int) -> bytes | None:
     """Count an item. Returns the item that it expels from the heap."""
     fingerprint = murmur32(item, _SEED)
     count = max(_count_in(top, cell, fingerprint, increment) for cell in cells_of(item, top.width, top.depth))
@@ -83,7 +94,7 @@ def topk_add(top: TopK, item: bytes, increment: int) -> bytes | None:
     return expelled
 
 
-def topk_count(top: TopK, item: bytes) -> int:
+def topk_count(top: State, item: bytes) -> int:
     """The item's largest count in the table."""
     fingerprint, table = murmur32(item, _SEED), top.table
     cells = cells_of(item, top.width, top.depth)
