@@ -1,6 +1,6 @@
 """Time series: the TS.* commands of Redis. The manual is docs/timeseries.md."""
 
-from . import adding, managing, multi, reading
+from . import adding, following, joining, managing, multi, reading
 from .declaration import module
 
-__all__ = ["adding", "managing", "module", "multi", "reading"]
+__all__ = ["adding", "following", "joining", "managing", "module", "multi", "reading"]

@@ -72,6 +72,18 @@ def _is_ignored(ctx: Context, key: bytes, series: Series, time: int, value: floa
     return policy == "last" and tail.count > 0 and source_of(ctx, key, series) is None
 
 
+def _resolved(policy: str, old: float, new: float) -> float:
+    """The value of a duplicate. With FIRST and LAST, a number wins over NaN."""
+    reason = "Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode"
+    if policy not in _RESOLVE:
+        raise refusal(reason)
+    if math.isnan(old) == math.isnan(new):
+        return _RESOLVE[policy](old, new)
+    if policy not in ("first", "last"):
+        raise refusal(f"{reason}, or either current or new value is NaN and DUPLICATE_POLICY is MAX/MIN/SUM")
+    return old if math.isnan(new) else new
+
+
 def _insert(ctx: Context, key: bytes, series: Series, time: int, value: float, override: str) -> bool:
     """Adds a sample. False if it is ignored. Raises ReplyError before anything has changed."""
     timeline, policy = series.timeline, override or series.policy
@@ -86,9 +98,7 @@ def _insert(ctx: Context, key: bytes, series: Series, time: int, value: float, o
     if time < timeline.horizon:
         raise refusal("Timestamp is older than retention")
     if (old := timeline.value_at(time)) is not None:
-        if policy not in _RESOLVE:
-            raise refusal("Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode")
-        value = _RESOLVE[policy](old, value)
+        value = _resolved(policy, old, value)
     timeline.put(time, value)
     if series.rules:
         compaction.after_update(ctx, key, series, time)
@@ -196,7 +206,7 @@ def _increment(ctx: Context, words: list[bytes], sign: int, event: str) -> int:
     if time < tail.last_time:
         raise ReplyError("TSDB: timestamp must be equal to or higher than the maximum existing timestamp")
     if math.isnan(value := tail.last_value + amount):
-        raise refusal("invalid increase/decrease value")
+        raise refusal("cannot increment/decrement NaN value")
     _insert(ctx, key, series, time, value, "last")
     ctx.touch(key, event)
     # Of two TIMESTAMP arguments the first one counts.

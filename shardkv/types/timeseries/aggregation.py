@@ -10,12 +10,15 @@ from typing import TYPE_CHECKING, Final
 from .samples import MAX_TIME, pack, unpack
 
 # The numbers are those of Redis's snapshots.
-MIN, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_P, VAR_S, TWA = range(1, 14)
+MIN, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_P, VAR_S, TWA, COUNT_NAN, COUNT_ALL = range(1, 16)
 NAMES: Final = {
     MIN: b"MIN", MAX: b"MAX", SUM: b"SUM", AVG: b"AVG", COUNT: b"COUNT", FIRST: b"FIRST", LAST: b"LAST",
     RANGE: b"RANGE", STD_P: b"STD.P", STD_S: b"STD.S", VAR_P: b"VAR.P", VAR_S: b"VAR.S", TWA: b"TWA",
+    COUNT_NAN: b"COUNTNAN", COUNT_ALL: b"COUNTALL",
 }  # fmt: skip
 KINDS: Final = {name: kind for kind, name in NAMES.items()}
+COUNTS: Final = (COUNT, COUNT_NAN, COUNT_ALL)
+ZERO_IF_EMPTY: Final = (SUM, *COUNTS)
 #: In place of a timestamp: there is none.
 NEVER: Final = -1
 
@@ -33,7 +36,9 @@ def interpolate(time: int, one: tuple[int, float], other: tuple[int, float]) -> 
 
 
 class Aggregator:
-    """Takes samples in ascending or descending order and keeps the state of the open bucket. NaN values are skipped.
+    """Takes samples in ascending or descending order and keeps the state of the open bucket.
+
+    NaN values count only for COUNT_NAN and COUNT_ALL. A bucket in which nothing counts is empty.
 
     A time-weighted average is the area under the line through the samples, divided by its width. The area reaches an
     edge of the bucket if a sample lies beyond that edge, and is cut off at ``low`` and ``high``.
@@ -59,15 +64,15 @@ class Aggregator:
         self.least, self.most = sys.float_info.max, -sys.float_info.max
         self.scaled = False  #: the sum of AVG has overflowed, and ``total`` is the mean instead
 
-    def feed(self, run: bytes) -> bytes:
+    def feed(self, run: bytes, keep_empty: bool = False) -> bytes:
         """Takes samples. Returns a sample for each bucket that they close: its start and its result."""
         closed = []
         for time, value in unpack(run):
             if not self.start <= time <= self.end:
-                if self.start != NEVER:
+                if self.count or (keep_empty and self.start != NEVER):
                     closed.append((self.start, self.result(time, value)))
                 self.open(time)
-            if not math.isnan(value):
+            if self.kind == COUNT_ALL or math.isnan(value) == (self.kind == COUNT_NAN):
                 self._add(time, value)
         return pack(closed)
 
@@ -107,6 +112,8 @@ class Aggregator:
     def result(self, next_time: int = NEVER, next_value: float = 0.0) -> float:
         """The result of the open bucket. TWA uses the sample that follows it, if there is one."""
         kind = self.kind
+        if kind in COUNTS:
+            return float(self.count)
         if not self.count:
             return math.nan
         if kind in (MIN, MAX, RANGE):
@@ -117,11 +124,11 @@ class Aggregator:
             return self._spread()
         if kind == AVG and not self.scaled:
             return self.total / self.count
-        return float(self.count) if kind == COUNT else self.total
+        return self.total
 
     def _weighted_average(self, next_time: int, next_value: float) -> float:
         area, edge = self.total, self.previous_time
-        if next_time != NEVER:
+        if next_time != NEVER and not math.isnan(next_value):
             edge = self._edge(next_time)
             at_edge = interpolate(edge, (self.previous_time, self.previous_value), (next_time, next_value))
             area += (at_edge + self.previous_value) * abs(edge - self.previous_time) / 2

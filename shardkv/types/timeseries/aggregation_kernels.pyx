@@ -11,7 +11,7 @@ from .sample_kernels cimport Sample, count_of, first_of, new_run, samples_of
 
 cdef enum:
     NEVER = -1
-    MIN = 1, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_P, VAR_S, TWA
+    MIN = 1, MAX, SUM, AVG, COUNT, FIRST, LAST, RANGE, STD_P, STD_S, VAR_P, VAR_S, TWA, COUNT_NAN, COUNT_ALL
 
 
 cdef double interpolate(Aggregator self, int64_t time, Sample late) noexcept:
@@ -41,7 +41,7 @@ cdef void add_area(Aggregator self, int64_t time, double value) noexcept:
 cdef double weighted_average(Aggregator self, Sample following) noexcept:
     cdef double area = self.total
     cdef int64_t edge = self.previous_time
-    if following.time != NEVER:
+    if following.time != NEVER and not isnan(following.value):
         edge = edge_towards(self, following.time)
         area += (interpolate(self, edge, following) + self.previous_value) * llabs(edge - self.previous_time) / 2
     return self.previous_value if edge == self.area_from else area / llabs(edge - self.area_from)
@@ -59,6 +59,8 @@ cdef double spread(Aggregator self) noexcept:
 
 cdef double result_of(Aggregator self, Sample following) noexcept:
     cdef int kind = self.kind
+    if kind in (COUNT, COUNT_NAN, COUNT_ALL):
+        return self.count
     if not self.count:
         return NAN
     if kind in (MIN, MAX, RANGE):
@@ -69,7 +71,7 @@ cdef double result_of(Aggregator self, Sample following) noexcept:
         return spread(self)
     if kind == AVG and not self.scaled:
         return self.total / self.count
-    return self.count if kind == COUNT else self.total
+    return self.total
 
 
 cdef class Aggregator:
@@ -94,6 +96,8 @@ cdef class Aggregator:
 
     cdef void add(self, int64_t time, double value) noexcept:
         cdef int kind = self.kind
+        if kind != COUNT_ALL and (value != value) != (kind == COUNT_NAN):
+            return
         self.count += 1
         if kind in (MIN, MAX, RANGE):
             self.least, self.most = min(self.least, value), max(self.most, value)
@@ -109,19 +113,18 @@ cdef class Aggregator:
             self.total += value
             self.squares += value * value
 
-    def feed(self, bytes run not None):
+    def feed(self, bytes run not None, bint keep_empty=False):
         cdef bytes closed = new_run(count_of(run))
         cdef Py_ssize_t i, count = 0
         cdef Sample sample
         for i in range(count_of(run)):
             sample = samples_of(run)[i]
             if not self.start <= sample.time <= self.end:
-                if self.start != NEVER:
+                if self.count or (keep_empty and self.start != NEVER):
                     samples_of(closed)[count] = Sample(self.start, result_of(self, sample))
                     count += 1
                 Aggregator.open(self, sample.time)
-            if not isnan(sample.value):
-                Aggregator.add(self, sample.time, sample.value)
+            Aggregator.add(self, sample.time, sample.value)
         return first_of(closed, count)
 
     def result(self, int64_t next_time=NEVER, double next_value=0.0):

@@ -14,7 +14,7 @@ from .timeline import Timeline
 def open_bucket(ctx: Context, key: bytes, series: Series) -> Sample | None:
     """The provisional sample that LATEST adds to a compaction."""
     source = source_of(ctx, key, series)
-    if source is None or (rule := source.rules[key]).start == NEVER:
+    if source is None or not (rule := source.rules[key]).count:
         return None
     return rule.start, rule.result()
 
@@ -27,8 +27,10 @@ def after_append(ctx: Context, key: bytes, series: Series, previous_time: int) -
         if rule.start == NEVER or tail.last_time <= rule.end:
             rule.feed(run)
         elif (destination := _destination(ctx, key, series, name)) is not None:
-            _store(destination, rule.feed(run) if previous_time <= rule.end else _catch_up(series.timeline, rule))
-            ctx.touch(name, "ts.add:dest")
+            closed = rule.feed(run) if previous_time <= rule.end else _catch_up(series.timeline, rule)
+            if closed:
+                _store(destination, closed)
+                ctx.touch(name, "ts.add:dest")
 
 
 def after_update(ctx: Context, key: bytes, series: Series, time: int) -> None:
@@ -37,8 +39,10 @@ def after_update(ctx: Context, key: bytes, series: Series, time: int) -> None:
     for name, rule, destination in _changing(ctx, key, series):
         if time >= _bucket_start(rule, timeline.tail.last_time):
             series.rules[name] = _recomputed(timeline, rule, time)
+        elif closed := _closed(timeline, rule, time):
+            _store(destination, closed)
         else:
-            _store(destination, _closed(timeline, rule, time))
+            destination.delete(_bucket_start(rule, time), _bucket_start(rule, time))
 
 
 def after_delete(ctx: Context, key: bytes, series: Series, start: int, end: int, previous_time: int) -> None:

@@ -25,7 +25,7 @@ def reduced(runs: list[bytes], kind: int) -> Generator[None, Any, list[bytes]]:
                 yield
     aggregator, result = Aggregator(kind, 1, 0), []
     for at in range(0, len(runs[0]), _STEP_BYTES):
-        result.append(aggregator.feed(runs[0][at : at + _STEP_BYTES]))
+        result.append(aggregator.feed(runs[0][at : at + _STEP_BYTES], keep_empty=True))
         yield
     if aggregator.start != NEVER:
         result.append(SAMPLE.pack(aggregator.start, aggregator.result()))

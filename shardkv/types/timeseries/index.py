@@ -111,9 +111,12 @@ class LabelIndex(Service):
             yield
         self._scan = None
 
-    def candidates(self, db: int, wanted: Filter) -> list[bytes]:
+    def candidates(self, db: int, wanted: Filter | None) -> list[bytes]:
         """Keys that include all which match: those with every required label."""
-        known = self._databases[db].keys if db in self._databases else {}
+        postings = self._databases.get(db) or _Postings()
+        if wanted is None:
+            return list(postings.labels)
+        known = postings.keys
         groups = [[known[label] for label in choices if label in known] for choices in wanted.required]
         smallest, *others = sorted(groups, key=lambda group: sum(map(len, group)))
         found = smallest[0] if len(smallest) == 1 else set().union(*smallest)

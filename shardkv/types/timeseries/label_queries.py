@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterable
-from itertools import repeat, takewhile
+from itertools import compress, repeat, takewhile
 from typing import Any, Final, TypeAlias, TypeVar
 
 from ...module import Context
@@ -20,8 +20,8 @@ from .compaction import open_bucket
 from .filters import Filter, Found
 from .grouping import reduced
 from .range_query import RangeQuery
-from .ranges import as_array_in_steps, evaluate, limited
-from .reading import last_sample
+from .ranges import as_array_in_steps, ascending, evaluate, limited
+from .reading import last_sample, range_in_steps
 from .samples import reverse
 from .series import Labels
 from .shortcuts import render_array, render_entry, render_labels, render_last, short_range
@@ -32,7 +32,17 @@ Rows: TypeAlias = dict[bytes, Any]
 
 #: Words that end the list of SELECTED_LABELS.
 _KEYWORDS: Final = frozenset(
-    (b"AGGREGATION", b"LIMIT", b"GROUPBY", b"REDUCE", b"FILTER", b"FILTER_BY_VALUE", b"FILTER_BY_TS", b"COUNT")
+    (
+        b"AGGREGATION",
+        b"LIMIT",
+        b"GROUPBY",
+        b"REDUCE",
+        b"FILTER",
+        b"FILTER_BY_VALUE",
+        b"FILTER_BY_TS",
+        b"COUNT",
+        b"EXCLUDEEMPTY",
+    )
 )
 _MOST_SELECTED: Final = 50
 _SAMPLES_WITHOUT_BREAK: Final = 1500  #: per series
@@ -41,7 +51,8 @@ _SAMPLES_WITHOUT_BREAK: Final = 1500  #: per series
 class LabelQuery(ABC):
     """A parsed request."""
 
-    filter: Filter
+    filter: Filter | None = None  #: None: all series with labels
+    skips_unreadable = False  #: otherwise a series that the user may not read is an error
 
     @abstractmethod
     def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
@@ -65,6 +76,31 @@ class KeysQuery(LabelQuery):
     def reply(self, rows: Rows) -> Steps[Reply]:
         yield
         return SetReply(sorted(rows))
+
+
+class LabelsQuery(KeysQuery):
+    """TS.QUERYLABELS: the rows are named after labels, or the values of one label, instead of keys."""
+
+    skips_unreadable = True
+
+    def __init__(self, words: list[bytes]) -> None:
+        wanted = words[1].upper()
+        if wanted not in (b"LABELS", b"VALUES"):
+            raise refusal("unknown subtype, must be one of LABELS|VALUES")
+        self.label = Arguments(words, 2).word(2) if wanted == b"VALUES" else None
+        if rest := words[2 if self.label is None else 3 :]:
+            if rest[0].upper() != b"FILTER":
+                raise refusal("unknown argument, expected FILTER")
+            if len(rest) == 1:
+                raise refusal("FILTER given with no filter expressions")
+            self.filter = Filter(rest[1:])
+
+    def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
+        labels = {label for _, series in found for label in series.labels}
+        yield
+        if self.label is None:
+            return {name: None for name, _ in labels}
+        return {value: None for name, value in labels if name == self.label}
 
 
 class _Listing(LabelQuery):
@@ -145,34 +181,31 @@ class RangesQuery(_Listing):
         self.range = RangeQuery(given.words, 1, backwards)
         if not (at := given.find(b"FILTER")):
             raise refusal("missing FILTER argument")
-        super().__init__(given, resp3, {b"aggregators": [NAMES[self.range.kind].lower()] if self.range.kind else []})
+        super().__init__(given, resp3, {b"aggregators": [NAMES[kind].lower() for kind in self.range.kinds]})
         group_at = given.find(b"GROUPBY")
         if 0 < group_at < at:
             raise refusal("GROUPBY should always come after filter")
-        expressions = given.words[at : group_at - 1 if group_at else None]
+        self.exclude_empty = given.find(b"EXCLUDEEMPTY") not in (0, group_at + 1)
+        behind = given.words[at : group_at - 1 if group_at else None]
+        expressions = [word for word in behind if word.upper() != b"EXCLUDEEMPTY"]
         if not expressions:
             raise refusal("missing labels for filter argument")
         self.filter = Filter(expressions)
 
     def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
-        resp3, shift, data = self.resp3, self.range.shift, []
-        for result in self.results(ctx, found):
-            if isinstance(result, bytes):
-                data.append(render_array(result, resp3, shift))
-            else:
-                data.append((yield from as_array_in_steps(result, resp3, shift)))
-        yield
-        return self.entries(found, data)
-
-    def results(self, ctx: Context, found: Found) -> list[bytes | Iterable[bytes]]:
-        """For each series its samples, or runs that are yet to be computed."""
-        query = self.range
-        return [
-            evaluate(query, series.timeline, open_bucket(ctx, key, series) if query.latest else None)
+        query, resp3 = self.range, self.resp3
+        begun = [
+            range_in_steps(ctx, key, series, query, resp3)
             if (run := short_range(query, series.timeline, _SAMPLES_WITHOUT_BREAK)) is None
-            else run
+            else render_array(run, resp3, query.shift)
             for key, series in found
         ]
+        data = []
+        for result in begun:
+            data.append(result if isinstance(result, bytes) else (yield from result))
+        yield
+        rows = self.entries(found, data)
+        return dict(compress(rows.items(), (own != b"*0\r\n" for own in data))) if self.exclude_empty else rows
 
 
 class GroupsQuery(RangesQuery):
@@ -180,6 +213,10 @@ class GroupsQuery(RangesQuery):
 
     def __init__(self, given: Arguments, resp3: bool, backwards: bool) -> None:
         super().__init__(given, resp3, backwards)
+        if self.exclude_empty:
+            raise refusal("EXCLUDEEMPTY is not allowed with GROUPBY")
+        if len(self.range.kinds) > 1:
+            raise refusal("GROUPBY is not allowed when multiple aggregators are specified")
         if given.find(b"GROUPBY") != len(given.words) - 3 or given.upper[-2] != b"REDUCE":
             raise wrong_arity(given.words)
         self.label, self.reducer = given.words[-3], KINDS.get(given.upper[-1], 0)
@@ -190,13 +227,19 @@ class GroupsQuery(RangesQuery):
             self.range.reverse, self.range.count = False, 0
 
     def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
-        rows = {}
-        for (key, series), result in zip(found, self.results(ctx, found), strict=True):
+        query, rows, begun = self.range, {}, []
+        for key, series in found:
             for name, value in series.labels:
-                if name == self.label:
-                    run = result if isinstance(result, bytes) else (yield from _joined(result))
-                    rows[key] = value, reverse(run) if self.range.reverse else run
-                    break
+                if name != self.label:
+                    continue
+                if (run := short_range(query, series.timeline, _SAMPLES_WITHOUT_BREAK)) is not None:
+                    rows[key] = value, reverse(run) if query.reverse else run
+                else:
+                    latest = open_bucket(ctx, key, series) if query.latest else None
+                    begun.append((key, value, evaluate(query, series.timeline, latest)))
+                break
+        for key, value, runs in begun:
+            rows[key] = value, (yield from ascending(query, runs))
         yield
         return rows
 
@@ -225,18 +268,12 @@ class GroupsQuery(RangesQuery):
         )
 
 
-def _joined(runs: Iterable[bytes]) -> Steps[bytes]:
-    parts = []
-    for run in runs:
-        parts.append(run)
-        yield
-    return b"".join(parts)
-
-
 def parse_query(name: bytes, words: list[bytes], resp3: bool) -> LabelQuery:
     """The query of a request to the command ``name``. Raises ReplyError."""
     if name == b"TS.QUERYINDEX":
         return KeysQuery(words)
+    if name == b"TS.QUERYLABELS":
+        return LabelsQuery(words)
     if name == b"TS.MGET":
         return LastQuery(words, resp3)
     if len(words) < 4:

@@ -82,7 +82,9 @@ def ts_createrule(ctx: Context, words: list[bytes]) -> Reply:
     given = Arguments(words, 3)
     if len(words) > 7 or not (at := given.find(b"AGGREGATION")):
         raise wrong_arity(words)
-    kind, duration = parse_aggregation(given, at)
+    (kind, *more), duration = parse_aggregation(given, at)
+    if more:
+        raise refusal("CREATERULE requires exactly one aggregation type")
     alignment = to_integer(given.word(at + 2), "Couldn't parse alignTimestamp", 0) if len(words) == 7 else 0
     source_key, name = words[1:3]
     if source_key == name:

@@ -6,7 +6,7 @@ from typing import Final
 
 import msgpack
 
-from ...commands.declaration.grammar import integer, value
+from ...commands.declaration.grammar import flag, integer, maybe, one_of, value
 from ...keyspace.slots import key_slot
 from ...module import AskShards, Context, ReplyError
 from ...resp.replies import Reply
@@ -22,7 +22,7 @@ _NOT_PERMITTED: Final = (
 )
 _PER_SERIES: Final = "O(N log N) for N matching series"
 _PER_SAMPLE: Final = "O(N log N + M) for N matching series and M samples"
-_RANGES: Final = (*syntax.RANGE, *syntax.FILTER, syntax.GROUP)
+_RANGES: Final = (*syntax.RANGE, maybe(flag("EXCLUDEEMPTY")), *syntax.FILTER, syntax.GROUP)
 _SERIES_PER_STEP: Final = 64
 
 
@@ -32,6 +32,18 @@ _SERIES_PER_STEP: Final = 64
 def ts_queryindex(ctx: Context, words: list[bytes]) -> Reply:
     """Returns the keys of the series whose labels match all filter expressions."""
     return ctx.run_steps(_answer(ctx, b"TS.QUERYINDEX", words))
+
+
+@module.command(
+    "TS.QUERYLABELS",
+    grammar=(one_of("subtype", flag("LABELS"), value("label", token="VALUES")), maybe(syntax.FILTER[1])),
+    raw=True,
+    since="8.10.0",
+    complexity=_PER_SERIES,
+)
+def ts_querylabels(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the names of the labels, or the values of one label, of the matching series that the user may read."""
+    return ctx.run_steps(_answer(ctx, b"TS.QUERYLABELS", words))
 
 
 @module.command("TS.MGET", grammar=(syntax.LATEST, *syntax.FILTER), raw=True, since="1.0.0", complexity=_PER_SERIES)
@@ -61,7 +73,7 @@ def _declare_shard_command(name: bytes) -> None:
         return ctx.run_steps(_packed_rows(ctx, parse_query(name, [name, *words[2:]], words[1] == b"3")))
 
 
-for _name in (b"TS.QUERYINDEX", b"TS.MGET", b"TS.MRANGE", b"TS.MREVRANGE"):
+for _name in (b"TS.QUERYINDEX", b"TS.QUERYLABELS", b"TS.MGET", b"TS.MRANGE", b"TS.MREVRANGE"):
     _declare_shard_command(_name)
 
 
@@ -89,10 +101,12 @@ def _rows(ctx: Context, query: LabelQuery) -> Steps[Rows]:
     rows: Rows = {}
     for at in range(0, len(keys), _SERIES_PER_STEP):
         found = _visible_series(ctx, index, keys[at : at + _SERIES_PER_STEP])
-        found = query.filter.select(found, have_required=ctx.service(LabelIndex).version == version)
-        if not (ctx.may_read_all or all(ctx.may_read(key) for key, _ in found)):
+        if query.filter:
+            found = query.filter.select(found, have_required=ctx.service(LabelIndex).version == version)
+        readable = found if ctx.may_read_all else [entry for entry in found if ctx.may_read(entry[0])]
+        if len(readable) < len(found) and not query.skips_unreadable:
             raise ReplyError(_NOT_PERMITTED)
-        rows |= yield from query.rows(ctx, found)
+        rows |= yield from query.rows(ctx, readable)
     return rows
 
 

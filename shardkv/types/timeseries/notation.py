@@ -16,8 +16,10 @@ def _number() -> re.Pattern[bytes]:
 
 
 def parse_value(word: bytes) -> float:
-    """A finite number in JSON's notation. Raises ReplyError."""
+    """A finite number in JSON's notation, or NaN. Raises ReplyError."""
     if _number().fullmatch(word) is None or math.isinf(value := float(word)):
+        if word.lower() in (b"nan", b"-nan", b"+nan"):
+            return math.nan
         raise ReplyError("ERR TSDB: invalid value")
     return value
 

@@ -9,7 +9,7 @@ from itertools import pairwise
 from typing import Any, Final
 
 from ...module import Malformed, Reader, Writer
-from .aggregation import AVG, COUNT, FIRST, LAST, MAX, MIN, NAMES, NEVER, RANGE, SUM, TWA, Aggregator
+from .aggregation import AVG, COUNTS, FIRST, LAST, MAX, MIN, NAMES, NEVER, RANGE, SUM, TWA, Aggregator
 from .chunks import Chunk, bits_of, decompress
 from .samples import MAX_TIME, WIDTH, is_ascending, pack, unpack
 from .timeline import Timeline
@@ -104,7 +104,8 @@ def save_rules(out: Writer, rules: dict[bytes, Aggregator]) -> None:
     """Writes the number of rules and each rule with its open bucket."""
     out.number(len(rules))
     for name, rule in rules.items():
-        start = _NO_BUCKET if rule.start == NEVER else rule.start
+        # Version 8 cannot mark every kind of open bucket as empty, which one with only NaN values is.
+        start = rule.start if rule.count or rule.previous_time != NEVER else _NO_BUCKET
         write(out, "suuuu", name, rule.duration, rule.alignment, rule.kind, start)
         _save_bucket(out, rule)
 
@@ -112,16 +113,17 @@ def save_rules(out: Writer, rules: dict[bytes, Aggregator]) -> None:
 def _save_bucket(out: Writer, rule: Aggregator) -> None:
     if rule.kind in (MIN, MAX, RANGE):
         write(out, "dd", rule.most, rule.least)
-    elif rule.kind in (SUM, COUNT, LAST):
-        out.real(rule.count if rule.kind == COUNT else rule.total)
+    elif rule.kind in (SUM, LAST, *COUNTS):
+        out.real(rule.count if rule.kind in COUNTS else rule.total)
     elif rule.kind == AVG:
         write(out, "ddu", rule.total, rule.count, int(rule.scaled))
     elif rule.kind == FIRST:
         write(out, "du", rule.total, int(not rule.count))
     elif rule.kind == TWA:
+        is_first = rule.area_from != rule.start if rule.count else rule.previous_time == NEVER
         previous = max(rule.previous_time, 0)
         write(out, "duduu", rule.total, previous, rule.previous_value, max(rule.start, 0), rule.end + 1)
-        write(out, "uuuuu", rule.area_from, previous, int(rule.area_from != rule.start), rule.count, 0)
+        write(out, "uuuuu", rule.area_from, previous, int(is_first), rule.count, 0)
     else:
         write(out, "ddu", rule.total, rule.squares, rule.count)
 
@@ -152,9 +154,9 @@ def _load_bucket(source: Reader, version: int, rule: Aggregator) -> float:
     count: float = 1
     if rule.kind in (MIN, MAX, RANGE):
         rule.most, rule.least, *_ = read(source, "dd" if version >= 6 else "dds")
-    elif rule.kind in (SUM, COUNT, LAST):
+    elif rule.kind in (SUM, LAST, *COUNTS):
         rule.total, *_ = read(source, "db" if 3 <= version < 7 else "d")
-        count = rule.total if rule.kind == COUNT else 1
+        count = rule.total if rule.kind in COUNTS else 1
     elif rule.kind == AVG:
         rule.total, count = read(source, "dd")
         rule.scaled = version >= 4 and bool(source.number())

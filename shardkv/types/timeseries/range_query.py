@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from itertools import takewhile
+from typing import Final
 
 from .aggregation import KINDS, TWA
 from .arguments import Arguments, refusal, to_float, to_integer
 from .samples import MAX_TIME
+
+_MOST_KINDS: Final = 16
 
 
 def parse_interval(start: bytes, end: bytes) -> tuple[int, int]:
@@ -16,15 +19,40 @@ def parse_interval(start: bytes, end: bytes) -> tuple[int, int]:
     )
 
 
-def parse_aggregation(given: Arguments, at: int) -> tuple[int, int]:
-    """The kind of aggregation and the bucket duration at a position."""
-    duration = given.integer(at + 1, "Couldn't parse AGGREGATION")
-    kind = KINDS.get(given.upper[at])
-    if kind is None:
+def parse_kinds(word: bytes) -> tuple[int, ...]:
+    """The kinds of aggregation in a list such as ``MIN,MAX``."""
+    if word in KINDS:
+        return (KINDS[word],)
+    names = word.split(b",")
+    if len(names) > _MOST_KINDS:
+        raise refusal("Too many aggregation types")
+    if word and not all(names):
+        raise refusal("Empty aggregation type in list")
+    if not KINDS.keys() >= set(names):
         raise refusal("Unknown aggregation type")
+    return tuple(KINDS[name] for name in names)
+
+
+def parse_aggregation(given: Arguments, at: int) -> tuple[tuple[int, ...], int]:
+    """The kinds of aggregation and the bucket duration at a position."""
+    duration = given.integer(at + 1, "Couldn't parse AGGREGATION")
+    kinds = parse_kinds(given.upper[at])
     if duration <= 0:
         raise refusal("bucketDuration must be greater than zero")
-    return kind, duration
+    return kinds, duration
+
+
+class EmptyBuckets:
+    """Counts the buckets that EMPTY adds in a request: two samples are enough to ask for a reply of any size."""
+
+    MOST: Final = 5_000_000
+    count = 0
+
+    def add(self, count: int) -> None:
+        """Raises ReplyError beyond the limit."""
+        self.count += count
+        if self.count > self.MOST:
+            raise refusal(f"EMPTY would add more than {self.MOST} buckets: use COUNT or a longer bucketDuration")
 
 
 class RangeQuery:
@@ -34,13 +62,13 @@ class RangeQuery:
     latest = False
     times: list[int] | None = None  #: FILTER_BY_TS, ascending
     values: tuple[float, float] | None = None  #: FILTER_BY_VALUE
-    kind = 0  #: of the aggregation; 0: none
+    kinds: tuple[int, ...] = ()  #: of aggregation
+    kind = 0  #: the one that is evaluated; 0: none
     duration = 1
     alignment = 0
     shift = 0  #: from the start of a bucket to the timestamp that is reported for it
-    empty = False
+    empty: EmptyBuckets | None = None
     simple = True  #: it needs nothing but the stored samples of the range, and uses them all
-    empty_buckets = 0  #: how many the request has produced so far
 
     def __init__(self, words: list[bytes], at: int, reverse: bool) -> None:
         """``at`` is the position of ``fromTimestamp``. Raises ReplyError."""
@@ -55,7 +83,8 @@ class RangeQuery:
             self._read_count(given)
         if b"AGGREGATION" in present:
             behind = given.find(b"AGGREGATION")
-            self.kind, self.duration = parse_aggregation(given, behind)
+            self.kinds, self.duration = parse_aggregation(given, behind)
+            self.kind = self.kinds[0]
             if b"EMPTY" in present or b"BUCKETTIMESTAMP" in present:
                 self._read_bucket_options(given, behind)
         if b"ALIGN" in present:
@@ -64,7 +93,7 @@ class RangeQuery:
             self._read_values(given, given.find(b"FILTER_BY_VALUE"))
         if b"FILTER_BY_TS" in present:
             self._read_times(words[given.find(b"FILTER_BY_TS") :])
-        self.simple = not (self.latest or self.times or self.values or self.empty or self.kind == TWA)
+        self.simple = not (self.latest or self.times or self.values or self.empty or self.kind == TWA or self.kinds[1:])
 
     def _read_count(self, given: Arguments) -> None:
         for at, word in enumerate(given.upper):
@@ -78,7 +107,7 @@ class RangeQuery:
         if empty_at := given.find(b"EMPTY"):
             if empty_at - at not in (3, 5):
                 raise refusal("EMPTY flag should be the 3rd or 5th flag after AGGREGATION flag")
-            self.empty = True
+            self.empty = EmptyBuckets()
         if stamp_at := given.find(b"BUCKETTIMESTAMP"):
             if stamp_at - at not in (3, 4):
                 raise refusal("BUCKETTIMESTAMP flag should be the 3rd or 4th flag after AGGREGATION flag")

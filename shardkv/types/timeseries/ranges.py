@@ -12,15 +12,25 @@ from functools import partial
 from itertools import repeat
 from typing import Any, Final
 
-from .aggregation import COUNT, LAST, NEVER, SUM, TWA, Aggregator, interpolate
-from .arguments import refusal
+from .aggregation import LAST, NEVER, TWA, ZERO_IF_EMPTY, Aggregator, interpolate
 from .chunks import Chunk
-from .range_query import RangeQuery
-from .samples import MAX_TIME, SAMPLE, WIDTH, Sample, offset_of, pack, render, reverse, sample_at, unpack, with_values
+from .range_query import EmptyBuckets, RangeQuery
+from .samples import (
+    MAX_TIME,
+    SAMPLE,
+    WIDTH,
+    Sample,
+    offset_of,
+    pack,
+    render,
+    reverse,
+    sample_at,
+    unpack,
+    with_values,
+    without_nan,
+)
 from .timeline import Timeline
 
-#: Two samples and a tiny bucket are enough to ask for a reply of any size.
-MOST_EMPTY_BUCKETS: Final = 5_000_000
 _FILLED_AT_ONCE: Final = 1000
 
 
@@ -39,10 +49,11 @@ def evaluate(query: RangeQuery, timeline: Timeline, latest: Sample | None) -> It
         runs = map(partial(_filtered, query), runs)
     if query.reverse:
         runs = map(reverse, runs)
-    if query.kind:
-        runs = _aggregated(query, timeline, runs)
     if query.empty:
-        runs = _Gaps(query, timeline).filled(runs)
+        gaps = _Gaps(query, timeline, query.empty)
+        runs = gaps.filled(_aggregated(query, timeline, gaps.watched(runs)))
+    elif query.kind:
+        runs = _aggregated(query, timeline, runs)
     return limited(runs, query.count) if query.count else runs
 
 
@@ -54,6 +65,15 @@ def as_array_in_steps(runs: Iterable[bytes], resp3: bool, shift: int) -> Generat
         parts.append(render(run, resp3, shift))
         yield
     return b"".join([b"*%d\r\n" % count, *parts])
+
+
+def ascending(query: RangeQuery, runs: Iterable[bytes]) -> Generator[None, Any, bytes]:
+    """The result of a query as one ascending run, with a break after each part."""
+    parts = []
+    for run in runs:
+        parts.append(reverse(run) if query.reverse else run)
+        yield
+    return b"".join(reversed(parts) if query.reverse else parts)
 
 
 def limited(runs: Iterable[bytes], count: int) -> Iterator[bytes]:
@@ -90,12 +110,12 @@ def _filtered(query: RangeQuery, run: bytes) -> bytes:
 def _aggregated(query: RangeQuery, timeline: Timeline, runs: Iterable[bytes]) -> Iterator[bytes]:
     aggregator = Aggregator(query.kind, query.duration, query.alignment, query.start, query.end)
     weighted = query.kind == TWA
-    for run in runs:
+    for run in map(without_nan, runs) if weighted else runs:
         if weighted and run and aggregator.start == NEVER:
             aggregator.open(sample_at(run, 0)[0])
             aggregator.previous_time, aggregator.previous_value = _neighbor(timeline, aggregator, later=query.reverse)
         yield aggregator.feed(run)
-    if aggregator.start != NEVER:
+    if aggregator.count:
         following = _neighbor(timeline, aggregator, later=not query.reverse) if weighted else ()
         yield SAMPLE.pack(aggregator.start, aggregator.result(*following))
 
@@ -109,27 +129,36 @@ def _neighbor(timeline: Timeline, bucket: Aggregator, *, later: bool) -> Sample:
 class _Gaps:
     """EMPTY: adds the buckets without samples. Buckets are identified by their number here."""
 
-    def __init__(self, query: RangeQuery, timeline: Timeline) -> None:
-        self._query, self._timeline = query, timeline
+    def __init__(self, query: RangeQuery, timeline: Timeline, added: EmptyBuckets) -> None:
+        self._query, self._timeline, self._added = query, timeline, added
         self._step = -1 if query.reverse else 1
+        self._next, self._final = self._outer_buckets()[:: self._step]
+
+    def watched(self, runs: Iterable[bytes]) -> Iterator[bytes]:
+        """Notes the buckets of the first and the last sample before aggregation, which may skip them as NaN."""
+        open_ended = self._final is None
+        for run in runs:
+            if run and self._next is None:
+                self._next = self._number(sample_at(run, 0)[0])
+            if run and open_ended:
+                self._final = self._number(sample_at(run, -WIDTH)[0])
+            yield run
 
     def filled(self, runs: Iterable[bytes]) -> Iterator[bytes]:
-        """Gaps lie between two buckets with samples; for TWA those may be outside of the range."""
-        query, step = self._query, self._step
-        expected, final = self._outer_buckets()[::step]
+        """Gaps lie between two samples; for TWA those may be outside of the range."""
         previous = math.nan
         for run in runs:
             done = 0
             for index, (time, value) in enumerate(unpack(run)):
                 number = self._number(time)
-                if expected is not None and number != expected:
+                if self._next is not None and number != self._next:
                     yield run[done : index * WIDTH]
-                    yield from self._gap(expected, number, previous)
+                    yield from self._gap(self._next, number, previous)
                     done = index * WIDTH
-                expected, previous = number + step, value
+                self._next, previous = number + self._step, value
             yield run[done:]
-        if expected is not None and final is not None and query.start <= query.end:
-            yield from self._gap(expected, final + step, previous)
+        if self._next is not None and self._final is not None and self._query.start <= self._query.end:
+            yield from self._gap(self._next, self._final + self._step, previous)
 
     def _number(self, time: int) -> int:
         return (time - self._query.alignment) // self._query.duration
@@ -141,19 +170,15 @@ class _Gaps:
         """The buckets at the two ends of the range, where their values can be interpolated."""
         query, timeline = self._query, self._timeline
         return [
-            self._number(query.start) if query.kind == TWA and timeline.before(query.start) else None,
-            self._number(query.end) if query.kind == TWA and timeline.after(query.end) else None,
+            self._number(query.start) if TWA in query.kinds and timeline.before(query.start) else None,
+            self._number(query.end) if TWA in query.kinds and timeline.after(query.end) else None,
         ]
 
     def _gap(self, first: int, stop: int, previous: float) -> Iterator[bytes]:
         query = self._query
-        numbers = range(first, stop, self._step)[: min(query.count or MAX_TIME, MOST_EMPTY_BUCKETS + 1)]
-        query.empty_buckets += len(numbers)
-        if query.empty_buckets > MOST_EMPTY_BUCKETS:
-            raise refusal(
-                f"EMPTY would add more than {MOST_EMPTY_BUCKETS} buckets: use COUNT or a longer bucketDuration"
-            )
-        value = 0.0 if query.kind in (SUM, COUNT) else previous if query.kind == LAST else math.nan
+        numbers = range(first, stop, self._step)[: min(query.count or MAX_TIME, EmptyBuckets.MOST + 1)]
+        self._added.add(len(numbers))
+        value = 0.0 if query.kind in ZERO_IF_EMPTY else previous if query.kind == LAST else math.nan
         for at in range(0, len(numbers), _FILLED_AT_ONCE):
             some = numbers[at : at + _FILLED_AT_ONCE]
             yield pack(self._interpolated(some) if query.kind == TWA else zip(map(self._start, some), repeat(value)))

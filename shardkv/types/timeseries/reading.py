@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from array import array
-from collections.abc import Generator, Iterable
+from collections.abc import Generator
 from typing import Any, Final
 
 from ...commands.declaration import grammar
@@ -21,6 +21,7 @@ from .ranges import as_array_in_steps, evaluate
 from .samples import SAMPLE, render
 from .series import Series, existing, rules_in_force, source_of
 from .shortcuts import render_array, render_last, short_range
+from .tables import table
 
 _KEY: Final = grammar.key("key", READ)
 _SAMPLES_WITHOUT_BREAK: Final = 20_000
@@ -62,12 +63,21 @@ def _range(ctx: Context, words: list[bytes], reverse: bool) -> Reply:
     query = RangeQuery(words, 2, reverse)
     if (run := short_range(query, series.timeline, _SAMPLES_WITHOUT_BREAK)) is not None:
         return Encoded(render_array(run, ctx.resp3, query.shift))
-    runs = evaluate(query, series.timeline, open_bucket(ctx, words[1], series) if query.latest else None)
-    return ctx.run_steps(_long_range(runs, ctx.resp3, query.shift))
+    return ctx.run_steps(encoded(range_in_steps(ctx, words[1], series, query, ctx.resp3)))
 
 
-def _long_range(runs: Iterable[bytes], resp3: bool, shift: int) -> Generator[None, Any, Reply]:
-    return Encoded((yield from as_array_in_steps(runs, resp3, shift)))
+def range_in_steps(
+    ctx: Context, key: bytes, series: Series, query: RangeQuery, resp3: bool
+) -> Generator[None, Any, bytes]:
+    """The reply to any range query."""
+    latest = open_bucket(ctx, key, series) if query.latest else None
+    if len(query.kinds) > 1:
+        return table(query, [(series.timeline, latest, query.kinds)], resp3, nested=False)
+    return as_array_in_steps(evaluate(query, series.timeline, latest), resp3, query.shift)
+
+
+def encoded(steps: Generator[None, Any, bytes]) -> Generator[None, Any, Reply]:
+    return Encoded((yield from steps))
 
 
 @module.command("TS.INFO", grammar=(_KEY, grammar.maybe(grammar.flag("DEBUG"))), raw=True, since="1.0.0")
@@ -82,11 +92,10 @@ def ts_info(ctx: Context, words: list[bytes]) -> Reply:
         name: [rule.duration, Simple(NAMES[rule.kind].decode()), rule.alignment]
         for name, rule in rules_in_force(ctx, key, series).items()
     }
-    first = timeline.after(-1)
     info = _fields(
-        totalSamples=timeline.count_retained(),
+        totalSamples=timeline.count - timeline.count_between(0, timeline.horizon - 1),
         memoryUsage=_nominal_memory(series, len(rules)),
-        firstTimestamp=first[0] if first else 0,
+        firstTimestamp=timeline.first_time(),
         lastTimestamp=timeline.tail.last_time,
         retentionTime=timeline.retention,
         chunkCount=len(timeline.chunks),

@@ -5,6 +5,7 @@ Queries pass such runs from step to step and between shards, so that no Python o
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -52,6 +53,10 @@ def reverse(run: bytes) -> bytes:
 
 def with_values(run: bytes, least: float, most: float) -> bytes:
     return pack(sample for sample in unpack(run) if least <= sample[1] <= most)
+
+
+def without_nan(run: bytes) -> bytes:
+    return with_values(run, -math.inf, math.inf)
 
 
 def merge(first: bytes, second: bytes) -> bytes:

@@ -41,7 +41,7 @@ def short_range(query, timeline, Py_ssize_t most):
 cdef bytes aggregated(Aggregator aggregator, bytes run):
     cdef bytes closed = aggregator.feed(run)
     cdef Sample last = Sample(aggregator.start, aggregator.result())
-    return closed + (<char *>&last)[: sizeof(Sample)]
+    return closed + (<char *>&last)[: sizeof(Sample)] if aggregator.count else closed
 
 
 def render_array(bytes run not None, resp3, shift):

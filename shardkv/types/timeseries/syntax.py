@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from ...commands.declaration.grammar import block, double, flag, integer, maybe, one_of, value
+from ...commands.declaration.grammar import Arg, block, double, flag, integer, maybe, one_of, value
 from .aggregation import NAMES
 from .options import POLICIES
 
@@ -26,24 +26,32 @@ AGGREGATION: Final = (
     one_of("aggregator", *(flag(name.decode()) for name in NAMES.values()), token="AGGREGATION"),
     integer("bucketDuration"),
 )
-RANGE: Final = (
-    *INTERVAL,
-    LATEST,
-    maybe(integer("timestamp", many=True, token="FILTER_BY_TS")),
-    maybe(block("values", double("min"), double("max"), token="FILTER_BY_VALUE")),
-    maybe(integer("count", token="COUNT")),
-    maybe(
-        block(
-            "aggregation",
-            maybe(value("align", token="ALIGN")),
-            *AGGREGATION,
-            maybe(value("bucketTimestamp", token="BUCKETTIMESTAMP")),
-            maybe(flag("EMPTY")),
-        )
-    ),
-)
 FILTER: Final = (
     maybe(one_of("labels", flag("WITHLABELS"), value("label", many=True, token="SELECTED_LABELS"))),
     value("filterExpr", many=True, token="FILTER"),
 )
 GROUP: Final = maybe(block("group", value("label", token="GROUPBY"), value("reducer", token="REDUCE")))
+
+
+def range_options(*, per_key: bool) -> tuple[Arg, ...]:
+    """The arguments of range queries. ``per_key``: each key has its own list of aggregations."""
+    return (
+        *INTERVAL,
+        LATEST,
+        maybe(integer("timestamp", many=True, token="FILTER_BY_TS")),
+        maybe(block("values", double("min"), double("max"), token="FILTER_BY_VALUE")),
+        maybe(integer("count", token="COUNT")),
+        maybe(
+            block(
+                "aggregation",
+                maybe(value("align", token="ALIGN")),
+                value("aggregators", many=per_key, token="AGGREGATION"),
+                integer("bucketDuration"),
+                maybe(value("bucketTimestamp", token="BUCKETTIMESTAMP")),
+                maybe(flag("EMPTY")),
+            )
+        ),
+    )
+
+
+RANGE: Final = range_options(per_key=False)

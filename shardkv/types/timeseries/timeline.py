@@ -7,7 +7,7 @@ from operator import attrgetter
 from typing import Final
 
 from .chunks import Chunk
-from .samples import MAX_TIME, SAMPLE, WIDTH, Sample, offset_of, sample_at
+from .samples import MAX_TIME, SAMPLE, WIDTH, Sample, offset_of, sample_at, without_nan
 
 _FIRST_TIME: Final = attrgetter("first_time")
 _LAST_TIME: Final = attrgetter("last_time")
@@ -55,24 +55,33 @@ class Timeline:
         return self.chunks[self._span(start, end)]
 
     def before(self, time: int) -> Sample | None:
-        """The last sample before ``time`` within the retention period."""
-        index = bisect_left(self.chunks, time, key=_FIRST_TIME)
-        run = self.chunks[index - 1].between(self.horizon, time - 1) if index else b""
-        return sample_at(run, -WIDTH) if run else None
+        """The last sample before ``time`` that is within the retention period and not NaN."""
+        span = self._span(self.horizon, time - 1)
+        for index in reversed(range(span.start, span.stop)):
+            if run := without_nan(self.chunks[index].between(self.horizon, time - 1)):
+                return sample_at(run, -WIDTH)
+        return None
 
     def after(self, time: int) -> Sample | None:
-        """The first sample after ``time`` within the retention period."""
+        """The first sample after ``time`` that is within the retention period and not NaN."""
         start = max(time + 1, self.horizon)
-        index = bisect_left(self.chunks, start, key=_LAST_TIME)
-        run = self.chunks[index].between(start, MAX_TIME) if index < len(self.chunks) else b""
-        return sample_at(run, 0) if run else None
+        for index in range(self._span(start, MAX_TIME).start, len(self.chunks)):
+            if run := without_nan(self.chunks[index].between(start, MAX_TIME)):
+                return sample_at(run, 0)
+        return None
 
-    def count_retained(self) -> int:
-        """Samples within the retention period."""
-        end = self.horizon - 1
-        return self.count - sum(
-            chunk.count if chunk.last_time <= end else len(chunk.between(0, end)) // WIDTH
-            for chunk in self.overlapping(0, end)
+    def first_time(self) -> int:
+        """The timestamp of the first sample within the retention period; 0 if there is none."""
+        run = self.chunks[self._span(self.horizon, MAX_TIME).start].between(self.horizon, MAX_TIME)
+        return sample_at(run, 0)[0] if run else 0
+
+    def count_between(self, start: int, end: int) -> int:
+        """Stored samples from ``start`` to ``end``."""
+        return sum(
+            chunk.count
+            if start <= chunk.first_time and chunk.last_time <= end
+            else len(chunk.between(start, end)) // WIDTH
+            for chunk in self.overlapping(start, end)
         )
 
     def value_at(self, time: int) -> float | None:

@@ -14,7 +14,16 @@ from tests.types.timeseries.asking import ask, samples
 
 SEEDS = pytest.mark.parametrize("seed", range(4))
 OPTIONS = ("LABELS k 1", "on_duplicate MAX", "ON_DUPLICATE no", "ON_DUPLICATE")
-VALUES = ("1", "-2.5", "20.125", "0.30000000000000004", "-0") * 6 + ("1e3", "01", "1.", ".5", "-", "1.2.3", "9" * 400)
+VALUES = ("1", "-2.5", "20.125", "0.30000000000000004", "-0") * 6 + (
+    "nan",
+    "1e3",
+    "01",
+    "1.",
+    ".5",
+    "-",
+    "1.2.3",
+    "9" * 400,
+)
 
 
 def requests(random: Random, count: int) -> Iterator[list[bytes]]:
@@ -91,6 +100,9 @@ def test_the_laws_of_modules_hold() -> None:
         "TS.RANGE {t}a - + COUNT 2 FILTER_BY_VALUE 0 9 FILTER_BY_TS 3 6",
         "TS.MREVRANGE - + SELECTED_LABELS k FILTER k=1 GROUPBY k REDUCE sum",
         "TS.MGET LATEST FILTER k=(1,2)",
+        "TS.NRANGE 2 {t}a {t}b - + AGGREGATION min,countnan twa 9 EMPTY",
+        "TS.READ {t}a + MAX_COUNT 3",
+        "TS.QUERYLABELS VALUES k FILTER k=1",
         "TS.INFO {t}a DEBUG",
     )
     check_module("timeseries", [*requests(Random(0), 40), *others])

@@ -22,6 +22,8 @@ QUERIES = (
     "TS.MRANGE - + WITHLABELS FILTER kind=sensor GROUPBY room REDUCE std.s",
     "TS.MREVRANGE - + COUNT 2 AGGREGATION avg 5 FILTER room=(0,2) GROUPBY kind REDUCE sum",
     "TS.MRANGE - + FILTER kind=none",
+    "TS.MRANGE 0 1 AGGREGATION min,max 2 EXCLUDEEMPTY FILTER kind=sensor",
+    "TS.QUERYLABELS VALUES room",
 )
 
 

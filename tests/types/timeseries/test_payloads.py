@@ -44,10 +44,13 @@ def test_a_payload_of_redis_is_restored_and_written_alike(sample: Scenario) -> N
     assert [restored.raw(*words) for words in to_bytes(sample["reads"])] == to_bytes(sample["replies"])
 
 
-def test_open_buckets_of_every_aggregation_survive_a_payload() -> None:
+@pytest.mark.parametrize("last", ["40 1", "40 nan", "44 nan"])
+def test_open_buckets_of_every_aggregation_survive_a_payload(last: str) -> None:
     kept, moved = with_every_rule(), with_every_rule()
+    for client in (kept, moved):
+        ask(client, f"TS.ADD s {last}")
     moved("RESTORE", "s", 0, with_rules(moved, b"s"), "REPLACE")
-    requests = "TS.MADD s 41 2.5 s 50 1; TS.MRANGE - + LATEST FILTER a=b"
+    requests = "TS.MADD s 54 2.5 s 70 1; TS.MRANGE - + LATEST FILTER a=b"
     assert ask(moved, requests) == ask(kept, requests)
 
 

@@ -7,6 +7,8 @@ from pathlib import Path
 from tests.support.recordings import Difference, check
 
 KNOWN = (
+    Difference("NaN is a value, as in Redis 8.6", "(?i)value -?nan$"),
+    Difference("several aggregations are allowed, as in Redis 8.8", request=".* AGGREGATION avg,max"),
     Difference("a value with trailing characters is refused, as in Redis 8", r"""value (0x10|1,5|1_0|"1 "|'1\\0')$"""),
     Difference("a NUL does not end a label", "bytes that are no UTF-8", "TS.QUERYINDEX"),
     Difference("each database has its own label index", "other commands", "TS.QUERYINDEX"),
