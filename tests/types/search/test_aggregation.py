@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import math
 import runpy
 import shlex
@@ -17,6 +18,7 @@ from redis import ResponseError
 
 import shardkv
 from shardkv.module import Keyspace
+from shardkv.types.search.aggregate import loops, plain_kernels
 from tests.types.search.shop import CREATE, NEAR, ORDERED_REQUESTS, ask, fill, items, paged, pairs, rows
 
 ITEMS = items(2300)
@@ -74,6 +76,24 @@ def test_sorting_by_several_keys_puts_missing_values_last(large: Any, offset: in
 def test_collect_keeps_the_first_rows_of_a_group(large: Any) -> None:
     found = rows(large, "* GROUPBY 0 REDUCE COLLECT 11 FIELDS 2 @id @price SORTBY 2 @id DESC LIMIT 2 2 AS last")
     assert found == [{"last": [["id", "2297", "price", str(ITEMS[2297]["price"])], ["id", "2296"]]}]
+
+
+def test_compiled_and_plain_loops_give_the_same_replies(large: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    requests = [line for line in ORDERED_REQUESTS if line.startswith("FT.AGGREGATE")]
+    compiled = [ask(large, line) for line in requests]
+    for name, function in inspect.getmembers(plain_kernels, inspect.isfunction):
+        monkeypatch.setattr(loops, name, function)
+    assert [ask(large, line) for line in requests] == compiled
+
+
+@pytest.mark.parametrize(
+    "expression",
+    ["floor(@id/7)^2-@id%3*2", "!(@id<5||@id>=9)&&@id!=7", "1/@id+sqrt(@id-3)", "exp(@id)", "upper(@city)"],
+)
+def test_an_expression_over_columns_equals_the_same_row_by_row(large: Any, expression: str) -> None:
+    found = rows(large, f"* APPLY {expression} AS a APPLY case(exists(@id),{expression},0) AS b")
+    assert len(found) == len(ITEMS)
+    assert [row["a"] for row in found] == [row["b"] for row in found]
 
 
 def test_withcount_counts_the_rows_that_pass_the_filters(large: Any) -> None:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
-from itertools import islice, product
+from itertools import count, islice, product
 from typing import Final
 
 from ....errors import ReplyError
 from ..arguments import Steps
 from ..expressions.values import NULL, Value
+from . import loops
 from .batches import BATCH, Batch, Name, displayed
 from .reducers import Reducer, items
 from .stages import Collector
@@ -21,6 +22,11 @@ MAX_COMBINATIONS: Final = 10_000
 def _canonical(value: Value) -> Value:
     """Missing values group with NULL, and every NaN with the others."""
     return NULL if value is None else value if value == value else math.nan
+
+
+def _are_plain(values: Sequence[Value]) -> bool:
+    """Whether all are strings, or all are numbers other than NaN."""
+    return loops.all_of_type(values, bytes) or (loops.all_of_type(values, float) and not math.isnan(sum(values)))
 
 
 class Group(Collector):
@@ -48,16 +54,22 @@ class Group(Collector):
         return True
 
     def _collect(self, batch: Batch) -> Iterator[None]:
-        known: list[Value] = list(
-            map(self._numbers.get, batch.column(self.names[0]) if len(self.names) == 1 else batch.rows(self.names))
-        )
-        if None not in known:
+        keys = batch.column(self.names[0]) if len(self.names) == 1 else list(batch.rows(self.names))
+        known = loops.look_up(self._numbers, keys)
+        if not loops.has_none(known):
             yield from self._reduce(known, batch)
+        elif len(self.names) == 1 and displayed(self.names[0]) not in batch.columns and _are_plain(keys):
+            fresh = [key for key in dict.fromkeys(keys) if key not in self._numbers]
+            self._numbers.update(zip(fresh, count(self._count)))
+            self._columns[self.names[0]] += fresh
+            self._count += len(fresh)
+            yield from self._reduce(loops.look_up(self._numbers, keys), batch)
         elif self._reads_states or not any(tuple in map(type, batch.column(name)) for name in self.names):
-            for at, key in enumerate(batch.rows(self.names)):
-                if known[at] is None:
-                    known[at] = self._group_of(key, batch, at)
-            yield from self._reduce(known, batch)
+            new: dict[Value, int] = {}
+            for at, key in enumerate(keys):
+                if known[at] is None and key not in new:
+                    new[key] = self._group_of((key,) if len(self.names) == 1 else key, batch, at)
+            yield from self._reduce(list(map(new.get, keys, known)), batch)
         else:
             pairs = ((at, key) for at, row in enumerate(batch.rows(self.names)) for key in _combinations(row))
             while some := list(islice(pairs, BATCH)):

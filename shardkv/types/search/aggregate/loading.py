@@ -3,22 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from itertools import repeat
 from operator import attrgetter, methodcaller
 from typing import Any, Final
+
+from shardkv.values.hashes import HashValue
 
 from ..arguments import Steps
 from ..documents import Source
 from ..expressions.parser import MATCHED_TERMS
-from ..expressions.values import Value
+from ..expressions.values import Value, as_number
 from ..index import Index
 from ..query.nodes import Node
 from ..query.options import QueryOptions
 from ..query.running import Matches, run_query
+from . import loops
 from .batches import ALL_FIELDS, DOCUMENT, Batch, Name, displayed
 from .stages import Origin, Transform, in_slices
 
 KEY: Final = b"__key"
 SCORE: Final = b"__score"
+_FEW_FIELDS: Final = 16
 _LOADS_PER_SLICE: Final = 128
 
 
@@ -76,11 +81,14 @@ class Load(Transform):
     def _transform(self, batch: Batch) -> Steps[Batch]:
         index, docs = self._index, batch.columns[DOCUMENT]
         for name in self.sortables:
-            batch.columns[name] = list(map(index.columns.get(name, {}).get, docs))
-        if any(None in batch.columns[name] for name in self.sortables):
+            batch.columns[name] = loops.look_up(index.columns.get(name, {}), docs)
+        if any(loops.has_none(batch.columns[name]) for name in self.sortables) and loops.has_none(
+            loops.look_up(index.keys, docs)
+        ):
             batch = batch.select([at for at, doc in enumerate(docs) if doc in index.keys or doc in index.retired])
         readers = dict(self._readers())
-        if not readers:
+        if not readers or self._load_plain_hashes(batch):
+            yield
             return batch
         sources = map(index.open, batch.columns[DOCUMENT])
         loading = (None if source is None else [read(source) for read in readers.values()] for source in sources)
@@ -89,6 +97,23 @@ class Load(Transform):
             batch = batch.select([at for at, row in enumerate(rows) if row])
         batch.columns |= Batch.of_rows(list(readers), list(filter(None, rows))).columns
         return batch
+
+    def _load_plain_hashes(self, batch: Batch) -> bool:
+        """The common case, column by column: a few fields of hashes without field expiry. False if it is another."""
+        index = self._index
+        keys = loops.look_up(index.keys, batch.columns[DOCUMENT])
+        if index.schema.on_json or self.everything or len(self.fields) > _FEW_FIELDS or loops.has_none(keys):
+            return False
+        hashes = list(map(index.keyspace.get, repeat(0), keys))
+        if not loops.all_of_type(hashes, HashValue) or any(each.times is not None for each in hashes):
+            return False
+        contents = [each.as_dict() if each.rests else each.fields for each in hashes]
+        for name, source in self.fields.items():
+            field = index.schema.fields.get(source)
+            path = source if field is None else field.path
+            values = keys if source == KEY else [fields.get(path) for fields in contents]
+            batch.columns[name] = _as_numbers(values) if field is not None and field.kind == "NUMERIC" else values
+        return True
 
     def _readers(self) -> Iterator[tuple[Name, Callable[[Source], Any]]]:
         options = self._options
@@ -105,3 +130,10 @@ class Load(Transform):
                 yield displayed(name), methodcaller("expanded", path)
             elif options.dialect >= 3 and self._index.schema.on_json:
                 yield displayed(name), methodcaller("load", path, options.dialect)
+
+
+def _as_numbers(values: list[Value]) -> list[Value]:
+    try:
+        return list(map(float, values))
+    except (TypeError, ValueError):
+        return list(map(as_number, values))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator
+from itertools import repeat
 from typing import Any, Final
 
 from shardkv.module import Simple
@@ -12,6 +13,7 @@ from shardkv.resp.replies import Encoded, Reply
 
 from ..arguments import Steps, number_text
 from ..expressions.values import NULL, Value
+from . import loops
 from .batches import ALL_FIELDS, BATCH, Batch, displayed
 from .collecting import Entry
 from .plan import Plan
@@ -56,8 +58,12 @@ class Pipeline:
     def properties(self, batch: Batch) -> Iterator[dict[bytes, Reply]]:
         """The rows as replies show them."""
         names, expand = list(self.plan.names), self.plan.options.expand
-        columns = [displayed(name) if displayed(name) in batch.columns else name for name in names]
-        for row, everything in zip(batch.rows(columns), batch.column(ALL_FIELDS), strict=True):
+        columns = [batch.columns.get(displayed(name)) or batch.column(name) for name in names]
+        if columns and not expand and ALL_FIELDS not in batch.columns and not any(map(loops.has_none, columns)):
+            shown = (each if loops.all_of_type(each, bytes) else map(_shown, each, repeat(False)) for each in columns)
+            yield from map(dict, map(zip, repeat(names), zip(*shown, strict=True)))
+            return
+        for everything, *row in zip(batch.column(ALL_FIELDS), *columns, strict=True):
             named = {name: _shown(value, expand) for name, value in zip(names, row, strict=True) if value is not None}
             yield named | everything | named if everything else named
 

@@ -13,6 +13,7 @@ from typing import Any, Final
 from ....errors import ReplyError
 from ..arguments import Arguments, Steps, shown
 from ..expressions.values import NULL, Value, as_number, as_text, sort_key
+from . import loops
 from .batches import Batch
 from .sorting import sorted_start
 from .stages import in_slices
@@ -62,12 +63,14 @@ class Reducer(ABC):
         pairs = zip(groups, batch.column(self.properties[0]), strict=True)
         return (pair for pair in pairs if pair[1] is not None and pair[1] is not NULL)
 
-    def _numbers(self, groups: Sequence[int], batch: Batch) -> Iterable[tuple[int, float]]:
+    def _numbers(self, groups: Sequence[int], batch: Batch) -> tuple[Sequence[int], Sequence[float]]:
+        """The group of each number, and the numbers."""
         values = batch.column(self.properties[0])
-        if set(map(type, values)) == {float}:
-            return zip(groups, values, strict=True)
+        if loops.all_of_type(values, float):
+            return groups, values
         numbers = ((group, as_number(item)) for group, value in self._values(groups, batch) for item in items(value))
-        return ((group, number) for group, number in numbers if number is not None)
+        pairs = [(group, number) for group, number in numbers if number is not None]
+        return [group for group, _ in pairs], [number for _, number in pairs]
 
 
 def items(value: Value) -> tuple[Value, ...]:
@@ -84,9 +87,7 @@ class _Count(Reducer):
         return 0.0
 
     def add(self, groups: Sequence[int], batch: Batch) -> None:
-        states = self.states
-        for group in groups:
-            states[group] += 1.0
+        loops.count_rows(self.states, groups)
 
 
 class _Sum(Reducer):
@@ -96,11 +97,7 @@ class _Sum(Reducer):
         return [0.0, 0.0]
 
     def add(self, groups: Sequence[int], batch: Batch) -> None:
-        states = self.states
-        for group, number in self._numbers(groups, batch):
-            state = states[group]
-            state[0] += number
-            state[1] += 1.0
+        loops.add_numbers(self.states, *self._numbers(groups, batch))
 
     def merged(self, state: list[float], other: Sequence[float]) -> list[float]:
         return [state[0] + other[0], state[1] + other[1]]
@@ -117,10 +114,7 @@ class _Extreme(Reducer):
         return math.inf
 
     def add(self, groups: Sequence[int], batch: Batch) -> None:
-        states, sign = self.states, self.result(1.0)
-        for group, number in self._numbers(groups, batch):
-            if sign * number < states[group]:
-                states[group] = sign * number
+        loops.keep_least(self.states, *self._numbers(groups, batch), self.result(1.0))
 
     def merged(self, state: float, other: float) -> float:
         return min(state, other)
@@ -136,7 +130,7 @@ class _Deviation(Reducer):
         return (0, 0.0, 0.0)
 
     def add(self, groups: Sequence[int], batch: Batch) -> None:
-        for group, number in self._numbers(groups, batch):
+        for group, number in zip(*self._numbers(groups, batch), strict=True):
             self.states[group] = self.merged(self.states[group], (1, number, 0.0))
 
     def merged(self, state: Sequence[float], other: Sequence[float]) -> Sequence[float]:
@@ -165,7 +159,7 @@ class _Quantile(Reducer):
         return []
 
     def add(self, groups: Sequence[int], batch: Batch) -> None:
-        for group, number in self._numbers(groups, batch):
+        for group, number in zip(*self._numbers(groups, batch), strict=True):
             self.states[group].append(number)
 
     def results(self, states: list[list[float]]) -> Steps[list[Value]]:

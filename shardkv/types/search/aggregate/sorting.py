@@ -10,6 +10,7 @@ from typing import Any, Final
 from ....errors import ReplyError
 from ..arguments import Arguments, Steps, shown
 from ..expressions.values import Value, sort_key
+from . import loops
 from .batches import BATCH, Batch, Name
 from .stages import Collector, in_slices
 
@@ -107,13 +108,9 @@ class Sort(Collector):
             return batch
         name, ascends = self._keys[0]
         bound = self._runs[0][-1][-1][self._names.index(name)]
-        kind = type(bound)
-        if kind is not float and kind is not bytes:
+        if type(bound) not in (float, bytes):
             return batch
-        values = enumerate(batch.column(name))
-        if ascends:
-            return batch.select([at for at, value in values if type(value) is not kind or not value > bound])
-        return batch.select([at for at, value in values if type(value) is not kind or not value < bound])
+        return batch.select(loops.not_beyond(batch.column(name), bound, ascends))
 
     def _emit(self, wanted: int) -> Steps[Batch | None]:
         if self._merged is None:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from itertools import compress, islice
 from typing import ClassVar, Final
 
 from ..arguments import Steps
 from ..expressions.parser import Expression
 from ..expressions.values import Value
+from . import loops
 from .batches import BATCH, Batch, displayed
 from .timer import Timer
 
@@ -145,8 +147,15 @@ def in_slices(values: Iterator[Value], count: int) -> Steps[list[Value]]:
 
 
 def _evaluated(expression: Expression, batch: Batch) -> Steps[list[Value]]:
-    results = map(expression.evaluate, batch.rows(expression.properties))
-    return in_slices(results, _TOKENS_PER_SLICE // expression.tokens)
+    columns, per_slice = list(map(batch.column, expression.properties)), _TOKENS_PER_SLICE // expression.tokens
+    if expression.over_columns is not None and all(loops.all_of_type(column, float) for column in columns):
+        with suppress(ArithmeticError, ValueError):
+            return (yield from in_slices(islice(expression.over_columns(columns), batch.size), 8 * per_slice))
+    if len(columns) == 1 and loops.all_of_type(columns[0], bytes):  # often a tag, with few distinct values
+        distinct = dict.fromkeys(columns[0])
+        results = yield from in_slices(map(expression.evaluate, zip(distinct)), per_slice)
+        return loops.look_up(dict(zip(distinct, results, strict=True)), columns[0])
+    return (yield from in_slices(map(expression.evaluate, batch.rows(expression.properties)), per_slice))
 
 
 class Apply(Transform):

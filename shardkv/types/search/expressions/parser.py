@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import math
 import re
+from itertools import repeat
+from operator import itemgetter
 from typing import Final, NamedTuple
 
 from ....errors import ReplyError
 from ..arguments import shown
+from .columns import ColumnEvaluator, over_columns
 from .functions import FUNCTIONS, NUMERIC
 from .operators import BINARY, Evaluator, Row, logical, negation
 from .values import NULL, Value, as_number
@@ -44,19 +47,21 @@ class Expression(NamedTuple):
     evaluate: Evaluator
     properties: tuple[bytes, ...]
     tokens: int
+    over_columns: ColumnEvaluator | None
 
 
 def parse_expression(text: bytes) -> Expression:
     """Compile an expression. Raises ReplyError."""
     parser = _Parser(text)
-    evaluate = parser.expression(0).evaluate
+    root = parser.expression(0)
     if parser.kind != "end":
         raise parser.syntax_error()
-    return Expression(evaluate, tuple(parser.properties), parser.tokens)
+    return Expression(root.evaluate, tuple(parser.properties), parser.tokens, root.over_columns)
 
 
 class _Node(NamedTuple):
     evaluate: Evaluator
+    over_columns: ColumnEvaluator | None
     height: int = 0
 
 
@@ -66,12 +71,13 @@ def _check_depth(depth: int) -> int:
     return depth
 
 
-def _above(evaluate: Evaluator, *operands: _Node) -> _Node:
-    return _Node(evaluate, _check_depth(1 + max((operand.height for operand in operands), default=0)))
+def _above(name: str, evaluate: Evaluator, *operands: _Node) -> _Node:
+    height = _check_depth(1 + max((operand.height for operand in operands), default=0))
+    return _Node(evaluate, over_columns(name, [operand.over_columns for operand in operands]), height)
 
 
 def _constant(value: Value) -> _Node:
-    return _Node(lambda row: value)
+    return _Node(lambda row: value, (lambda columns: repeat(value)) if type(value) is float else None)
 
 
 class _Parser:
@@ -118,11 +124,11 @@ class _Parser:
             sign = self._advance()
             operands = [left, self.expression(level if sign == b"^" else level + 1)]
             if sign in BINARY:
-                left = _above(BINARY[sign](left.evaluate, operands[1].evaluate), *operands)
+                left = _above(sign.decode(), BINARY[sign](left.evaluate, operands[1].evaluate), *operands)
                 continue
             while self._accept(sign):
                 operands.append(self.expression(level + 1))
-            left = _above(logical(sign == b"||", [operand.evaluate for operand in operands]), *operands)
+            left = _above(sign.decode(), logical(sign == b"||", [operand.evaluate for operand in operands]), *operands)
         self._depth -= 1
         return left
 
@@ -135,7 +141,7 @@ class _Parser:
             return self._symbol(self._advance())
         if self._accept(b"!"):
             operand = self.expression(_PRECEDENCE[b"=="])
-            return _above(negation(operand.evaluate), operand)
+            return _above("!", negation(operand.evaluate), operand)
         if self._accept(b"("):
             inner = self.expression(0)
             self._expect(b")")
@@ -161,7 +167,7 @@ class _Parser:
                 raise MissingValue(message)
             return value
 
-        return _Node(evaluate)
+        return _Node(evaluate, itemgetter(at))
 
     def _symbol(self, word: bytes) -> _Node:
         if not self._accept(b"("):
@@ -177,7 +183,7 @@ class _Parser:
                 self._expect(b",")
             arguments.append(self.expression(0))
         _check_count(name, len(arguments))
-        return _above(self._call(name, [argument.evaluate for argument in arguments]), *arguments)
+        return _above(name, self._call(name, [argument.evaluate for argument in arguments]), *arguments)
 
     def _call(self, name: str, arguments: list[Evaluator]) -> Evaluator:
         if name == "exists":

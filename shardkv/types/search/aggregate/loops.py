@@ -1,0 +1,18 @@
+"""The inner loops of aggregations: compiled if possible, else in plain Python."""
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from . import plain_kernels as _chosen
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from . import kernels as _chosen
+
+add_numbers = _chosen.add_numbers
+all_of_type = _chosen.all_of_type
+count_rows = _chosen.count_rows
+has_none = _chosen.has_none
+keep_least = _chosen.keep_least
+look_up = _chosen.look_up
+not_beyond = _chosen.not_beyond

@@ -1,0 +1,52 @@
+"""The loops of aggregations over columns. ``kernels.pyx`` is the same, compiled."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+
+def look_up(table: dict[Any, Any], keys: Iterable[Any]) -> list[Any]:
+    """The value of each key, or None."""
+    return list(map(table.get, keys))
+
+
+def has_none(values: Sequence[Any]) -> bool:
+    """Whether a value is missing."""
+    return None in values
+
+
+def all_of_type(values: Sequence[Any], kind: type) -> bool:
+    """Whether all values have exactly this type."""
+    return set(map(type, values)) <= {kind}
+
+
+def count_rows(counts: list[float], groups: Sequence[int]) -> None:
+    """Add one to the count of each row's group."""
+    for group in groups:
+        counts[group] += 1.0
+
+
+def add_numbers(states: list[list[float]], groups: Sequence[int], numbers: Sequence[float]) -> None:
+    """Add each number to the sum and the count of its group."""
+    for group, number in zip(groups, numbers, strict=True):
+        state = states[group]
+        state[0] += number
+        state[1] += 1.0
+
+
+def keep_least(least: list[float], groups: Sequence[int], numbers: Sequence[float], sign: float) -> None:
+    """Lower each group's minimum to its numbers times ``sign``."""
+    for group, number in zip(groups, numbers, strict=True):
+        if sign * number < least[group]:
+            least[group] = sign * number
+
+
+def not_beyond(values: Sequence[Any], bound: Any, ascends: bool) -> list[int]:
+    """The positions of the values, except those of the bound's type that sort after it."""
+    kind = type(bound)
+    return [
+        at
+        for at, value in enumerate(values)
+        if type(value) is not kind or not (value > bound if ascends else value < bound)
+    ]
