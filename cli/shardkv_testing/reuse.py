@@ -58,17 +58,29 @@ def wipe(engine: ReusableEngine) -> bool:
     for session in list(engine.sessions.values()):
         engine.leave(session)
     engine.next_session = 1
-    engine.databases.empty()
-    engine.databases.free(lambda: False)
-    for database in engine.databases.opened:
-        database.dirty = 0
-        engine.expiring.opened(database)
+    _wipe_databases(engine)
     engine.snapshots = SnapshotState()
     if engine.scripts.cache:
         engine.scripts.flush_scripts()
     engine.reset_stats()
     engine.rng.setstate(engine.first_rng_state)
     return True
+
+
+def _wipe_databases(engine: Engine) -> None:
+    """Leave only an empty database 0: each open one counts towards ``maxmemory``."""
+    databases = engine.databases
+    databases.empty()
+    databases.free(lambda: False)
+    first = databases.open(0)
+    first.dirty = 0
+    for database in databases.opened:
+        if database is not first:
+            databases[database.index] = None
+    databases.opened[:] = [first]
+    engine.expiring.cycles.clear()
+    engine.expiring.opened(first)
+    engine.memory.measure()
 
 
 def retire(owner: int, engine: ReusableEngine | None, process: int) -> None:

@@ -181,12 +181,12 @@ class Server(Started):
     def answers(self) -> bool:
         """Whether it serves clients, and not another that has its port."""
         try:
-            told: str = self.request("INFO", "server")
+            told: str = self.request("INFO", "server", "persistence")
         except OSError:
             return False
         except ReplyError as refusal:
             return not refusal.text.startswith("LOADING")
-        return f"process_id:{self.pid}\r\n" in told
+        return f"process_id:{self.pid}\r\n" in told and "\nloading:1" not in told
 
     # ---- reaching it
 

@@ -101,3 +101,14 @@ def test_a_finalizer_still_finds_its_data(options: dict[str, Any]) -> None:
     gc.collect()
     assert found == [2]
     assert shardkv.client().get("a") is None
+
+
+def test_databases_of_an_earlier_test_take_no_memory() -> None:
+    server: Any = shardkv.InProcess(maxmemory="3mb", slowlog_log_slower_than=-1)
+    for number in range(8):
+        server.client(db=number).ping()
+    server.client().swapdb(0, 7)
+    server.reset()
+    server.client().config_set("maxmemory", "2mb")
+    assert server.client().set("a", 1)
+    assert server.client(db=7).get("a") is None

@@ -148,3 +148,10 @@ def test_nothing_is_left_of_a_killed_session(number: signal.Signals) -> None:
     session.wait()
     session.stdout.close()
     wait_for(lambda: not any(node is not None and node.alive for node in nodes), 10, "all nodes have ended")
+
+
+def test_a_restart_returns_after_the_data_are_loaded() -> None:
+    with shardkv.Server(key_load_delay=5000, loading_process_events_interval_bytes=1024) as server:
+        server.request("DEBUG", "POPULATE", 100, "key", 1000)
+        server.request("SAVE")
+        assert server.restart().request("DBSIZE") == 100
