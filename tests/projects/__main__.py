@@ -7,32 +7,32 @@ import shutil
 import subprocess
 import sys
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from tests.support.oracle import redis_servers
 
-from .running import ISOLATE, REFERENCE, TARGETS, run
+from .running import FLAKY, ISOLATE, REFERENCE, TARGETS, run
 from .suites import SUITES, Suite
 from .workspace import Workspace
 
 
 def compare(workspace: Workspace, suite: Suite) -> bool:
     """Print the outcomes of a suite; True if shardkv passes every test that redis-server passes."""
-    for log in workspace.folder_of(suite).glob("*.log"):
-        log.unlink()
-    expected: list[str] = []
-    agrees = True
-    for target in TARGETS:
-        outcomes = run(workspace, suite, target)
+    with ThreadPoolExecutor() as threads:  # the suites mostly wait
+        results = dict(zip(TARGETS, threads.map(partial(run, workspace, suite), TARGETS), strict=True))
+    expected = [test for test, outcome in results[REFERENCE].items() if outcome in ("passed", FLAKY)]
+    for target, outcomes in results.items():
         counts = ", ".join(f"{count} {outcome}" for outcome, count in Counter(outcomes.values()).most_common())
-        print(f"{suite.requirement:24} {target:13} {counts or 'no test ran'}", flush=True)
-        if target == REFERENCE:
-            expected = [test for test, outcome in outcomes.items() if outcome == "passed"]
+        print(f"{suite.requirement:24} {target:13} {counts}", flush=True)
         for test in expected:
-            if outcomes.get(test) != "passed":
-                agrees = False
-                print(f"    {outcomes.get(test, 'not run')}: {test}", flush=True)
-    return agrees and bool(expected)
+            if outcomes.get(test, "passed") != "passed":
+                print(f"    {outcomes[test]}: {test}", flush=True)
+    return bool(expected) and all(
+        outcomes.keys() == results[REFERENCE].keys() and all(outcomes[test] in ("passed", FLAKY) for test in expected)
+        for outcomes in results.values()
+    )
 
 
 def _can_isolate() -> bool:

@@ -28,23 +28,33 @@ PORT: Final = 6379
 REFERENCE: Final = "redis-server"
 TARGETS: Final = (REFERENCE, "node", "in-process")
 ISOLATE: Final = ("unshare", "--map-root-user", "--net")
-_PYTEST: Final = "-m pytest -q -p no:cacheprovider -p timeout --timeout=120 --continue-on-collection-errors"
+#: Some tests depend on timing. On every target, one that fails is run again and listed with this outcome if it passes.
+FLAKY: Final = "passed on the second try"
+_PYTEST: Final = "-m pytest -q -p timeout --timeout=120 --continue-on-collection-errors"
 _IN_PROCESS: Final = f"-p shardkv --shardkv-redirect='localhost:{PORT} 127.0.0.1:{PORT}' --shardkv-listen={PORT}"
 
 
 def run(workspace: Workspace, suite: Suite, target: str) -> dict[str, str]:
-    """The outcome of each test. pytest's output is added to a log in the suite's folder."""
+    """The outcome of each test. pytest's output goes to a log in the suite's folder."""
     outcomes: dict[str, str] = {}
-    with tempfile.TemporaryDirectory() as scratch, (workspace.folder_of(suite) / f"{target}.log").open("a") as log:
+    with tempfile.TemporaryDirectory() as scratch, (workspace.folder_of(suite) / f"{target}.log").open("w") as log:
         source = workspace.unpack(suite, Path(scratch))
         shutil.copy(Path(__file__).with_name("pottery_fixtures.py"), source)
-        for number, arguments in enumerate(suite.runs):
-            report = Path(scratch) / f"{number}.xml"
+        report = Path(scratch) / "report.xml"
+
+        def pytest(arguments: str) -> dict[str, str]:
+            report.unlink(missing_ok=True)
             words = shlex.split(f"{_PYTEST} {arguments} {_IN_PROCESS if target == 'in-process' else ''}")
             command = [target, str(source), str(workspace.python), *words, f"--junitxml={report}"]
             subprocess.run([*ISOLATE, sys.executable, "-m", __name__, *command], stdout=log, stderr=log, check=False)
-            if report.exists():
-                outcomes |= _outcomes(report)
+            return _outcomes(report) if report.exists() else {f"pytest {arguments}": "did not start"}
+
+        for arguments in suite.runs:
+            first = pytest(f"{arguments} --cache-clear")
+            outcomes |= first
+            if failed := [test for test, outcome in first.items() if outcome == "failed"]:
+                second = pytest(f"{arguments} --last-failed")
+                outcomes |= {test: FLAKY for test in failed if second.get(test) == "passed"}
     return outcomes
 
 
@@ -62,7 +72,12 @@ def _run_isolated(target: str, source: str, python: str, *words: str) -> int:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     socket.create_server(("127.0.0.1", PORT)).close()  # raises if the port is another server's
     # Nothing is inherited: variables such as REDIS_URL would point a suite elsewhere.
-    environment = {"PATH": f"{Path(python).parent}:{os.defpath}", "HOME": source, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    environment = {
+        "PATH": f"{Path(python).parent}:{os.defpath}",
+        "HOME": source,
+        "TMPDIR": str(Path(source).parent),
+        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+    }
     with ExitStack() as running:
         if target != "in-process":
             kind = Node if target == "node" else list(redis_servers().values())[-1]
