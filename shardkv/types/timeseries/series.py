@@ -54,6 +54,7 @@ class Series(Value, name="TSDB-TYPE", version=8):
         return made
 
     def take_apart(self) -> Iterator[None]:
+        """Frees the chunks in steps."""
         chunks, self.timeline.chunks = self.timeline.chunks, [self.timeline.tail]
         while chunks:
             del chunks[-500:]
@@ -68,6 +69,7 @@ class Series(Value, name="TSDB-TYPE", version=8):
             source.rules = {new if name == old else name: rule for name, rule in source.rules.items() if name != new}
 
     def save(self, out: Writer) -> None:
+        """Writes the layout of RedisTimeSeries. DUMP leaves out the rules."""
         timeline = self.timeline
         out.text(out.key)
         payload.write(out, "uuu", timeline.retention, timeline.chunk_size, 2 if timeline.tail.compressed else 1)
@@ -85,6 +87,7 @@ class Series(Value, name="TSDB-TYPE", version=8):
 
     @classmethod
     def load(cls, source: Reader, version: int) -> Self:
+        """Reads any version of that layout. Raises Malformed."""
         if version > payload.NEWEST:
             raise Malformed(f"a time series of the unknown version {version}")
         _, retention, chunk_size = payload.read(source, "suu")

@@ -7,8 +7,11 @@ from random import Random
 
 import pytest
 
+from shardkv.persist.rdb.module_codec import Writer, module_id
 from shardkv.persist.rdb.payload import dump, sealed
 from shardkv.types.timeseries.aggregation import NAMES
+from shardkv.types.timeseries.payload import write
+from shardkv.types.timeseries.samples import pack
 from tests.support.engine_client import EngineClient
 from tests.support.recordings import Scenario, load, to_bytes
 from tests.types.timeseries.asking import ask
@@ -72,3 +75,29 @@ def test_a_damaged_payload_is_refused_or_gives_a_usable_series(seed: int) -> Non
             assert b"failed with" not in client.raw(*request.split())
         client("RESTORE", "s", 0, with_rules(client, b"s"), "REPLACE")
     assert 0 < refusals < 200
+
+
+@pytest.mark.parametrize("version", [0, 2, 5, 9])
+def test_other_versions_of_the_layout_are_read(version: int) -> None:
+    parts = [b"\x07", module_id("TSDB-TYPE", version)]
+    for versions, layout, *fields in (
+        (range(10), "suu", b"s", 0, 48),
+        (range(2, 10), "uuduu", 1, 5, 2.0, 1, 0),
+        (range(3, 10), "u", 0),
+        (range(8, 10), "ud", 0, 0.0),
+        (range(10), "uusu", 0, 1, b"d", 10),  # no labels; a rule
+        (range(6, 10), "u", 0),
+        (range(10), "uu", 3, 0),
+        (range(9, 10), "u", 1),
+        (range(10), "d", 2.0),
+        (range(3, 7), "u", 0),
+        (range(2), "uud", 1, 5, 2.0),  # the sample
+        (range(2, 10), "uuuus", 1, 5, 1, 16, pack([(5, 2.0)])),
+    ):
+        if version in versions:
+            write(Writer(parts), layout, *fields)
+    client = EngineClient()
+    ask(client, "TS.CREATE s; TS.CREATE d; TS.CREATERULE s d AGGREGATION sum 10")
+    client("RESTORE", "s", 0, sealed(b"".join(parts) + b"\0"), "REPLACE")
+    assert ask(client, "TS.GET s") == [5, "2"]
+    assert ask(client, "TS.MADD s 6 1 s 10 0; TS.GET d") == [0, "3"]
