@@ -118,6 +118,8 @@ def _line(**message: object) -> bytes:
 
 def main(descriptor: int) -> NoReturn:
     """Fork nodes until the other side is gone."""
+    from shardkv_node.process.pinned_files import pin_installation
+
     from shardkv.engine.modules.tables import tables_with
 
     from . import node
@@ -126,6 +128,7 @@ def main(descriptor: int) -> NoReturn:
     for name in ("shardkv_node.app", "shardkv_node.cluster.cluster", "shardkv_cli.node_options"):
         import_module(name)
     tables_with()
+    pin_installation()
     gc.collect()
     gc.freeze()  # a collection in a node would copy every page
     parent = _Parent(socket.socket(fileno=descriptor), node.start)

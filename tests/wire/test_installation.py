@@ -20,7 +20,7 @@ pytestmark = pytest.mark.wire
 
 IMPORT_ALL = """
 import importlib, pathlib, shutil, sys
-import shardkv_cli.node
+import shardkv_node.app
 from shardkv_node.process.pinned_files import PINNED, pin_installation
 pin_installation()
 site = pathlib.Path(sys.argv[1])
