@@ -129,6 +129,7 @@ class Indexes(Service, name="ft_index0", version=23):
             "search_number_of_active_indexes_indexing": sum(index.backlog.scanning for index in indexes),
             "search_used_memory_indexes": self.memory(),
             "search_total_indexing_time": round(sum(index.backlog.seconds for index in indexes) * 1000, 3),
+            **{f"search_dialect_{n}": int(any(n in index.dialects for index in indexes)) for n in range(1, 5)},
             "search_errors_indexing_failures": sum(index.failures[None].count for index in indexes),
         }
 

@@ -43,7 +43,7 @@ def _results(kernels: Any, rng: Random) -> Iterator[Any]:
     yield parts, scores, heap, kernels.spreads(some, parts)
     yield [kernels.near(some, parts, slop, in_order) for slop in (0, 1, 4) for in_order in (False, True)]
     word, *others = ("".join(rng.choices("abé", k=rng.randrange(6))) for _ in range(30))
-    yield kernels.similar_words([b"a\xff", *map(str.encode, others)], word, rng.randrange(4))
+    yield kernels.similar_words(sorted([b"a\xc3", *map(str.encode, others)]), word, rng.randrange(4))
     yield [kernels.within_distance(word, other, 2) for other in others]
 
 

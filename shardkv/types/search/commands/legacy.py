@@ -31,32 +31,38 @@ _ADD: Final = (
 
 
 def _add_options(args: Arguments) -> dict[bytes, bytes]:
+    from ..text.languages import language_named
+
     options = {}
     while not args.accept(b"FIELDS"):
         word = args.required("No field list found")
         if word.upper() not in _FLAGS + _VALUED:
             raise ReplyError(f"Unknown keyword `{shown(word)}` provided")
         options[word.upper()] = args.word(shown(word)) if word.upper() in _VALUED else b""
-    if not args or len(args) % 2:
+    if len(args) % 2:
         raise ReplyError("Fields must be specified in FIELD VALUE pairs")
+    if language_named(options.get(b"LANGUAGE", b"english")) is None:
+        raise ReplyError("Unsupported language")
     return options
 
 
-def _special_fields(schema: Schema, score: bytes, options: dict[bytes, bytes]) -> list[bytes]:
-    """The score, the language and the payload as hash fields."""
-    from ..text.languages import language_named
-
-    number = to_number(score)
-    if number is None:
+def _check_score(word: bytes) -> float:
+    score = to_number(word)
+    if score is None:
         raise ReplyError("Could not parse document score")
-    if not 0 <= number <= 1:
+    if not 0 <= score <= 1:
         raise ReplyError("Score must be between 0 and 1")
-    if language_named(options.get(b"LANGUAGE", b"english")) is None:
-        raise ReplyError("Unsupported language")
-    pairs = [schema.score_field or b"__score", score] if number != 1 or b"PARTIAL" in options else []
-    for option, field in ((b"LANGUAGE", schema.language_field), (b"PAYLOAD", schema.payload_field)):
-        if option in options:
-            pairs += [field or b"__" + option.lower(), options[option]]
+    return score
+
+
+def _special_fields(schema: Schema, options: dict[bytes, bytes]) -> list[bytes]:
+    """The score, the language and the payload as hash fields. A schema that names no such field gets one."""
+    pairs = []
+    for kind in ("score", "language", "payload"):
+        if (given := options.get(kind.upper().encode())) is not None:
+            field = getattr(schema, f"{kind}_field") or f"__{kind}".encode()
+            setattr(schema, f"{kind}_field", field)
+            pairs += [field, given]
     return pairs
 
 
@@ -67,9 +73,11 @@ def add(ctx: Context, words: list[bytes]) -> Reply:
     from ..documents import HashSource
     from ..expressions.filters import compile_filter
 
-    schema, name, args = open_index(ctx, words[1], UNKNOWN_INDEX).schema, words[2], Arguments(words, 4)
+    name, score, args = words[2], _check_score(words[3]), Arguments(words, 4)
     options = _add_options(args)
-    pairs = words[args.at :] + _special_fields(schema, words[3], options)
+    if score != 1 or b"PARTIAL" in options:
+        options[b"SCORE"] = words[3]
+    schema = open_index(ctx, words[1], UNKNOWN_INDEX).schema
     held = ctx.read(name, HashValue)
     if held is None and b"NOCREATE" in options:
         raise ReplyError("Document does not exist")
@@ -78,10 +86,14 @@ def add(ctx: Context, words: list[bytes]) -> Reply:
             raise ReplyError("Document already exists")
         if b"IF" in options and not compile_filter(options[b"IF"])(HashSource(schema, name, held, ctx.now).lookup):
             return Simple("NOADD")
-    stale = [] if held is None or b"PARTIAL" in options else sorted(held.as_dict().keys() - pairs[::2])
-    for request in ([b"HSET", name, *pairs], [b"HDEL", name, *stale]):
-        if len(request) > 2 and isinstance(reply := ctx.call(request), ReplyError):
-            raise reply
+    pairs = words[args.at :] + _special_fields(schema, options)
+    if not pairs:
+        raise ReplyError("Fields must be specified in FIELD VALUE pairs")
+    if b"PARTIAL" in options:
+        ctx.edit(name, HashValue, HashValue).update(pairs, ctx.config)
+    else:
+        ctx.store(name, HashValue.of(pairs, ctx.config))
+    ctx.touch(name, "hset")
     return OK
 
 

@@ -79,5 +79,9 @@ class TagIndex(FieldIndex):
         elif len(kept) < len(held):
             self._documents[tag] = kept if len(kept) > 1 else kept.min()
 
+    @property
+    def posting_bytes(self) -> int:
+        return _BYTES_PER_RECORD * self.records
+
     def memory(self) -> int:
-        return self._overhead + _BYTES_PER_RECORD * self.records
+        return self._overhead + self.posting_bytes

@@ -66,10 +66,10 @@ def _tag(tokens: Tokens) -> Node:
     return words[0] if len(words) == 1 else nodes.Intersection(children=words)
 
 
-def bound(text: bytes, side: str) -> tuple[float, bool]:
+def bound(text: bytes, side: str, refused: float | None = None) -> tuple[float, bool]:
     """A limit of a range, and whether it is excluded."""
     number = to_number(text.removeprefix(b"("))
-    if number is None:
+    if number is None or number == refused:
         raise ReplyError(f"Bad {side} range: {shown(text.removeprefix(b'('))}")
     return number, text.startswith(b"(")
 
@@ -156,7 +156,7 @@ def knn(tokens: Tokens) -> nodes.Knn:
         raise tokens.error(word, "Expecting Vector Similarity command")
     node = nodes.Knn(field, name, b"", {}, k=k)
     while not tokens.accept("]"):
-        _set_vector_attribute(node, tokens.take("WORD").text.upper(), tokens.value(*WORDS))
+        _set_vector_attribute(node, tokens.take("WORD").text, tokens.value(*WORDS))
     if tokens.accept("=>"):
         attributes(tokens, node)
     tokens.take("END")
@@ -191,19 +191,20 @@ def _set_attribute(node: Node, name: bytes, value: bytes) -> None:
         case b"WEIGHT" | b"SLOP" | b"INORDER" | b"PHONETIC":
             raise ReplyError(f"Invalid value ({shown(value)}) for `{shown(name)}`")
         case known if known in _VECTOR_ATTRIBUTES and isinstance(node, nodes.Vector):
-            _set_vector_attribute(node, known, value)
+            _set_vector_attribute(node, name, value)
         case _:
             raise ReplyError(f"Invalid attribute {shown(name)}")
 
 
 def _set_vector_attribute(node: nodes.Vector, name: bytes, value: bytes) -> None:
-    if name in (b"AS", b"YIELD_DISTANCE_AS"):
+    if name.upper() in (b"AS", b"YIELD_DISTANCE_AS"):
         if node.alias is not None:
             raise ReplyError(
                 f"Distance field was specified twice for vector query: {shown(node.alias)} and {shown(value)}"
             )
         node.alias = value
-    elif name in node.attributes:
+    elif name.upper() in node.attributes:
         raise ReplyError("Error parsing vector similarity parameters: Parameter was specified twice")
     else:
-        node.attributes[name] = value
+        node.attributes[name.upper()] = value
+        node.spellings += (name,)

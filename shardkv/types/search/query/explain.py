@@ -64,7 +64,7 @@ def _vector(node: nodes.Knn | nodes.VectorRange) -> bytes:
     else:
         what = b"Vectors that are within %g distance radius from" % node.radius
     parts = [b"%b `$%b` in vector index associated with field @%b" % (what, node.parameter, node.field)]
-    parts += [b"%b = %b" % pair for pair in node.attributes.items()]
+    parts += [b"%b = %b" % (name, node.attributes[name.upper()]) for name in node.spellings]
     if node.alias is not None:
         parts.append(b"yields distance as `%b`" % node.alias)
     return b", ".join(parts)

@@ -127,6 +127,7 @@ class Vector(OfField):
     blob: bytes
     attributes: dict[bytes, bytes]
     alias: bytes | None = None  #: the name of the distance in results
+    spellings: tuple[bytes, ...] = ()  #: the names of the attributes as they were written
 
 
 @dataclass(slots=True, eq=False, repr=False)

@@ -29,19 +29,20 @@ def index_info(index: Index, all_cursors: int) -> Steps[dict[str, Any]]:
     for each in index.fields.values():
         sizes[each.field.kind] += each.memory()
     text = index.text
+    tag_postings = sum(each.posting_bytes for each in index.fields.values() if isinstance(each, TagIndex))
     counts = {
         "num_docs": len(index.keys),
         "max_doc_id": index.last_id,
         "num_terms": len(text),
         "num_records": text.records + sum(each.records for each in index.fields.values()),
-        "inverted_sz_mb": (text.posting_bytes + sizes["NUMERIC"] + sizes["GEO"]) / _MB,
+        "inverted_sz_mb": (text.posting_bytes + sizes["NUMERIC"] + sizes["GEO"] + tag_postings) / _MB,
         "vector_index_sz_mb": sizes["VECTOR"] / _MB,
         "total_inverted_index_blocks": len(text) + text.sealed_blocks,
         "offset_vectors_sz_mb": 0.0,  # positions are part of the postings
         "doc_table_size_mb": len(index.keys) * BYTES_PER_DOCUMENT / 2 / _MB,
         "sortable_values_size_mb": index.value_bytes / _MB,
         "key_table_size_mb": len(index.ids) * BYTES_PER_DOCUMENT / 2 / _MB,
-        "tag_overhead_sz_mb": sizes["TAG"] / _MB,
+        "tag_overhead_sz_mb": (sizes["TAG"] - tag_postings) / _MB,
         "text_overhead_sz_mb": (text.memory() - text.posting_bytes) / _MB,
         "total_index_memory_sz_mb": index.memory() / _MB,
         "geoshapes_sz_mb": sizes["GEOSHAPE"] / _MB,

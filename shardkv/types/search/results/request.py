@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 from shardkv.errors import ReplyError
@@ -93,6 +94,8 @@ class SearchRequest:
         while args:
             path = args.word()
             name = args.required("RETURN path AS name - must be accompanied with NAME") if args.accept(b"AS") else path
+            if name is not path and name.upper() == b"AS":
+                raise ReplyError("Alias for RETURN cannot be `AS`")
             self.returned.setdefault(name, path)
 
     def _filtered(self, root: nodes.Node) -> nodes.Node:
@@ -119,7 +122,8 @@ class SearchRequest:
 def _numeric_filter(args: Arguments) -> nodes.Node:
     if len(args) < 3:
         raise ReplyError("FILTER requires 3 arguments")
-    return nodes.Range(args.word(), *conditions.bound(args.word(), "lower"), *conditions.bound(args.word(), "upper"))
+    field, low, high = args.word(), args.word(), args.word()
+    return nodes.Range(field, *conditions.bound(low, "lower", inf), *conditions.bound(high, "upper", -inf))
 
 
 def _geo_filter(args: Arguments) -> nodes.Node:

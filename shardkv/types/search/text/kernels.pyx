@@ -5,7 +5,7 @@ from cpython cimport array
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_Resize
 from libc.math cimport sqrt
 from libc.stdlib cimport llabs
-from libc.string cimport memcpy
+from libc.string cimport memcmp, memcpy
 
 import array
 from heapq import heappush, heappushpop
@@ -380,12 +380,11 @@ def spreads(array.array ids, list parts):
     return found
 
 
-cdef bint _within(str one, str other, int64 most, int64* row) except -1:
+cdef Py_ssize_t _viable(str one, str other, int64 most, int64* row) except -1:
+    """How many letters of ``one`` can start a word within the distance; one more than all if it is such a word."""
     cdef Py_ssize_t width = len(other), at
     cdef int64 diagonal, above, least
     cdef Py_UCS4 letter
-    if llabs(len(one) - width) > most:
-        return False
     for at in range(width + 1):
         row[at] = at
     for letter in one:
@@ -397,20 +396,42 @@ cdef bint _within(str one, str other, int64 most, int64* row) except -1:
             least = min(least, row[at + 1])
             diagonal = above
         if least > most:
-            return False
-    return row[width] <= most
+            return row[0] - 1
+    return len(one) + (row[width] <= most)
 
 
 def within_distance(str one, str other, int64 most):
+    if llabs(len(one) - len(other)) > most:
+        return False
     cdef array.array row = array.clone(INTEGERS, len(other) + 1, False)
-    return _within(one, other, most, row.data.as_longlongs)
+    return _viable(one, other, most, row.data.as_longlongs) > len(one)
+
+
+cdef inline bint _starts(bytes word, bytes other, Py_ssize_t size) except -1:
+    return len(word) >= size and memcmp(<char*>word, <char*>other, size) == 0
 
 
 def similar_words(list words, str word, int64 most):
     cdef array.array row = array.clone(INTEGERS, len(word) + 1, False)
     cdef list found = []
     cdef bytes each
-    for each in words:
-        if _within(each.decode("utf-8", "surrogateescape"), word, most, row.data.as_longlongs):
+    cdef str text
+    cdef Py_ssize_t at = 0, viable, step, size
+    while at < len(words):
+        each = words[at]
+        text = each.decode("utf-8", "surrogateescape")
+        viable = _viable(text, word, most, row.data.as_longlongs)
+        if viable > len(text):
             found.append(each)
+        elif viable < len(text) and not 0xDC80 <= <uint32><Py_UCS4>text[viable] <= 0xDCFF:
+            # Skip all words that start as hopelessly. An invalid byte might be part of a letter in them.
+            size = viable + 1 if len(text) == len(each) else len(text[:viable + 1].encode("utf-8", "surrogateescape"))
+            step = 1
+            while step:
+                if at + step < len(words) and _starts(words[at + step], each, size):
+                    at += step
+                    step *= 2
+                else:
+                    step //= 2
+        at += 1
     return found

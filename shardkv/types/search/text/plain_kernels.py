@@ -258,5 +258,5 @@ def within_distance(one: str, other: str, most: int) -> bool:
 
 
 def similar_words(words: list[bytes], word: str, most: int) -> list[bytes]:
-    """The words within a Levenshtein distance of ``word``."""
+    """Those of the sorted ``words`` that are within a Levenshtein distance of ``word``."""
     return [each for each in words if within_distance(each.decode("utf-8", "surrogateescape"), word, most)]

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-from itertools import islice
 from typing import Final
 
 from sortedcontainers import SortedList
 
 from . import loops
+from .words import MAX_WORD_BYTES
 
 _BATCH: Final = 512
 _PATTERN_PART: Final = re.compile(r"\\.|.", re.DOTALL)
@@ -44,11 +44,16 @@ class Vocabulary:
     def remove(self, term: bytes) -> None:
         self._terms.remove(term)
 
-    def starting(self, prefix: bytes = b"") -> Iterator[list[bytes]]:
+    def starting(self, prefix: bytes = b"", size: int = _BATCH) -> Iterator[list[bytes]]:
         """The terms with a prefix."""
         stem = prefix.rstrip(b"\xff")
         end = stem[:-1] + bytes([stem[-1] + 1]) if stem else None
-        while batch := list(islice(self._terms.irange(prefix, end, (True, False)), _BATCH)):
+        while True:
+            start = self._terms.bisect_left(prefix)
+            stop = len(self._terms) if end is None else self._terms.bisect_left(end)
+            if start >= stop:
+                return
+            batch = self._terms[start : min(stop, start + size)]
             prefix = batch[-1] + b"\0"
             yield batch
 
@@ -62,7 +67,9 @@ class Vocabulary:
             case "INFIX":
                 return ([term for term in batch if term.find(text) >= 0] for batch in self.starting())
             case "FUZZY":
-                return (loops.similar_words(batch, _text(text), distance) for batch in self.starting())
+                word = _text(text)
+                batches = self.starting(size=4 * _BATCH) if len(word) <= MAX_WORD_BYTES + distance else iter(())
+                return (loops.similar_words(batch, word, distance) for batch in batches)
         fits = _wildcard(text)
         batches = self.starting(_LITERAL_START.findall(text)[0])
         return ([term for term in batch if fits(_text(term))] for batch in batches)
