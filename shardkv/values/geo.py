@@ -7,10 +7,11 @@ of what is found.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from math import asin, cos, isfinite, nan, pi, sin, sqrt
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from .geohash import STEPS, Cell, Point, decode, encode
 
@@ -20,6 +21,8 @@ except ImportError:
     gather_circle = score_ranges = None  # type: ignore[assignment]  # nothing is compiled
 
 if TYPE_CHECKING:
+    from array import array
+
     from .zsets import Entry, ZSetValue
 
 #: From a point to its distance in metres, or None if it lies outside.
@@ -209,11 +212,15 @@ def search(members: ZSetValue, shape: Shape, limit: int | None = None) -> list[F
     return found
 
 
-def inside(shape: Shape, scores: Iterable[float], members: Iterable[Any]) -> list[Any]:
-    """Those ``members``, of any type, whose geohash in ``scores`` lies inside a shape."""
-    found: list[Found] = []
-    _gather(found, list(zip(scores, members, strict=True)), shape, shape.gauge(), None)
-    return [each.member for each in found]
+def inside(circle: Circle, scores: array[float], ids: array[int]) -> list[int]:
+    """Those ``ids`` whose geohash in ``scores``, an array of doubles, lies inside a circle."""
+    measure = circle.gauge()
+    return [each for score, each in zip(scores, ids, strict=True) if measure(decode(score)) is not None]
+
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from .kernels import inside as inside  # the same, compiled
 
 
 def ranges_of(shape: Shape) -> list[tuple[float, float]]:

@@ -1,9 +1,10 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Inner loops of values, compiled. Each does what the plain function beside its import does, to the last bit."""
 
+from cpython.array cimport array
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_CheckExact, PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.math cimport asin, cos, fabs, isfinite, sin, sqrt
+from libc.math cimport INFINITY, asin, cos, fabs, isfinite, sin, sqrt
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy
 
@@ -75,12 +76,37 @@ def middle(double score):
     return longitude, latitude
 
 
+cdef inline double away_from(double x, double y, double east, double north, double shrink, double farthest) noexcept:
+    """A point's distance from a center in radians; infinite if it is farther north or south than ``farthest``."""
+    cdef double parallel = y * RADIAN
+    if fabs(parallel - north) > farthest:
+        return INFINITY
+    cdef double across = sin((x * RADIAN - east) / 2)
+    if across == 0.0:
+        return EARTH_RADIUS * fabs(parallel - north)
+    cdef double along = sin((parallel - north) / 2)
+    cdef double share = sqrt(along * along + shrink * cos(parallel) * across * across)
+    return 2.0 * EARTH_RADIUS * asin(share if share < 1.0 else 1.0)
+
+
+def inside(circle, array scores, ids):
+    cdef double east = circle.center[0] * RADIAN, north = circle.center[1] * RADIAN, radius = circle.radius
+    cdef double shrink = cos(north), farthest = radius / EARTH_RADIUS * SLACK, x, y
+    cdef Py_ssize_t at
+    cdef list found = []
+    for at in range(len(scores)):
+        locate(scores.data.as_doubles[at], &x, &y)
+        if away_from(x, y, east, north, shrink, farthest) <= radius:
+            found.append(ids[at])
+    return found
+
+
 def gather_circle(list found, list entries, double longitude, double latitude, double radius, limit, kind):
     """Add those entries to what was ``found`` that lie within a circle, each as a ``kind`` of tuple, up to
     a ``limit`` (None for none). False, and nothing was done, if a score is no hash."""
     cdef double east = longitude * RADIAN, north = latitude * RADIAN
     cdef double shrink = cos(north), farthest = radius / EARTH_RADIUS * SLACK
-    cdef double score, x, y, parallel, across, along, share, away
+    cdef double score, x, y, away
     cdef Py_ssize_t most = -1 if limit is None else limit
     for entry in entries:
         score = entry[0]
@@ -89,16 +115,7 @@ def gather_circle(list found, list entries, double longitude, double latitude, d
     for entry in entries:
         score = entry[0]
         locate(score, &x, &y)
-        parallel = y * RADIAN
-        if fabs(parallel - north) > farthest:
-            continue
-        across = sin((x * RADIAN - east) / 2)
-        if across == 0.0:
-            away = EARTH_RADIUS * fabs(parallel - north)
-        else:
-            along = sin((parallel - north) / 2)
-            share = sqrt(along * along + shrink * cos(parallel) * across * across)
-            away = 2.0 * EARTH_RADIUS * asin(share if share < 1.0 else 1.0)
+        away = away_from(x, y, east, north, shrink, farthest)
         if away > radius:
             continue
         found.append(tuple.__new__(kind, (entry[1], entry[0], away, (x, y))))  # a quarter of the time of kind(...)

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
 
 #: In a database with at most this many keys, queries wait for the scan instead of giving partial results.
 _SMALL_DATABASE: Final = 1000
+_SLICE: Final = 0.0005
 #: With this many keys waiting, the background job works this many seconds at a time, which slows the writers down.
 _FAR_BEHIND: Final = 256
 _LONG_SLICE: Final = 0.008
@@ -93,11 +94,7 @@ class Backlog:
             while self._has_work():
                 if not self.paused:
                     self._scan_more()
-                paused_at = self.seconds
-                for _ in self._drain():
-                    if len(self._queue) + len(self._written) < _FAR_BEHIND or self.seconds > paused_at + _LONG_SLICE:
-                        yield
-                        paused_at = self.seconds
+                yield from self._drain(background=True)
                 yield
         finally:
             self._running = False
@@ -110,14 +107,18 @@ class Backlog:
             self._scanned += len(keys)
             self._queue.extend(key for key in keys if key.startswith(self._prefixes))
 
-    def _drain(self) -> Iterator[None]:
+    def _drain(self, *, background: bool = False) -> Iterator[None]:
         """Work until the keys that are waiting now are done. Several callers may share that work."""
         self._queue.extend(self._written)
         self._written.clear()
         goal = self._done + len(self._queue)
+        stopwatch = self._keyspace.stopwatch
         while self._done < goal and self._update is not None:
-            self._done += 1
-            started = self._keyspace.stopwatch()
-            self._update(self._queue.popleft())
-            self.seconds += self._keyspace.stopwatch() - started
+            now = started = stopwatch()
+            behind = background and len(self._queue) + len(self._written) >= _FAR_BEHIND
+            while self._done < goal and now < started + (_LONG_SLICE if behind else _SLICE):
+                self._done += 1
+                self._update(self._queue.popleft())
+                now = stopwatch()
+            self.seconds += now - started
             yield

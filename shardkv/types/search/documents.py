@@ -100,7 +100,7 @@ class HashSource(Source):
         return to_number(values[0]) if field is not None and field.kind == "NUMERIC" else values[0]
 
     def load_all(self, dialect: int = 1) -> dict[bytes, bytes]:
-        fields = dict(self._fields.items())
+        fields = self._fields.copy() if type(self._fields) is dict else dict(self._fields.items())
         if self._hash.times is not None:
             fields = {name: value for name, value in fields.items() if not self._expired(name)}
         for name in (self.schema.language_field, self.schema.score_field, self.schema.payload_field):

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from shardkv.testing import check_module
-from shardkv.types.search import index
+from shardkv.types.search import backlog, index
 from shardkv.types.search.fields import numbers
 from shardkv.types.search.query import hits
 from shardkv.types.search.query.scorers import SCORERS
@@ -28,6 +28,7 @@ def _small_blocks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(postings, "_BLOCK_BYTES", 32)
     monkeypatch.setattr(numbers, "_BLOCK_ENTRIES", 6)
     monkeypatch.setattr(index, "_SWEEP_THRESHOLD", 3)
+    monkeypatch.setattr(backlog, "_SLICE", 1e-7)
     monkeypatch.setattr(ordering, "_BATCH", 7)
     monkeypatch.setattr(hits, "_SLICE_WORK", 1)
     monkeypatch.setattr(hits, "_SMALLEST_BATCH", 9)

@@ -30,11 +30,12 @@ def _results(kernels: Any, rng: Random) -> Iterator[Any]:
     some = array("I", sorted(rng.sample(docs, 20)))
     pages = {doc >> plain_kernels.PAGE_BITS: array("d", range(256)) for doc in docs[::2]}
     damping, scores = kernels.norms(pages, some, rng.randrange(2), 0.3, 0.07), array("d", [0.0] * len(some))
-    parts: list[dict[int, list[int]]] = [{}, {}, {}]
+    parts = [array("Q")] * 3
     for block in tails.values():
         found, target = (array("I"), array("d"), array("I")), bytearray(plain_kernels.HEADER)
         kernels.read(block, rng.choice([b"", *map(plain_kernels.varint, (0, 65, 128, 1 << 127))]), *found)
-        kernels.read_positions(block, some, rng.choice(parts))
+        kernels.read_positions(block, some, positions := array("Q"))
+        parts.append(kernels.merge_positions(parts.pop(rng.randrange(3)), positions))
         values = rng.choice([found[1], None])
         kernels.accumulate(scores, some, found[0], values, rng.choice([damping, None]), 1.7, rng.random() < 0.3)
         yield block, found, kernels.copy_live(block, some, target), target

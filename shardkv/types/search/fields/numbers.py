@@ -5,7 +5,7 @@ from __future__ import annotations
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
-from itertools import compress
+from itertools import compress, islice
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -41,6 +41,7 @@ class NumberIndex(FieldIndex):
         super().__init__(field, on_json)
         self._blocks = [_block(array("d"), array("I"))]
         self._lows = [-inf]  #: no value of a block is below its entry here, or above the next one
+        self.multi_valued = False  #: whether a document has had several values
 
     def prepare(self, values: list[Any]) -> list[float] | None:
         if not self.on_json:
@@ -56,6 +57,7 @@ class NumberIndex(FieldIndex):
 
     def add(self, doc: int, prepared: list[float]) -> None:
         self.records += len(prepared)
+        self.multi_valued |= len(prepared) > 1
         for value in prepared:
             number = bisect_right(self._lows, value) - 1
             values, ids, documents = self._blocks[number]
@@ -83,6 +85,20 @@ class NumberIndex(FieldIndex):
                 parts = [BitMap.union(*parts)]
                 yield
         return BitMap.union(*parts)
+
+    def first(self, among: BitMap, descending: bool, count: int) -> Steps[dict[int, float]]:
+        """The first of these documents in the order of value and id, with their values."""
+        found: dict[int, float] = {}
+        step = -1 if descending else 1
+        for number, (values, ids, documents) in enumerate(self._blocks[::step], 1):
+            if matching := documents.intersect(among):
+                places = compress(range(len(ids))[::step], map(among.__contains__, ids[::step]))
+                found |= {ids[at]: values[at] for at in islice(places, count - len(found))}
+                if len(found) == count:
+                    break
+            if matching or number % _BLOCKS_PER_SLICE == 0:
+                yield
+        return found
 
     def sweep(self, dead: BitMap) -> Iterator[None]:
         number = 0

@@ -65,6 +65,7 @@ class Evaluator:
         self._options = options
         self._warnings = warnings
         self._live = index.live.copy()
+        self._live_count = len(self._live)
         self._expansions_left = FULL_EXPANSIONS * options.settings.search_max_prefix_expansions
         self.distances: dict[bytes, dict[int, float]] = {}
 
@@ -98,8 +99,9 @@ class Evaluator:
         else:
             children = []
             for child in node.children:
-                children.append((yield from self._evaluate(child)))
-                yield
+                if not (isinstance(child, nodes.Term) and child.expanded and child.text not in self._index.text):
+                    children.append((yield from self._evaluate(child)))
+                    yield
             hits = yield from self._combine(node, children)
         hits.weight *= node.weight
         hits.seconds = self._index.keyspace.stopwatch() - started
@@ -129,8 +131,7 @@ class Evaluator:
         if slop >= 0 or in_order:
             candidates, hits.ids = hits.ids, BitMap()
             for batch in batches(candidates, hits.batch_size(POSITIONS_COST)):
-                wanted = BitMap(batch)
-                parts = [child.positions(self._index.text, wanted, {}) for child in children]
+                parts = [child.positions(self._index.text, batch) for child in children]
                 hits.ids.update(loops.near(batch, parts, slop if slop >= 0 else MAX_SLOP, in_order))
                 yield
         hits.ordered = in_order
@@ -155,7 +156,9 @@ class Evaluator:
         if term not in self._index.text:
             return nothing()
         postings = yield from self._index.text.postings(term, fields)
-        ids = BitMap(postings.ids, optimize=False) & self._live
+        ids = BitMap(postings.ids, optimize=False)
+        if self._index.last_id > self._live_count:  # else none was ever removed, nor added since
+            ids &= self._live
         count = len(ids)
         if postings.elsewhere:
             count += self._live.intersection_cardinality(BitMap(postings.elsewhere, optimize=False))
@@ -232,7 +235,7 @@ class Evaluator:
     def _nearest(self, node: nodes.Knn, vectors: Any) -> Steps[Hits]:
         children = [(yield from self._evaluate(node.children[0]))] if node.children else []
         allowed = yield from self._admitted(children[0].ids if children else self._live)
-        unfiltered = not children and len(allowed) == len(self._live)
+        unfiltered = not children and len(allowed) == self._live_count
         distances = yield from vectors.nearest(node.blob, node.k, None if unfiltered else allowed, node.attributes)
         self.distances[node.alias or b""] = distances
         return Hits("VECTOR", BitMap(distances), children)

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
+from array import array
+from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from math import isqrt
 from typing import TYPE_CHECKING, Final
 
+from pyroaring import BitMap
+
+from ..text import loops
+
 if TYPE_CHECKING:
-    from array import array
-
-    from pyroaring import BitMap
-
     from ..text.postings import Postings, TextIndex
 
 #: The documents of one slice for a query of one word. In a large tree most nodes have few of a slice's documents.
-_SLICE_WORK: Final = 16_384
+_SLICE_WORK: Final = 32_768
 _SMALLEST_BATCH: Final = 128
 #: Reading a document's positions takes about this many times as long as scoring it.
 POSITIONS_COST: Final = 8
@@ -59,14 +61,16 @@ class Hits:
             for child in self.children:
                 yield from child.terms(doc)
 
-    def positions(self, text: TextIndex, ids: BitMap, found: dict[int, list[int]]) -> dict[int, list[int]]:
-        """Merge the positions of the matching words in these documents into ``found``."""
-        if (self.children or self.kind == "TEXT") and (ids := ids & self.ids):
-            if self.kind == "TEXT":
-                text.positions(self.term, ids.to_array(), found)
-            for child in self.children:
-                child.positions(text, ids, found)
-        return found
+    def positions(self, text: TextIndex, ids: array[int]) -> array[int]:
+        """The occurrences of the matching words in these documents."""
+        if self.kind == "INTERSECT" or (self.postings is not None and self.postings.elsewhere):
+            ids = (BitMap(ids, optimize=False) & self.ids).to_array()
+        if self.kind == "TEXT":
+            return text.positions(self.term, ids)
+        runs = deque(child.positions(text, ids) for child in self.children if self.kind != "NOT")
+        while len(runs) > 1:
+            runs.append(loops.merge_positions(runs.popleft(), runs.popleft()))
+        return runs[0] if runs else array("Q")
 
     def batch_size(self, cost: int = 1) -> int:
         """How many documents make a slice, if each takes ``cost`` times as long as plain scoring."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from array import array
 from functools import cached_property
 from heapq import heappop
+from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING, Final, TypeVar
 
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 TIMED_OUT: Final = "Timeout limit was reached"
+#: Keeping this many results costs little beside scoring all documents.
+_FEW: Final = 1000
 _SLICE_SECONDS: Final = 0.0005
 
 
@@ -104,7 +107,9 @@ class Matches:
         """The documents with the highest scores, and those. Of equal ones the older comes first."""
         heap: list[tuple[float, int]] = []
         count = min(count, len(self.ids))
-        size = self.root.batch_size(self.scorer.cost if count < 1000 else max(8, self.scorer.cost))
+        if count < _FEW and self.scorer.is_zero():
+            return [(doc, 0.0) for doc in islice(self.ids, count)]
+        size = self.root.batch_size(self.scorer.cost if count < _FEW else max(8, self.scorer.cost))
         for batch in batches(self.ids, size) if count else ():
             loops.keep_best(heap, count, batch, self.scores(batch))
             yield

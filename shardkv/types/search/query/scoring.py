@@ -56,6 +56,10 @@ class Scorer(ABC):
     def explain(self, doc: int) -> Any:
         """For EXPLAINSCORE: a line, or a pair of a line and the list of explanations of its parts."""
 
+    def is_zero(self) -> bool:
+        """Whether every score is known to be 0."""
+        return False
+
     def document_score(self, doc: int) -> float:
         return self.index.scores.get(doc, self.index.default_score)
 
@@ -78,12 +82,20 @@ class TreeScorer(Scorer):
     def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
         """The explanation of a leaf's score."""
 
-    def document_frequency(self, leaf: Hits) -> int:
-        return self.statistics.frequencies.get(leaf.identity, leaf.document_frequency)
+    def is_zero(self) -> bool:
+        return not any(map(self.scale, self.root.walk()))
 
-    def sums(self, ids: array[int], parts: Sequence[Hits] | None = None, largest: bool = False) -> array[float]:
+    def document_frequency(self, leaf: Hits) -> int:
+        """The number of documents with a word or tag: in the whole cluster, if that is known."""
+        known = self.statistics.frequencies
+        return known.get(leaf.identity, leaf.document_frequency) if known else leaf.document_frequency
+
+    def sums(
+        self, ids: array[int], parts: Sequence[Hits] | None = None, largest: bool = False, all_match: bool = False
+    ) -> array[float]:
         """The sum, or the maximum, of the scores of ``parts``; by default the score of the whole query."""
-        scores, damping, wanted = _zeros(len(ids)), self.damping(ids), None
+        scores, wanted = _zeros(len(ids)), None
+        damping = self.damping(ids) if any(not part.children for part in parts or (self.root,)) else None
         for part in (self.root,) if parts is None else parts:
             if part.postings is not None:
                 members, values, _ = part.postings
@@ -92,7 +104,7 @@ class TreeScorer(Scorer):
             if part.kind == "NOT" or not (part.children or self.scale(part)):
                 continue
             members = ids
-            if parts is not None:
+            if parts is not None and not all_match and part.kind != "UNION":  # a union's parts know their documents
                 wanted = wanted or BitMap(ids, optimize=False)
                 members = (part.ids & wanted).to_array()
             if part.children:
@@ -102,7 +114,8 @@ class TreeScorer(Scorer):
         return scores
 
     def _of_children(self, group: Hits, ids: array[int]) -> array[float]:
-        return self.sums(ids, group.children, group.best_only or (self.best_of_union and group.kind == "UNION"))
+        largest = group.best_only or (self.best_of_union and group.kind == "UNION")
+        return self.sums(ids, group.children, largest, all_match=group.kind == "INTERSECT")
 
     def with_document_scores(self, ids: array[int]) -> array[float]:
         """``sums``, multiplied by the score of each document."""
@@ -130,7 +143,7 @@ class TreeScorer(Scorer):
         wanted, matched = BitMap(ids), _zeros(len(ids))
         for part in parts:
             loops.accumulate(matched, ids, (part.ids & wanted).to_array(), None, None, 1.0, False)
-        spreads = loops.spreads(ids, [part.positions(self.index.text, wanted, {}) for part in parts])
+        spreads = loops.spreads(ids, [part.positions(self.index.text, ids) for part in parts])
         return [spread or int(count) - 1 or 1 for spread, count in zip(spreads, matched, strict=True)]
 
     def explain_part(self, hits: Hits, doc: int) -> Any:

@@ -9,6 +9,7 @@ from heapq import merge
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Final
 
+from ..fields.numbers import NumberIndex
 from ..query.hits import batches
 
 if TYPE_CHECKING:
@@ -27,6 +28,16 @@ def _load(index: Index, name: bytes, doc: int) -> bytes | float | None:
 
 def first_sorted(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[dict[int, Any]]:
     """The first ``count`` documents with their values. Those without one come last; ids break ties."""
+    numbers = index.fields.get(name)
+    # Walking the field's index meets a match about every ``records / len(matches.ids)`` steps.
+    if type(numbers) is NumberIndex and not numbers.multi_valued and count * numbers.records < len(matches.ids) ** 2:
+        found = yield from numbers.first(matches.ids, descending, count)
+        if len(found) == count:
+            return found
+    return (yield from _by_values(index, matches, name, descending, count))
+
+
+def _by_values(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[dict[int, Any]]:
     column = matches.distances.get(name, index.columns.get(name))
     value_of: Callable[[int], Any] = partial(_load, index, name) if column is None else column.get
     runs: list[list[tuple[Any, int]]] = [[]]

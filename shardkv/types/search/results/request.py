@@ -49,6 +49,7 @@ class SearchRequest:
                 self._take(args)
         self.options.check_format(self.schema, resp3)
         self.root = self._filtered(parse_query(query, self.schema, self.options))
+        self.marks = bool(self.markup)
         self._check()
 
     @property

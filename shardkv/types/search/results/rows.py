@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from itertools import chain
 from math import log2
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from shardkv.resp.replies import Reply, Simple
+from hiredis import pack_command
+
+from shardkv.resp.replies import Encoded, Reply, Simple
 
 from ..arguments import number_text
 from ..documents import MULTI_VALUE_DIALECT, Source
@@ -59,7 +62,7 @@ class RowLoader:
             if (source := index.source(key)) is None:
                 return None
             fields = self._chosen(doc, source) if self._returned else self._all(doc, source)
-            if request.markup:
+            if request.marks:
                 self._mark(doc, source, fields)
         explanation = self._matches.scorer.explain(doc) if request.explain_score else None
         return Row(key, score, sort_value, self._nearest.get(doc, 0.0), index.payloads.get(doc), explanation, fields)
@@ -117,6 +120,14 @@ def _lines(explanation: Any) -> Reply:
     return Simple(explanation) if isinstance(explanation, str) else list(map(_lines, explanation))
 
 
+def _encoded(fields: dict[bytes, Any], resp3: bool) -> Reply:
+    """A map of strings is encoded by hiredis, which takes a quarter of the time."""
+    if not fields or None in fields.values():
+        return fields
+    flat = pack_command(tuple(chain.from_iterable(fields.items())))
+    return Encoded(b"%%%d%b" % (len(fields), flat[flat.index(b"\r") :]) if resp3 else flat)
+
+
 def row_reply(request: SearchRequest, row: Row) -> dict[Simple, Reply]:
     """A result as RESP3 has it; RESP2 has only the values."""
     reply: dict[Simple, Reply] = {_ID: row.key}
@@ -130,7 +141,7 @@ def row_reply(request: SearchRequest, row: Row) -> dict[Simple, Reply]:
             None if value is None else (b"$%b" if isinstance(value, bytes) else b"#%.17g") % value
         )
     if not request.no_content:
-        reply[_FIELDS] = row.fields
+        reply[_FIELDS] = row.fields if request.options.expand else _encoded(row.fields, request.resp3)
     if request.resp3:
         reply[_VALUES] = []
     return reply

@@ -75,7 +75,7 @@ def _find(index: Index, request: SearchRequest, offset: int, count: int, profile
     for number, doc in enumerate(islice(values or scores, offset, None), 1):
         if (row := loader.row(doc, scores.get(doc, 0.0), values.get(doc))) is not None:
             rows.append(row)
-        if number % _ROWS_PER_SLICE == 0 or request.markup or request.explain_score:
+        if number % _ROWS_PER_SLICE == 0 or request.marks or request.explain_score:
             yield
     if profile is not None and count and not request.no_content:
         profile.step("Loader", len(rows))

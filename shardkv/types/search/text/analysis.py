@@ -17,7 +17,7 @@ STEM: Final = b"\x01"
 SYNONYM: Final = b"\x02"
 SOUND: Final = b"\x03"
 _MARKS: Final = {STEM: b"+", SYNONYM: b"~", SOUND: b"<"}
-_CACHED_WORDS: Final = 8192
+_CACHED_WORDS: Final = 32_768
 
 
 def is_derived(term: bytes) -> bool:

@@ -2,6 +2,7 @@ from .plain_kernels import accumulate as accumulate
 from .plain_kernels import copy_live as copy_live
 from .plain_kernels import gather as gather
 from .plain_kernels import keep_best as keep_best
+from .plain_kernels import merge_positions as merge_positions
 from .plain_kernels import near as near
 from .plain_kernels import norms as norms
 from .plain_kernels import post as post

@@ -22,6 +22,11 @@ cdef enum:
     LONGEST_VARINT = 10
 
 cdef array.array IDS = array.array("I"), REALS = array.array("d"), INTEGERS = array.array("q")
+cdef array.array OCCURRENCES = array.array("Q"), BYTES = array.array("B")
+
+cdef struct Run:
+    uint64* at
+    uint64* end
 
 cdef struct Posting:
     uint32 doc
@@ -40,6 +45,9 @@ cdef inline uint64 _take(byte** at) noexcept:
     cdef uint64 number = 0
     cdef int shift = 0
     cdef byte* here = at[0]
+    if here[0] < 128:
+        at[0] = here + 1
+        return here[0]
     while here[0] > 127:
         number |= <uint64>(here[0] & 127) << shift
         shift += 7
@@ -210,24 +218,39 @@ def read(bytearray block, bytes fields, array.array ids, array.array frequencies
         array.extend_buffer(others, <char*>(docs.data.as_uints + room), missed)
 
 
-def read_positions(bytearray block, array.array ids, dict found):
+def read_positions(bytearray block, array.array ids, array.array found):
     cdef Posting posting
     cdef byte* end = _open(block, &posting)
-    cdef Py_ssize_t at = 0, count = len(ids)
+    cdef Py_ssize_t at = 0, count = len(ids), size = 0
     cdef uint64 position
-    cdef list positions
+    cdef array.array out = array.clone(OCCURRENCES, len(block), False)
     while posting.end < end and at < count:
         _advance(&posting)
         at = _seek(ids.data.as_uints, at, count, posting.doc)
-        if at < count and ids.data.as_uints[at] == posting.doc and posting.positions < posting.end:
-            positions = found.setdefault(posting.doc, [])
-            merged = len(positions) > 0
+        if at < count and ids.data.as_uints[at] == posting.doc:
             position = 0
             while posting.positions < posting.end:
                 position += _take(&posting.positions)
-                positions.append(position)
-            if merged:
-                positions.sort()
+                out.data.as_ulonglongs[size] = <uint64>posting.doc << 32 | min(position, 0xFFFFFFFFULL)
+                size += 1
+    if size:
+        array.extend_buffer(found, out.data.as_chars, size)
+
+
+cdef inline Run _run(array.array occurrences):
+    return Run(occurrences.data.as_ulonglongs, occurrences.data.as_ulonglongs + len(occurrences))
+
+
+def merge_positions(array.array one, array.array other):
+    cdef array.array out = array.clone(OCCURRENCES, len(one) + len(other), False)
+    cdef Run left = _run(one), right = _run(other)
+    cdef Run* lower
+    cdef Py_ssize_t at
+    for at in range(len(out)):
+        lower = &left if right.at == right.end or (left.at < left.end and left.at[0] < right.at[0]) else &right
+        out.data.as_ulonglongs[at] = lower.at[0]
+        lower.at += 1
+    return out
 
 
 def copy_live(bytearray block, array.array dead, bytearray target):
@@ -296,85 +319,104 @@ def keep_best(list heap, Py_ssize_t count, array.array ids, array.array scores):
         worst = heap[0][0]
 
 
-cdef list _lists_of(doc, list parts):
-    cdef list lists = []
-    cdef dict part
-    for part in parts:
-        positions = part.get(doc)
-        if positions is not None:
-            lists.append(positions)
-    return lists
+cdef class _Parts:
+    """Walks through arrays of occurrences, document by document."""
+
+    cdef array.array memory
+    cdef Py_ssize_t count
+    cdef Run* rests
+    cdef Run* runs  # of the current document, for the parts that occur in it
+
+    def __cinit__(self, list parts):
+        cdef Py_ssize_t index
+        self.count = len(parts)
+        self.memory = array.clone(BYTES, 2 * self.count * sizeof(Run), False)
+        self.rests = <Run*>self.memory.data.as_voidptr
+        self.runs = self.rests + self.count
+        for index in range(self.count):
+            self.rests[index] = _run(parts[index])
+
+    cdef Py_ssize_t move_to(self, uint32 doc) noexcept:
+        """Returns the number of runs."""
+        cdef Py_ssize_t index, found = 0
+        cdef Run* rest
+        for index in range(self.count):
+            rest = self.rests + index
+            while rest.at < rest.end and rest.at[0] >> 32 < doc:
+                rest.at += 1
+            self.runs[found].at = rest.at
+            while rest.at < rest.end and rest.at[0] >> 32 == doc:
+                rest.at += 1
+            self.runs[found].end = rest.at
+            found += self.runs[found].at < rest.at
+        return found
 
 
-cdef bint _in_order(list lists, int64 slop, int64* places) except -1:
-    cdef int64 first, last
+cdef bint _in_order(Run* runs, Py_ssize_t count, uint64 span) noexcept:
     cdef Py_ssize_t index
-    cdef list positions
-    for first in <list>lists[0]:
-        last = first
-        for index in range(1, len(lists)):
-            positions = lists[index]
-            while <int64>positions[places[index]] < last:
-                places[index] += 1
-                if places[index] == len(positions):
+    while runs[0].at < runs[0].end:
+        for index in range(1, count):
+            while runs[index].at[0] < runs[index - 1].at[0]:
+                runs[index].at += 1
+                if runs[index].at == runs[index].end:
                     return False
-            last = positions[places[index]]
-        if last - first - (len(lists) - 1) <= slop:
+        if runs[count - 1].at[0] - runs[0].at[0] <= span:
             return True
+        runs[0].at += 1
     return False
 
 
-cdef bint _in_any_order(list lists, int64 slop, int64* places) except -1:
-    cdef int64 low = 0, high, position
-    cdef Py_ssize_t index, lowest = 0
+cdef bint _in_any_order(Run* runs, Py_ssize_t count, uint64 span) noexcept:
+    cdef uint64 high
+    cdef Py_ssize_t index
+    cdef Run* lowest
     while True:
-        high = 0
-        for index in range(len(lists)):
-            position = (<list>lists[index])[places[index]]
-            high = max(high, position)
-            if index == 0 or position < low:
-                low, lowest = position, index
-        if low != high and high - low - (len(lists) - 1) <= slop:
+        high, lowest = 0, runs
+        for index in range(count):
+            high = max(high, runs[index].at[0])
+            if runs[index].at[0] < lowest.at[0]:
+                lowest = runs + index
+        if 0 < high - lowest.at[0] <= span:
             return True
-        places[lowest] += 1
-        if places[lowest] == len(<list>lists[lowest]):
+        lowest.at += 1
+        if lowest.at == lowest.end:
             return False
 
 
-def near(array.array ids, list parts, int64 slop, bint in_order):
-    cdef array.array scratch = array.clone(INTEGERS, len(parts) + 1, False)
-    cdef int64* places = scratch.data.as_longlongs
+def near(array.array ids, list parts, uint64 slop, bint in_order):
+    cdef _Parts walk = _Parts(parts)
+    cdef Py_ssize_t at, count
+    cdef uint64 span
     found = array.array("I")
-    for doc in ids:
-        lists = _lists_of(doc, parts)
-        array.zero(scratch)
-        if len(lists) < 2 or (_in_order(lists, slop, places) if in_order else _in_any_order(lists, slop, places)):
-            found.append(doc)
+    for at in range(len(ids)):
+        count = walk.move_to(ids.data.as_uints[at])
+        span = slop + count - 1
+        if count < 2 or (_in_order(walk.runs, count, span) if in_order else _in_any_order(walk.runs, count, span)):
+            found.append(ids.data.as_uints[at])
     return found
 
 
-cdef int64 _gap(list one, list other) except -1:
-    cdef Py_ssize_t left = 0, right = 0
-    cdef int64 least = llabs(<int64>one[0] - <int64>other[0]), difference
-    while least > 1 and left < len(one) and right < len(other):
-        difference = <int64>one[left] - <int64>other[right]
+cdef int64 _gap(Run one, Run other) noexcept:
+    cdef int64 least = llabs(<int64>(one.at[0] - other.at[0])), difference
+    while least > 1 and one.at < one.end and other.at < other.end:
+        difference = <int64>(one.at[0] - other.at[0])
         least = min(least, llabs(difference))
         if difference < 0:
-            left += 1
+            one.at += 1
         else:
-            right += 1
+            other.at += 1
     return least
 
 
 def spreads(array.array ids, list parts):
+    cdef _Parts walk = _Parts(parts)
     cdef list found = []
     cdef double total, gap
-    cdef Py_ssize_t index
-    for doc in ids:
-        lists = _lists_of(doc, parts)
+    cdef Py_ssize_t at, index
+    for at in range(len(ids)):
         total = 0
-        for index in range(1, len(lists)):
-            gap = _gap(lists[index - 1], lists[index])
+        for index in range(1, walk.move_to(ids.data.as_uints[at])):
+            gap = _gap(walk.runs[index - 1], walk.runs[index])
             total += gap * gap
         found.append(<int64>sqrt(total))
     return found

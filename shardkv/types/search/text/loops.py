@@ -13,6 +13,7 @@ accumulate = _chosen.accumulate
 copy_live = _chosen.copy_live
 gather = _chosen.gather
 keep_best = _chosen.keep_best
+merge_positions = _chosen.merge_positions
 near = _chosen.near
 norms = _chosen.norms
 post = _chosen.post

@@ -2,7 +2,8 @@
 
 A *block* of a posting list starts with its last document id (four bytes, little-endian). Each posting is a row of
 varints: the distance to the previous id, the frequency, the mask of fields, the size in bytes of the positions, and
-the distance of each position to the previous one. Arrays of ids are sorted.
+the distance of each position to the previous one. An *occurrence* is ``id << 32 | position``. Arrays of ids and of
+occurrences are sorted.
 """
 
 from __future__ import annotations
@@ -122,17 +123,24 @@ def read(block: bytearray, fields: bytes, ids: array[int], frequencies: array[fl
             others.append(doc)
 
 
-def read_positions(block: bytearray, ids: array[int], found: dict[int, list[int]]) -> None:
-    """Merge the positions of the documents ``ids`` into their sorted lists in ``found``."""
+def read_positions(block: bytearray, ids: array[int], found: array[int]) -> None:
+    """Append the occurrences in the documents ``ids`` to ``found``."""
     for doc, _, _, packed in _postings(block):
-        if packed and _place(ids, doc) is not None:
-            positions = found.setdefault(doc, [])
+        if _place(ids, doc) is not None:
             at = position = 0
             while at < len(packed):
                 distance, at = _number(packed, at)
                 position += distance
-                positions.append(position)
-            positions.sort()
+                found.append(doc << 32 | min(position, 0xFFFFFFFF))
+
+
+def merge_positions(one: array[int], other: array[int]) -> array[int]:
+    return array("Q", sorted(one + other))
+
+
+def _lists_of(doc: int, parts: list[array[int]]) -> list[list[int]]:
+    runs = (part[bisect_left(part, doc << 32) : bisect_left(part, (doc + 1) << 32)] for part in parts)
+    return [run.tolist() for run in runs if run]
 
 
 def copy_live(block: bytearray, dead: array[int], target: bytearray) -> int:
@@ -214,11 +222,11 @@ def _in_any_order(lists: list[list[int]], slop: int) -> bool:
             return False
 
 
-def near(ids: array[int], parts: list[dict[int, list[int]]], slop: int, in_order: bool) -> array[int]:
+def near(ids: array[int], parts: list[array[int]], slop: int, in_order: bool) -> array[int]:
     """The documents in which at most ``slop`` other words lie between the parts that have positions there."""
     found = array("I")
     for doc in ids:
-        lists = [part[doc] for part in parts if doc in part]
+        lists = _lists_of(doc, parts)
         if len(lists) < 2 or (_in_order if in_order else _in_any_order)(lists, slop):
             found.append(doc)
     return found
@@ -236,11 +244,9 @@ def _gap(one: list[int], other: list[int]) -> int:
     return least
 
 
-def spreads(ids: array[int], parts: list[dict[int, list[int]]]) -> list[int]:
+def spreads(ids: array[int], parts: list[array[int]]) -> list[int]:
     """For each document the root of the sum of the squared smallest distances between neighboring parts."""
-    return [
-        isqrt(sum(_gap(*pair) ** 2 for pair in pairwise(part[doc] for part in parts if doc in part))) for doc in ids
-    ]
+    return [isqrt(sum(_gap(*pair) ** 2 for pair in pairwise(_lists_of(doc, parts)))) for doc in ids]
 
 
 def within_distance(one: str, other: str, most: int) -> bool:

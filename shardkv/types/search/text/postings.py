@@ -190,17 +190,19 @@ class TextIndex:
         """The live documents among ``postings``."""
         return BitMap((yield from self.postings(term, fields)).ids) & self._live
 
-    def positions(self, term: bytes, ids: array[int], found: dict[int, list[int]]) -> None:
-        """Merge the positions of a term in these documents into ``found``. Blocks without them are skipped."""
+    def positions(self, term: bytes, ids: array[int]) -> array[int]:
+        """The occurrences of a term in these documents. Blocks without them are skipped."""
         sealed = self._sealed.get(term, [])
+        found = array("Q")
         at = number = 0
         while at < len(ids) and term in self._tails:
             number = bisect_left(sealed, ids[at], number, key=last_id)
             if number == len(sealed):
                 loops.read_positions(self._tails[term], ids, found)
-                return
+                break
             loops.read_positions(sealed[number], ids, found)
             at = bisect_left(ids, last_id(sealed[number]) + 1, at)
+        return found
 
     def similar(self, word: bytes, distance: int) -> Steps[list[bytes]]:
         """The words within a Levenshtein distance. Some may belong to removed documents only."""
