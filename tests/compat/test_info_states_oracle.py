@@ -250,7 +250,7 @@ def told(make: Make) -> tuple[dict[str, str], list[str], dict[str, str]]:
         }
         keyspace = {name: re.sub("avg_ttl=.*", "", shown) for name, shown in fields["Keyspace"].items()}
         counts = [
-            f"{name}:{re.sub('usec=[0-9]+,usec_per_call=[0-9.]+,', '', shown)}"
+            f"{name}:{re.sub('usec=[0-9]+,usec_per_call=[0-9.]+,|,slowlog_count=.*', '', shown)}"
             for name, shown in fields["Commandstats"].items()
         ]
         return same | keyspace, sorted(counts), fields["Errorstats"]

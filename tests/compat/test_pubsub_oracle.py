@@ -199,7 +199,7 @@ SUBSCRIBER_MODE = """
     a CLIENT ID
     a MULTI
     a SET k
-    a nothing
+    a nothing here
     b SSUBSCRIBE x
     b GET k
     b RESET
@@ -341,7 +341,7 @@ OPTING = """
     a EXEC
     w MSET k 6 l 7
     a CLIENT CACHING YES
-    a nothing
+    a nothing here
     a GET k
     w SET k 8
     a CLIENT TRACKING ON

@@ -128,9 +128,9 @@ def test_counters_of_commands_and_errors_are_right(start_node: Start) -> None:
             client(*line.split())
         commands = client.raw("INFO", "commandstats").decode()
         assert re.search(
-            r"cmdstat_get:calls=2,usec=\d+,usec_per_call=[\d.]+,rejected_calls=1,failed_calls=0\r", commands
+            r"cmdstat_get:calls=2,usec=\d+,usec_per_call=[\d.]+,rejected_calls=1,failed_calls=0\b", commands
         )
-        assert re.search(r"cmdstat_incr:calls=1,.*rejected_calls=0,failed_calls=1\r", commands)
+        assert re.search(r"cmdstat_incr:calls=1,.*rejected_calls=0,failed_calls=1\b", commands)
         errors = client.raw("INFO", "errorstats").decode()
         assert "errorstat_ERR:count=3\r" in errors
         assert "errorstat_WRONGTYPE:count=1\r" in errors
