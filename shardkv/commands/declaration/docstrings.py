@@ -7,11 +7,12 @@ import linecache
 import sys
 from collections.abc import Callable
 from functools import lru_cache
+from inspect import unwrap
 
 
 def docstring_of(function: Callable[..., object]) -> str:
     """A function's docstring, from its source file if Python has dropped it; empty if it has none."""
-    code = getattr(function, "__code__", None)
+    code = getattr(unwrap(function), "__code__", None)
     if function.__doc__ or sys.flags.optimize < 2 or code is None:
         return function.__doc__ or ""
     return _docstrings_in(code.co_filename).get(code.co_firstlineno, "")
