@@ -254,9 +254,13 @@ _GROUPS: Final = {
 }
 
 
+def _text(title: str, fields: Iterable[tuple[str, object]]) -> str:
+    return f"# {title}\r\n" + "".join(f"{name}:{shown}\r\n" for name, shown in fields)
+
+
 def render(engine: Engine, sections: Iterable[str]) -> str:
     """The text of INFO. ``sections``: names in lower case, or ``default`` (which is meant by none), ``all``,
-    ``everything``. Unknown ones are passed over.
+    ``everything``, or a module's name. Unknown ones are passed over.
     """
     wanted: dict[str, None] = {}
     for name in list(sections) or ["default"]:
@@ -265,6 +269,9 @@ def render(engine: Engine, sections: Iterable[str]) -> str:
     texts = []
     for title, section in SECTIONS.items():
         if title.lower() in wanted and (section is not _hotkeys or engine.observer.hot_keys.latest is not None):
-            lines = [f"{name}:{shown}\r\n" for name, shown in section(engine, facts)]
-            texts.append(f"# {title}\r\n{''.join(lines)}")
+            texts.append(_text(title, section(engine, facts)))
+    for name, module in engine.modules.tables.modules.items():
+        if name.lower() in wanted:
+            fields = [field for kind in module.services for field in engine.services.get(kind, name).info().items()]
+            texts += [_text(name, fields)] if fields else []
     return "\r\n".join(texts)

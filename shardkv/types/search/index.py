@@ -6,6 +6,7 @@ from array import array
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
 from pyroaring import BitMap
@@ -25,7 +26,6 @@ from .schema import Field, Schema
 from .shapes.index import ShapeIndex
 from .text.languages import language_named
 from .text.postings import TextIndex
-from .text.words import fold
 from .vectors.index import VectorIndex
 
 if TYPE_CHECKING:
@@ -42,8 +42,15 @@ _FIELD_INDEXES: Final[dict[str, Callable[[Field, bool], FieldIndex]]] = {
 #: Removed documents are swept when they exceed this number plus a quarter of the live ones.
 _SWEEP_THRESHOLD: Final = 100
 _SLICE: Final = 512
+_SHARED_BYTES: Final = 64
 BYTES_PER_DOCUMENT: Final = 170
 _BYTES_PER_VALUE: Final = 72
+
+
+@lru_cache(maxsize=4096)
+def _shared(tag: bytes) -> bytes:
+    """One object for equal tags, which saves memory and makes grouping by them cheaper."""
+    return tag
 
 
 def _size(value: bytes | float | None) -> int:
@@ -210,10 +217,7 @@ class Index:
             if field.index_missing and not values:
                 self.missing[field.name].add(doc)
             if field.sortable and values:
-                value = source.sort_value(field)
-                self._keep(
-                    self.columns[field.name], doc, fold(value) if isinstance(value, bytes) and not field.unf else value
-                )
+                self._keep(self.columns[field.name], doc, self._sortable(field, source))
             if prepared is None or field.noindex:
                 continue
             if field.kind == "TEXT":
@@ -223,6 +227,14 @@ class Index:
         if texts:
             self.text.add(doc, texts, self.language_of(source), self.keyspace.options(SearchOptions))
         self._add_score_and_payload(doc, source)
+
+    def _sortable(self, field: Field, source: Source) -> bytes | float | None:
+        value = source.sort_value(field)
+        if not isinstance(value, bytes):
+            return value
+        if not field.unf:
+            value = value.decode("utf-8", "surrogateescape").casefold().encode("utf-8", "surrogateescape")
+        return _shared(value) if field.kind == "TAG" and len(value) <= _SHARED_BYTES else value
 
     def _add_score_and_payload(self, doc: int, source: Source) -> None:
         score = _special(source, self.schema.score_field)

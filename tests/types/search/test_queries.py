@@ -46,6 +46,16 @@ def test_case_is_folded_in_all_of_unicode(client: EngineClient) -> None:
     assert keys(client, "école @tags:{ПРИВЕТ} ÉC*") == ["d1"]
 
 
+def test_negated_words_are_stemmed_too(client: EngineClient) -> None:
+    assert keys(client, "-écoles") == ["d2"]
+
+
+def test_aliases_are_listed_and_info_has_a_search_section(client: EngineClient) -> None:
+    client("FT.ALIASADD", "other", "i")
+    assert client("FT.ALIASLIST", "i") == ["other"]
+    assert "# search\r\nsearch_number_of_indexes:1\r\n" in client("INFO", "search")
+
+
 def test_a_parameter_is_never_read_as_syntax(client: EngineClient) -> None:
     assert keys(client, "@tags:{$p}", "PARAMS", 2, "p", "a} | {b") == ["d2"]
     for value in ("*", "re*", "x|red", "-x", "$p", ")", "@n:[1 2]"):

@@ -35,6 +35,11 @@ KNOWN = (
     Difference("newer hash commands", request="HGETDEL|HSETEX"),
     Difference("a missing dictionary is empty", request="FT.DICTDUMP"),
     Difference("BM25STD applies the weight of a word", "scores: each", r".*\$weight:3} SCORER BM25STD"),
+    Difference(
+        "words are stemmed under every operator",
+        request=r"FT.EXPLAIN .*([-~]\(?a1|-the cat|KNN)|FT.SEARCH books hello ~kings",
+        accept=lambda _, have: not str(have).startswith("-"),
+    ),
     Difference("intersections are flat", "query: how", r"FT.EXPLAIN books a1\*"),
     # Faults of Redis Stack
     Difference("the total is always exact", request=".*(DIALECT 4|WITHOUTCOUNT)", accept=_same_rows),

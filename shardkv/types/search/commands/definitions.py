@@ -5,6 +5,7 @@ Replicas and the AOF get the forms that end in IFNX or IFX, which succeed if the
 
 from __future__ import annotations
 
+from functools import wraps
 from typing import Final
 
 from shardkv.commands.declaration.grammar import block, double, flag, integer, maybe, one_of, value
@@ -14,7 +15,7 @@ from shardkv.resp.replies import Reply, SetReply
 from ..arguments import Arguments, Steps, shown, simple
 from ..declaration import GROWS, READS, WRITES, command
 from ..service import UNKNOWN_INDEX, Indexes, check_rights, open_index
-from .cluster import on_all_nodes
+from .cluster import Body, on_all_nodes
 
 _INDEX: Final = value("index")
 _ALIAS: Final = value("alias")
@@ -50,6 +51,16 @@ def _is_lenient(ctx: Context) -> bool:
     return ctx.command.name.lower().endswith(("ifnx", "ifx"))
 
 
+def _after_pending_writes(body: Body) -> Body:
+    """Index earlier writes with the old schema first, so that SKIPINITIALSCAN does not depend on timing."""
+
+    def steps(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+        yield from open_index(ctx, words[1], UNKNOWN_INDEX).backlog.catch_up(scan=False)
+        return body(ctx, words)
+
+    return wraps(body)(lambda ctx, words: ctx.run_steps(steps(ctx, words)))
+
+
 def _done(ctx: Context, *words: bytes) -> Reply:
     ctx.propagate()
     ctx.replicate(*words)
@@ -79,6 +90,7 @@ def create(ctx: Context, words: list[bytes]) -> Reply:
 @command("FT._ALTERIFNX", WRITES, *_ALTER, arity=-5, internal=True)
 @command("FT.ALTER", WRITES, *_ALTER, arity=-5, complexity="O(N) in the background, for N keys")
 @on_all_nodes
+@_after_pending_writes
 def alter(ctx: Context, words: list[bytes]) -> Reply:
     """Adds fields to an index."""
     from ..schema_parser import parse_fields
@@ -147,7 +159,7 @@ def list_indexes(ctx: Context, words: list[bytes]) -> Reply:
 
 
 def _aliases_for(ctx: Context, name: bytes) -> dict[bytes, bytes]:
-    """The table of aliases, if the client may add one for this index."""
+    """The table of aliases, if the client may use this index."""
     indexes = ctx.service(Indexes)
     if name not in indexes.indexes:
         raise ReplyError("Unknown index name (or name is an alias itself)")
@@ -194,8 +206,15 @@ def delete_alias(ctx: Context, words: list[bytes]) -> Reply:
     return _done(ctx, b"FT._ALIASDELIFX", words[1])
 
 
+@command("FT.ALIASLIST", READS, _INDEX, since="8.10.0", complexity="O(N)")
+def list_aliases(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns the aliases of an index."""
+    return SetReply([alias for alias, name in _aliases_for(ctx, words[1]).items() if name == words[1]])
+
+
 @command("FT.SYNUPDATE", GROWS, _INDEX, value("group"), _SKIP, value("term", many=True), since="1.2.0")
 @on_all_nodes
+@_after_pending_writes
 def update_synonyms(ctx: Context, words: list[bytes]) -> Reply:
     """Adds terms to a synonym group. Without SKIPINITIALSCAN the existing keys are indexed again."""
     from ..text.words import fold

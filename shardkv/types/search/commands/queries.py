@@ -71,6 +71,7 @@ def _plan(ctx: Context, words: list[bytes]) -> list[bytes]:
 
     index = open_index(ctx, words[1])
     request = SearchRequest(index, words, ctx.options(SearchOptions), ctx.resp3)
+    index.dialects.add(request.options.dialect)
     return [*explain(Expander(index.text.analyzer, request.options).expand(request.root), index.schema), b""]
 
 

@@ -58,11 +58,10 @@ def tags(tokens: Tokens, field: bytes) -> Node:
 def _tag(tokens: Tokens) -> Node:
     if tokens.next.kind in PATTERNS:
         return pattern(tokens)
-    if tokens.next.kind == "QUOTED":
-        return nodes.Term(tokens.value())
-    words: list[Node] = [nodes.Term(tokens.value(*WORDS))]
-    while tokens.next.kind in (*WORDS, "PARAM"):
-        words.append(nodes.Term(tokens.value(*WORDS)))
+    words: list[Node] = []
+    while not words or tokens.next.kind in (*WORDS, "QUOTED", "PARAM"):
+        quoted = tokens.next.kind == "QUOTED"
+        words.append(nodes.Term(tokens.value(*WORDS, "QUOTED"), verbatim=quoted))
     return words[0] if len(words) == 1 else nodes.Intersection(children=words)
 
 

@@ -146,7 +146,7 @@ class Evaluator:
         return allowed & node.fields
 
     def _word(self, node: nodes.Term) -> Steps[Hits]:
-        if not node.text and node.fields is not None:
+        if not node.text and node.verbatim and node.fields is not None:
             fields = self._index.schema.text_fields(node.fields)
             if fields and not any(field.index_empty for field in fields):
                 raise ReplyError(_NEEDS_INDEXEMPTY)
@@ -248,7 +248,7 @@ class Evaluator:
                 children.append((yield from self._pattern(pattern, values.tags, partial(self._tag, values))))
                 continue
             tag = b" ".join(word.text for word in child.walk() if isinstance(word, nodes.Term))
-            if not tag and not values.field.index_empty:
+            if not tag and isinstance(child, nodes.Term) and child.verbatim and not values.field.index_empty:
                 raise ReplyError(_NEEDS_INDEXEMPTY)
             children.append((yield from self._tag(values, values.normalize(tag))))
         return (yield from _either(children, b"TAG"))

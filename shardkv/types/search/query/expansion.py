@@ -10,29 +10,28 @@ from shardkv.errors import ReplyError
 from ..text.analysis import SOUND, STEM, SYNONYM, Analyzer
 from ..text.phonetics import metaphone
 from ..text.words import MAX_WORD_BYTES, split
-from .nodes import Intersection, Node, Phrase, Tags, Term, Union
+from .nodes import Node, Phrase, Tags, Term, Union
 
 if TYPE_CHECKING:
     from .options import QueryOptions
 
 
 class Expander:
-    """Expands trees without changing them. As in Redis it only descends through unions and intersections."""
+    """Expands trees without changing them."""
 
     def __init__(self, analyzer: Analyzer, options: QueryOptions) -> None:
         self._analyzer = analyzer
         self._options = options
         self._language = options.language or analyzer.schema.language
 
-    def expand(self, node: Node, verbatim: bool = False) -> Node:
+    def expand(self, node: Node) -> Node:
         """The tree that is evaluated for ``node``."""
         if isinstance(node, Term):
-            return self._word(node, verbatim or node.verbatim or self._options.verbatim)
+            return self._word(node, node.verbatim or self._options.verbatim)
         if isinstance(node, Tags) or not node.children:
             return node
-        verbatim = verbatim or not isinstance(node, Union | Intersection)
         node = copy(node)
-        node.children = [self.expand(child, verbatim) for child in node.children]
+        node.children = [self.expand(child) for child in node.children]
         if isinstance(node, Phrase):
             node.children = [word for child in node.children for word in child.children or [child]]
         return node

@@ -63,7 +63,7 @@ class Term(Node):
     """A word or a tag."""
 
     text: bytes
-    verbatim: bool = False
+    verbatim: bool = False  #: it stood in quotes
     expanded: bool = False  #: a stem, synonym group or sound of a word of the query
 
 

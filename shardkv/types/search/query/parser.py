@@ -138,7 +138,7 @@ class _Parser(ABC):
         distance = 0
         while distance < _MAX_FUZZINESS and self.tokens.accept("%"):
             distance += 1
-        text = fold(self.tokens.value(*WORDS))
+        text = fold(self.tokens.value(*WORDS, "QUOTED"))
         for _ in range(distance):
             self.tokens.take("%")
         return nodes.Pattern("FUZZY", text, distance)
@@ -149,7 +149,7 @@ class _Parser(ABC):
         if kind == "QUOTED":
             words = split(text) or [fold(text)]
             if text.startswith(b"$") and text[1:].replace(b"_", b"a").isalnum():
-                words = [fold(tokens.parameter(text[1:]))]
+                words = [fold(text)]
         else:
             words = []
             while not words or not tokens.accept('"'):

@@ -68,6 +68,8 @@ class SearchRequest:
                     raise ReplyError("Multiple SORTBY steps are not allowed")
                 self.sort_by = args.required("Bad SORTBY arguments")
                 self.descending = not args.accept(b"ASC") and args.accept(b"DESC")
+                if args.peek() == b"MAX":
+                    raise ReplyError("SORTBY MAX is not supported by FT.SEARCH")
             case b"RETURN":
                 self._take_return(Arguments(args.counted("RETURN")))
             case b"FILTER":
