@@ -88,6 +88,11 @@ class Link:
         return not self._awaited
 
     @property
+    def awaits_only_reads(self) -> bool:
+        """Whether replies are outstanding, all to requests that can be sent again on another connection."""
+        return not self.idle and all(sent.errand.repeatable and not sent.errand.private for sent in self._awaited)
+
+    @property
     def backlog(self) -> int:
         """Bytes that the other side has not taken yet."""
         return len(self._unsent)

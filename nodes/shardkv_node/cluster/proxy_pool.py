@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 import trio
 
+from shardkv.cluster.nodes import PFAIL
+
 from ..process.periodic import poll
 from .proxy_links import Link, Tongue
 
@@ -119,7 +121,9 @@ class Pool:
             gone = node is None or node.failing or (node.ip, node.port) != (link.node.ip, link.node.port)
             if not link.idle:
                 link.used = now
-            if gone or (link.used < now - IDLE_SECONDS_MAX and not stay):
+            # Without a majority a frozen node is never marked FAIL, and reads would wait for it without a time limit.
+            silent = node is not None and node.flags & PFAIL and link.awaits_only_reads
+            if gone or silent or (link.used < now - IDLE_SECONDS_MAX and not stay):
                 link.close()
             if link.closed:
                 links.pop(key, None)

@@ -28,7 +28,7 @@ QUERIES = (
 
 
 def connect(node: shardkv.Server, resp3: bool = False) -> Client:
-    return Client("127.0.0.1", node.port, resp3)
+    return Client("127.0.0.1", node.port, resp3, timeout=60)
 
 
 def add_rule(client: Client, tag: str) -> None:
@@ -153,7 +153,8 @@ def test_the_compaction_policy_stays_within_the_slot(cluster: shardkv.Cluster) -
         assert client("TS.QUERYINDEX", "aggregation=MAX") == [b"{cpu}:0_MAX_1000", b"{cpu}_MAX_1000"]
 
 
-def test_a_shard_that_is_down_makes_the_query_fail() -> None:
+@pytest.mark.parametrize("fault", ["pause", pytest.param("kill", marks=pytest.mark.long)])
+def test_a_shard_that_is_down_makes_the_query_fail(fault: str) -> None:
     with shardkv.Cluster(shards=2, replicas=0) as cluster, connect(cluster.nodes[0]) as client:
-        cluster.kill(cluster.nodes[1])
+        getattr(cluster, fault)(cluster.nodes[1])
         assert client.raw("TS.QUERYINDEX", "a=b").startswith(b"-CLUSTERDOWN")
