@@ -150,8 +150,10 @@ def _ends_in_star(pattern: bytes) -> bool:
 def check_rights(ctx: Context, schema: Schema, *, write: bool = False) -> None:
     """Refuse a user who may not read, or write, every key that the index can contain."""
     user, scope, need = ctx.session.user, ctx.session.key_scope, READ | WRITE if write else READ
-    for selectors in filter(None, (user and not user.unrestricted and user.selectors, scope and [scope])):
-        if not all(any(_covers(each, prefix, need) for each in selectors) for prefix in schema.prefixes):
+    if scope is None and (user is None or user.unrestricted):
+        return
+    for selectors in ([] if user is None else user.selectors, [] if scope is None else [scope]):
+        if selectors and not all(any(_covers(each, prefix, need) for each in selectors) for prefix in schema.prefixes):
             raise ReplyError("NOPERM User does not have the required permissions to query the index")
 
 

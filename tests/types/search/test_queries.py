@@ -70,7 +70,7 @@ def test_queries_past_the_limits_are_refused(client: EngineClient, dialect: int)
         with pytest.raises(ReplyError, match=f"at offset .* nested {MAX_DEPTH} levels"):
             keys(client, query, "DIALECT", dialect)
     with pytest.raises(ReplyError, match=f"limited to {MAX_TOKENS} tokens"):
-        keys(client, "x|" * MAX_TOKENS, "DIALECT", dialect)
+        keys(client, '"' + "x " * MAX_TOKENS + '"', "DIALECT", dialect)
 
 
 def test_expansions_are_cut_with_a_warning_and_refused_in_bulk(client: EngineClient) -> None:

@@ -23,6 +23,7 @@ from .options import MAX_SLOP, QueryOptions
 if TYPE_CHECKING:
     from ..fields.tags import TagIndex
     from ..index import Index
+    from ..text.postings import Postings
     from ..text.vocabulary import Vocabulary
 
 #: All patterns of a query together may expand to this many times ``search-max-prefix-expansions`` terms.
@@ -67,6 +68,7 @@ class Evaluator:
         self._live = index.live.copy()
         self._live_count = len(self._live)
         self._expansions_left = FULL_EXPANSIONS * options.settings.search_max_prefix_expansions
+        self._decoded: dict[tuple[bytes, frozenset[bytes] | None], Postings] = {}  #: a repeated word is read once
         self.distances: dict[bytes, dict[int, float]] = {}
 
     def run(self, root: Node) -> Steps[tuple[Hits, BitMap]]:
@@ -131,7 +133,10 @@ class Evaluator:
         if slop >= 0 or in_order:
             candidates, hits.ids = hits.ids, BitMap()
             for batch in batches(candidates, hits.batch_size(POSITIONS_COST)):
-                parts = [child.positions(self._index.text, batch) for child in children]
+                parts = []
+                for child in children:
+                    parts.append(child.positions(self._index.text, batch))
+                    yield
                 hits.ids.update(loops.near(batch, parts, slop if slop >= 0 else MAX_SLOP, in_order))
                 yield
         hits.ordered = in_order
@@ -155,7 +160,9 @@ class Evaluator:
     def _term(self, fields: frozenset[bytes] | None, term: bytes) -> Steps[Hits]:
         if term not in self._index.text:
             return nothing()
-        postings = yield from self._index.text.postings(term, fields)
+        postings = self._decoded.get((term, fields))
+        if postings is None:
+            postings = self._decoded[term, fields] = yield from self._index.text.postings(term, fields)
         ids = BitMap(postings.ids, optimize=False)
         if self._index.last_id > self._live_count:  # else none was ever removed, nor added since
             ids &= self._live

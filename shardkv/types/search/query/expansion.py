@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from copy import copy
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from shardkv.errors import ReplyError
 
@@ -14,6 +14,10 @@ from .nodes import Node, Phrase, Tags, Term, Union
 
 if TYPE_CHECKING:
     from .options import QueryOptions
+
+
+#: Chinese has no blanks, so a word of a query may be a whole sentence.
+_CHINESE_BYTES: Final = 3 * MAX_WORD_BYTES
 
 
 class Expander:
@@ -38,7 +42,11 @@ class Expander:
 
     def _word(self, term: Term, verbatim: bool) -> Node:
         fields = term.fields
-        if self._language == "chinese" and not term.text.isascii() and (parts := split(term.text, "chinese")):
+        if (
+            self._language == "chinese"
+            and not term.text.isascii()
+            and (parts := split(term.text[:_CHINESE_BYTES], "chinese"))
+        ):
             return Phrase(children=[Term(part, fields=fields) for part in parts], fields=fields, weight=term.weight)
         variants = [] if verbatim or not term.text else self._variants(term, term.text[:MAX_WORD_BYTES])
         if not variants:

@@ -11,6 +11,7 @@ from shardkv.errors import ReplyError
 from ..arguments import shown
 
 MAX_TOKENS: Final = 100_000
+MAX_BYTES: Final = 4 << 20
 
 _ESCAPE: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
 _LETTER: Final = rb"(?:[\w\x80-\xff]|\\[!-/:-@\[-`{-~\s])"
@@ -72,6 +73,8 @@ class Tokens:
     """A position in the tokens of a query, and its parameters. The last token is END."""
 
     def __init__(self, query: bytes, dialect: int, params: dict[bytes, bytes]) -> None:
+        if len(query) > MAX_BYTES:
+            raise ReplyError(f"Syntax error at offset {MAX_BYTES}: a query is limited to {MAX_BYTES} bytes")
         self.modern = dialect > 1
         self._params = params
         self._matches = _pattern(self.modern).finditer(query)
@@ -83,14 +86,18 @@ class Tokens:
         match = next(self._matches, None)
         if match is None:
             return Token("END", previous.text, previous.offset)
-        self._count += 1
-        if self._count > MAX_TOKENS:
-            raise ReplyError(f"Syntax error at offset {match.start()}: a query is limited to {MAX_TOKENS} tokens")
+        self.count(1, match.start())
         kind, text = match.lastgroup or "", match[0]
         if kind == "SIGN":
             return Token(text.decode(), previous.text, match.start())
         start, end = _MARGINS.get(kind, (0, 0))
         return Token(kind, text[start : len(text) - end], match.start())
+
+    def count(self, tokens: int, offset: int) -> None:
+        """Count tokens against the limit."""
+        self._count += tokens
+        if self._count > MAX_TOKENS:
+            raise ReplyError(f"Syntax error at offset {offset}: a query is limited to {MAX_TOKENS} tokens")
 
     def take(self, *kinds: str) -> Token:
         """Consume a token, which must be of one of these kinds, if any are given."""

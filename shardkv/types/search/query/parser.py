@@ -145,9 +145,10 @@ class _Parser(ABC):
 
     def _phrase(self) -> Node:
         tokens = self.tokens
-        kind, text, _ = tokens.take()
+        kind, text, offset = tokens.take()
         if kind == "QUOTED":
             words = split(text) or [fold(text)]
+            tokens.count(len(words), offset)
             if text.startswith(b"$") and text[1:].replace(b"_", b"a").isalnum():
                 words = [fold(text)]
         else:

@@ -121,10 +121,11 @@ def _lines(explanation: Any) -> Reply:
 
 
 def _encoded(fields: dict[bytes, Any], resp3: bool) -> Reply:
-    """A map of strings is encoded by hiredis, which takes a quarter of the time."""
+    """A map of strings is encoded by hiredis, which is faster than our encoder."""
     if not fields or None in fields.values():
         return fields
-    flat = pack_command(tuple(chain.from_iterable(fields.items())))
+    words: Any = tuple(chain.from_iterable(fields.items()))
+    flat = pack_command(words)
     return Encoded(b"%%%d%b" % (len(fields), flat[flat.index(b"\r") :]) if resp3 else flat)
 
 
