@@ -97,6 +97,8 @@ class VectorSpec:
             if self["COMPRESSION"] != COMPRESSIONS[0]:
                 names.append("TRAINING_THRESHOLD")
             found |= {name.lower(): self[name] for name in names}
+            if self["COMPRESSION"].startswith("LeanVec"):
+                found["reduced_dim"] = self["REDUCE"] or self["DIM"] // 2
         return {name: Simple(value) if isinstance(value, str) else value for name, value in found.items()}
 
 
