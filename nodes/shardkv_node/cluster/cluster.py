@@ -509,6 +509,7 @@ class ClusterNode:
         return self._jobs.cancel()
 
     def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
+        """Start to receive slots by an atomic migration."""
         self._jobs.begin_import(session, self._imports.admit(name, slots), source, slots)
         self._search.view_changed(self.view, importing=True)
 
