@@ -123,7 +123,8 @@ class Keyspace:
 
     @property
     def memory_is_short(self) -> bool:
-        """Whether ``maxmemory`` is reached and nothing can be evicted."""
+        """Whether ``maxmemory`` is reached and nothing can be evicted. A job that needs memory should then end, and be
+        started again from ``Service.tick``."""
         return not self._host.memory.has_room(0)
 
     def options(self, table: type[T]) -> T:

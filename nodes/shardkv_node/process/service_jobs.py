@@ -15,8 +15,6 @@ from . import clock
 
 #: One slice of background work; clients are served between two.
 SLICE_SECONDS: Final = 0.003
-#: The pause between slices while jobs wait for memory.
-STARVED_SECONDS: Final = 0.1
 
 
 class ServiceJobs:
@@ -36,11 +34,10 @@ class ServiceJobs:
         while True:
             self._work = trio.Event()
             more = self._slice()
-            starved = not engine.memory.has_room(0)
             reactor.flush_woken()
-            reactor.hurry("services", more and not starved)
+            reactor.hurry("services", more)
             if more:
-                await trio.sleep(STARVED_SECONDS if starved else 0)
+                await trio.lowlevel.checkpoint()
             else:
                 with trio.move_on_after(TICK_MS / 1000 if engine.services else inf):
                     await self._work.wait()

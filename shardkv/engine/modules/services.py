@@ -116,7 +116,7 @@ class Services:
             self._each(_advance_job)
             if not self.feed and not any(service.keyspace.jobs for service in self._running.values()):
                 break
-            if spent() or not (self.feed or host.memory.has_room(0)):  # jobs may be waiting for memory
+            if spent():
                 return True
         return False
 

@@ -132,6 +132,10 @@ class Index:
         documents = BYTES_PER_DOCUMENT * (len(self.keys) + len(self.retired)) + self.value_bytes
         return documents + self.text.memory() + sum(each.memory() for each in self.fields.values())
 
+    def live_memory(self) -> int:
+        """The share of the live documents. Eviction must see its effect at once, or it would go on to the last key."""
+        return self.memory() * min(len(self.keys), self.keyspace.size(0)) // max(1, len(self.keys) + len(self.retired))
+
     # ---- reading
 
     def source(self, key: bytes) -> Source | None:

@@ -120,14 +120,14 @@ class Indexes(Service, name="ft_index0", version=23):
         yield from ([b"FT.ALIASUPDATE", alias, name] for alias, name in self.aliases.items())
 
     def memory(self) -> int:
-        return sum(index.memory() for index in self.indexes.values())
+        return sum(index.live_memory() for index in self.indexes.values())
 
     def info(self) -> dict[str, object]:
         indexes = self.indexes.values()
         return {
             "search_number_of_indexes": len(indexes),
             "search_number_of_active_indexes_indexing": sum(index.backlog.scanning for index in indexes),
-            "search_used_memory_indexes": self.memory(),
+            "search_used_memory_indexes": sum(index.memory() for index in indexes),
             "search_total_indexing_time": round(sum(index.backlog.seconds for index in indexes) * 1000, 3),
             **{f"search_dialect_{n}": int(any(n in index.dialects for index in indexes)) for n in range(1, 5)},
             "search_errors_indexing_failures": sum(index.failures[None].count for index in indexes),

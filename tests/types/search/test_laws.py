@@ -106,7 +106,7 @@ def test_an_emptied_index_gives_all_its_memory_back() -> None:
         client(*corpus.hset(f"d{number % 50}", corpus.document(rng)))
         assert client.engine.services.get(Indexes).memory() > 0
     client("DEL", *client("KEYS", "*"))
-    assert client.engine.services.get(Indexes).memory() == 0
+    assert client.engine.services.get(Indexes).indexes[b"i"].memory() == 0
 
 
 def test_search_keeps_the_laws_of_modules() -> None:

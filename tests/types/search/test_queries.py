@@ -167,3 +167,9 @@ def test_mutated_queries_get_results_or_a_plain_error(client: EngineClient, coun
         reply = client.raw(name, "i", bytes(query), *options.split(), "PARAMS", 2, "p", value)
         assert not reply.startswith(b"-ERR"), (query, options, value)  # as an exception in a command is reported
         assert not reply.startswith(b"-Syntax") or b"at offset" in reply
+
+
+def test_deleted_documents_stop_counting_against_maxmemory_before_they_are_swept(client: EngineClient) -> None:
+    before = client.engine.services.get(service.Indexes).memory()
+    client("DEL", "d1")
+    assert client.engine.services.get(service.Indexes).memory() == before // 2
