@@ -40,7 +40,7 @@ def is_sharded(engine: Engine) -> bool:
 class SteppedCommand:
     """One call of such a command."""
 
-    __slots__ = ("_blocked", "_engine", "_may_wait", "_received", "_session", "_silent", "_steps")
+    __slots__ = ("_engine", "_may_wait", "_received", "_session", "_silent", "_steps")
 
     def __init__(self, engine: Engine, steps: Steps) -> None:
         ctx = engine.context
@@ -50,7 +50,12 @@ class SteppedCommand:
         self._may_wait = not (ctx.inside or ctx.obeying or session.is_primary or engine.replies_at_once)
         self._silent = bool(session.reply_skip)
         self._received: list[Any] | ReplyError | None = None  #: the result of the last yield
-        self._blocked: Blocked | None = None
+
+    @property
+    def _blocked(self) -> Blocked | None:
+        """Its wait. A stored reference would make a cycle, which keeps the request's arguments in memory."""
+        blocked = self._session.blocked
+        return blocked if blocked is not None and blocked.attempt == self._resume else None
 
     def advance(self, ctx: Context) -> Any:
         """Run one slice. Returns the reply, or NO_REPLY if the client has to wait."""
@@ -74,10 +79,10 @@ class SteppedCommand:
         if self._blocked is not None:
             self._blocked.again = again
             return
-        self._blocked = Blocked(
+        blocked = Blocked(
             (), None, self._resume, ReplyError(_UNBLOCKED), ctx.db, ctx.command, ctx.words, ctx.now, again=again
         )
-        self._engine.waiting.add(self._session, self._blocked)
+        self._engine.waiting.add(self._session, blocked)
 
     def _resume(self, ctx: Context) -> Any:
         """The blocked client's attempt: the reply, or None to go on waiting."""
@@ -131,6 +136,6 @@ class SteppedCommand:
 
     def _answered(self, result: bytes | None) -> None:
         blocked = self._blocked
-        if blocked is not None and self._session.blocked is blocked:
+        if blocked is not None:
             self._received = replies_of(result)
             self._engine.waiting.retry(self._session, blocked)

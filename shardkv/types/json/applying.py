@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 from types import GeneratorType
 from typing import Final, TypeAlias
@@ -15,7 +16,8 @@ from .editing import replaced
 from .nodes import MAX_DEPTH, MAX_SIZE, MAX_VALUE_DEPTH, Location, Node, Steps, T, finish, size_of
 from .paths import Path
 from .replies import Elements
-from .results import Results
+from .results import SKIPPED, Results
+from .selectors import Match, Matches
 
 #: How often a long write starts again after another client changed its document, before it stops pausing.
 _ATTEMPTS: Final = 3
@@ -78,30 +80,67 @@ def store(ctx: Context, key: bytes, root: Node, event: str, *, whole: bool = Fal
     ctx.touch(key, event)
 
 
+class _Changes:
+    """One attempt at changing the matches in a document."""
+
+    __slots__ = ("_change", "_kinds", "changed", "root")
+
+    def __init__(self, root: Node, kinds: bytes, change: Change) -> None:
+        self.root = root
+        self.changed = False
+        self._kinds = kinds
+        self._change = change
+
+    def in_order(self, matches: Matches, results: Results) -> Steps[None]:
+        for match in matches:
+            if match is None:
+                yield
+            else:
+                results.note((yield from self._apply(*match)))
+
+    def deepest_first(self, matches: Matches, results: Results) -> Steps[None]:
+        """For arrays within arrays: a change of the outer one would move the inner ones."""
+        replies: list[Reply] = []
+        levels: dict[int, deque[tuple[int, Match]]] = defaultdict(deque)
+        for match in matches:
+            if match is None:
+                yield
+            else:
+                levels[len(match[0])].append((len(replies), match))
+                replies.append(SKIPPED)
+        for depth in sorted(levels, reverse=True):
+            while levels[depth]:
+                number, match = levels[depth].popleft()
+                replies[number] = yield from self._apply(*match)
+                yield
+        for reply in replies:
+            results.note(reply)
+            yield
+
+    def _apply(self, location: Location, found: Node) -> Steps[Reply]:
+        node = find(self.root, location) if self.changed and found[0] in self._kinds else found
+        if node is None or node[0] not in self._kinds:
+            return SKIPPED
+        new, reply = self._change(location, node)
+        if new is not None:
+            self.root, self.changed = checked(replaced(self.root, location, new)), True
+        return (yield from reply) if isinstance(reply, GeneratorType) else reply
+
+
 def update(
     ctx: Context, key: bytes, path: Path, kinds: bytes, change: Change, collector: Callable[[], Results]
 ) -> Steps[Reply]:
-    """Changes each match of one of these kinds. A match that an earlier change has removed counts as of another."""
+    """Changes each match of one of these kinds, unless an earlier change has removed it."""
 
-    def work(original: Node | None) -> Steps[tuple[Node | None, Reply]]:
+    def work(original: Node | None) -> Steps[tuple[_Changes, Reply]]:
         if original is None:
             raise ReplyError(NO_KEY)
-        root, results = None, collector()
-        for match in path.matches(original, limited=not ctx.obeying):
-            if match is None:
-                yield
-                continue
-            node = match[1] if root is None or match[1][0] not in kinds else find(root, match[0])
-            if node is None or node[0] not in kinds:
-                results.skip()
-                continue
-            new, reply = change(match[0], node)
-            results.add((yield from reply) if isinstance(reply, GeneratorType) else reply)
-            if new is not None:
-                root = checked(replaced(root or original, match[0], new))
-        return root, (yield from results.reply())
+        changes, results = _Changes(original, kinds, change), collector()
+        apply = changes.deepest_first if kinds == b"[" and ".." in path.text else changes.in_order
+        yield from apply(path.matches(original, limited=not ctx.obeying), results)
+        return changes, (yield from results.reply())
 
-    root, reply = yield from on_current(ctx, (key,), work)
-    if root is not None:
-        store(ctx, key, root, ctx.command.name)
+    changes, reply = yield from on_current(ctx, (key,), work)
+    if changes.changed:
+        store(ctx, key, changes.root, ctx.command.name)
     return reply

@@ -24,6 +24,9 @@ VALUE: Final = value("value")
 PER_MATCH: Final = "O(log N) for each value that the path visits"
 PER_BYTE: Final = f"{PER_MATCH}, plus the size of the values passed or returned"
 
+#: The first steps run without a look at the clock, so that a short command is never interrupted.
+_UNPAUSED: Final = range(16)
+
 Body: TypeAlias = Callable[[Context, list[bytes]], Steps[Reply]]
 
 
@@ -47,7 +50,13 @@ def command(
         def run(ctx: Context, words: list[bytes]) -> Reply:
             if len(words) < least:
                 raise wrong_arity(ctx)
-            return ctx.run_steps(body(ctx, words))
+            steps = body(ctx, words)
+            try:
+                for _ in _UNPAUSED:
+                    next(steps)
+            except StopIteration as end:
+                return end.value
+            return ctx.run_steps(steps)
 
         return body
 

@@ -114,6 +114,7 @@ def mget(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     for root in roots:
         node = root and (yield from (path.first(root) if path.legacy else _all_matches(root, path)))
         replies.append(node and (yield from as_text(node)))
+        yield
     return replies
 
 

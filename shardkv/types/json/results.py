@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
+from typing import Final
 
 from ...module import Context
 from ...resp.replies import Reply
@@ -13,17 +14,16 @@ from .nodes import ARRAY, Steps
 from .paths import Path
 from .replies import Elements, as_text
 
+#: The result for a match of a type that the command does not apply to.
+SKIPPED: Final = object()
+
 
 class Results(ABC):
     """Collects the results of one write."""
 
     @abstractmethod
-    def add(self, result: Reply) -> None:
+    def note(self, result: Reply) -> None:
         """Notes the result for a match."""
-
-    def skip(self) -> None:
-        """Notes a match of a type that the command does not apply to."""
-        self.add(None)
 
     @abstractmethod
     def reply(self) -> Steps[Reply]:
@@ -36,8 +36,8 @@ class Each(Results):
     def __init__(self, resp3: bool) -> None:
         self._elements = Elements(resp3)
 
-    def add(self, result: Reply) -> None:
-        self._elements.add(result)
+    def note(self, result: Reply) -> None:
+        self._elements.add(None if result is SKIPPED else result)
 
     def reply(self) -> Steps[Reply]:
         return self._elements.result()
@@ -48,19 +48,17 @@ class Last(Results):
 
     def __init__(self, shown: str, alternative: str) -> None:
         self._missing = shown, alternative
-        self._last: list[Reply] = []
+        self._last: Reply = SKIPPED
 
-    def add(self, result: Reply) -> None:
-        self._last = [result]
-
-    def skip(self) -> None:
-        pass
+    def note(self, result: Reply) -> None:
+        if result is not SKIPPED:
+            self._last = result
 
     def reply(self) -> Steps[Reply]:
         yield from ()
-        if not self._last:
+        if self._last is SKIPPED:
             raise no_path(*self._missing)
-        return self._last[0]
+        return self._last
 
 
 class JsonArray(Results):
@@ -69,8 +67,8 @@ class JsonArray(Results):
     def __init__(self) -> None:
         self._builder = Builder(ARRAY)
 
-    def add(self, result: Reply) -> None:
-        self._builder.add(result or b"null")
+    def note(self, result: Reply) -> None:
+        self._builder.add(b"null" if result is SKIPPED else result)
 
     def reply(self) -> Steps[Reply]:
         return (yield from as_text((yield from self._builder.result())))
@@ -81,8 +79,8 @@ class Count(Results):
 
     _count = 0
 
-    def add(self, result: Reply) -> None:
-        self._count += bool(result)
+    def note(self, result: Reply) -> None:
+        self._count += result is True
 
     def reply(self) -> Steps[Reply]:
         yield from ()

@@ -143,6 +143,7 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     def work(*originals: Node | None) -> Steps[list[tuple[bytes, Node, bool]]]:
         roots, changes = dict(zip(keys, originals, strict=True)), []
         for (key, path, value), original in zip(assignments, originals, strict=True):
+            yield
             try:
                 root = yield from _assigned(ctx, roots[key], path, value, "")
             except ReplyError:

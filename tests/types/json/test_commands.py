@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import gc
 import json
 from typing import Any
 
 import pytest
 
 import shardkv
+from shardkv.engine.modules.steps import SteppedCommand
 from shardkv.testing import check_module
 from shardkv.types.json import module
 from tests.support.engine_client import EngineClient, decode, plain, refused
@@ -50,6 +52,7 @@ def test_clients_find_the_module_by_its_name(kv: EngineClient) -> None:
     ("before", "words", "reply", "after"),
     [
         ('{"a":1,"ab":2}', ["JSON.DEL", "$.*"], 2, "{}"),
+        ("[[[1],[2]]]", ["JSON.ARRINSERT", "$..*", "0", "0"], [3, 2, 2, None, None], "[[0,[0,1],[0,2]]]"),
         ("[1,2]", ["JSON.DEL", "$[0,0,-2]"], 1, "[2]"),
         ('{"a":1,"b":2}', ["JSON.DEL", "$[?@==2]"], 1, '{"a":1}'),
         ('{"a":{"n":1}}', ["JSON.NUMINCRBY", "$[?@.n].n", "1"], "[2]", '{"a":{"n":2}}'),
@@ -151,7 +154,7 @@ def test_changes_of_a_large_document_leave_its_copy_alone(kv: EngineClient) -> N
 
 def interleaved(kv: EngineClient, monkeypatch: pytest.MonkeyPatch, long: str, short: str) -> tuple[Any, int]:
     """The reply to a long request, and how often another client ran a short one meanwhile."""
-    kv("JSON.SET", "k", "$", json.dumps([0] * 500))
+    kv("JSON.SET", "k", "$", json.dumps([0] * 2000))
     monkeypatch.setattr("shardkv.engine.modules.steps.SLICE_SECONDS", 0)
     kv.engine.services.scheduler = lambda: None
     other, turns = kv.other(), 0
@@ -166,12 +169,21 @@ def interleaved(kv: EngineClient, monkeypatch: pytest.MonkeyPatch, long: str, sh
 
 def test_a_long_read_sees_one_version(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
     reply, _ = interleaved(kv, monkeypatch, "JSON.GET k $[*]", "JSON.NUMINCRBY k $[-1] 1")
-    assert json.loads(reply) == [0] * 500
+    assert json.loads(reply) == [0] * 2000
+
+
+def test_a_long_request_is_freed_without_the_cycle_collector(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
+    gc.disable()
+    try:
+        interleaved(kv, monkeypatch, "JSON.GET k $[*]", "PING")
+        assert not [holder for holder in gc.get_referrers(kv.session) if isinstance(holder, SteppedCommand)]
+    finally:
+        gc.enable()
 
 
 def test_a_long_write_ends_and_loses_no_other_write(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
     reply, turns = interleaved(kv, monkeypatch, "JSON.NUMINCRBY k $[*] 1", "JSON.NUMINCRBY k $[0] 1")
-    assert json.loads(reply) == document(kv) == [turns + 1] + [1] * 499
+    assert json.loads(reply) == document(kv) == [turns + 1] + [1] * 1999
 
 
 def test_a_long_write_does_not_bring_back_a_deleted_key(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
