@@ -21,10 +21,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from hiredis import pack_command
-
 from shardkv.engine.lane import make_lane
 
+from . import wire
 from .engine_client import EngineClient, decode_all
 from .wire_replies import Map, Members, Reply
 
@@ -140,7 +139,7 @@ class Player:
         client = self.client
         self.stream.clear()
         self._listener.taken()
-        if self.lane is None or self.lane.feed(client.session, pack_command(tuple(words))):
+        if self.lane is None or self.lane.feed(client.session, wire.request(*words)):
             client.send(*words)
         client.settle()
         if client.world.woken_at > client.now:  # DEBUG SLEEP

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cache
 from typing import Final, NamedTuple
 
 from shardkv.commands.server.digest import digest_value
@@ -60,13 +61,23 @@ def same(one: bytes, other: bytes) -> bool:
     return one[:-FOOTER] == other[:-FOOTER] or digest_of(one) == digest_of(other)
 
 
+@cache
+def _with_built_in_types() -> Config:
+    """Equal module values can have different payloads, so those of known types are decoded for a comparison."""
+    from shardkv.engine.modules.tables import load_config  # slow to import, and rarely needed
+
+    config = load_config()
+    config.opaque_types = True
+    return config
+
+
 def digest_of(payload: bytes) -> bytes:
     """What DEBUG DIGEST-VALUE would say of a value without expiry. Raises Failure for one that cannot be read here."""
     body = unsealed(payload)
     try:
         if body is None:
             raise RdbFault(0, "a payload of another version")
-        return digest_value(_NOWHERE, b"", load(*body, _CONFIG))
+        return digest_value(_NOWHERE, b"", load(*body, _with_built_in_types()))
     except RdbFault as fault:
         raise Failure(f"a value of the source cannot be read: {fault}") from None
 

@@ -212,6 +212,16 @@ class OpaqueValue:
     def __len__(self) -> int:
         return 1
 
+    def digest_items(self) -> list[tuple[bytes, ...]]:
+        """The fields, whichever way their strings are compressed."""
+        data = self.data
+        _, at = read_length(data, 0)
+        fields = [data[:at]]
+        while data[at] != _END:
+            field, at = _READERS[data[at]](data, at + 1)
+            fields.append(field if isinstance(field, bytes) else b"%a" % field)
+        return [tuple(fields)]
+
 
 def encode(value: Any, out: list[bytes], packing: Packing, key: bytes, whole: bool) -> int:
     """Append a module value to ``out`` and return its RDB type. Raises SaveError."""

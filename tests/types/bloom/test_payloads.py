@@ -8,8 +8,10 @@ from struct import pack
 
 import pytest
 
+from shardkv.persist.rdb.module_codec import module_id
 from shardkv.persist.rdb.payload import sealed
 from shardkv.types.bloom import chunks
+from shardkv_cli.live.reading import same
 from tests.support.engine_client import EngineClient, decode
 from tests.support.recordings import Player, Scenario, load, same_reply, to_bytes
 from tests.types.bloom.workload import KEYS, using, workload
@@ -35,9 +37,17 @@ def test_payloads_of_redis_stack_are_restored(sample: Scenario) -> None:
             assert b"nan" not in kv.raw(*words)
         else:
             assert same_reply(reply, kv.raw(*words)), words
+    assert same(bytes.fromhex(sample["dump"]), dump(kv, sample["key"]))  # how a live import compares them
     made.pipeline(*to_bytes(sample["cmds"]))
     if sample["name"] != "small table":  # its counts decay at random
         assert dump(made, sample["key"]) == dump(kv, sample["key"])
+
+
+def test_an_import_compares_unknown_types_by_their_fields() -> None:
+    start = b"\x07" + module_id("not-known", 1) + b"\x05"
+    as_text, as_integer, other = (sealed(start + string + b"\0") for string in (b"\x017", b"\xc0\x07", b"\x018"))
+    assert same(as_text, as_integer)
+    assert not same(as_text, other)
 
 
 def test_restored_and_copied_values_continue_identically(seed: int) -> None:
