@@ -12,9 +12,13 @@ if TYPE_CHECKING:
 #: In a database with at most this many keys, queries wait for the scan instead of giving partial results.
 _SMALL_DATABASE: Final = 1000
 _SLICE: Final = 0.0005
-#: With this many keys waiting, the background job works this many seconds at a time, which slows the writers down.
-_FAR_BEHIND: Final = 256
 _LONG_SLICE: Final = 0.008
+_FAR_BEHIND: Final = 256  #: waiting keys
+
+
+def slice_seconds(behind: bool) -> float:
+    """How long a job works at a time. One that has fallen behind takes more, which slows the writers down."""
+    return _LONG_SLICE if behind else _SLICE
 
 
 class Backlog:
@@ -116,7 +120,7 @@ class Backlog:
         while self._done < goal and self._update is not None:
             now = started = stopwatch()
             behind = background and len(self._queue) + len(self._written) >= _FAR_BEHIND
-            while self._done < goal and now < started + (_LONG_SLICE if behind else _SLICE):
+            while self._done < goal and now < started + slice_seconds(behind):
                 self._done += 1
                 self._update(self._queue.popleft())
                 now = stopwatch()

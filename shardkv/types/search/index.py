@@ -14,7 +14,7 @@ from pyroaring import BitMap
 from shardkv.values.corruption import DamagedValue
 
 from .arguments import to_number
-from .backlog import Backlog
+from .backlog import Backlog, slice_seconds
 from .documents import Source, open_source, scalar
 from .expressions.filters import compile_filter
 from .fields.field_index import FieldIndex, Unindexable, strings
@@ -275,10 +275,14 @@ class Index:
     def _sweep_while_needed(self) -> Iterator[None]:
         while self._needs_sweep() and not self.dropped:
             size, started = self.memory(), self.keyspace.stopwatch()
+            resumed = started
             for _ in self._sweep():
-                yield
-                if self.dropped:
-                    return
+                behind = len(self.retired) > _SWEEP_THRESHOLD + len(self.keys) // 2
+                if self.keyspace.stopwatch() >= resumed + slice_seconds(behind):
+                    yield
+                    if self.dropped:
+                        return
+                    resumed = self.keyspace.stopwatch()
             self.sweeps.count += 1
             self.sweeps.freed += max(0, size - self.memory())
             self.sweeps.last_seconds = self.keyspace.stopwatch() - started

@@ -29,6 +29,7 @@ def _small_blocks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(numbers, "_BLOCK_ENTRIES", 6)
     monkeypatch.setattr(index, "_SWEEP_THRESHOLD", 3)
     monkeypatch.setattr(backlog, "_SLICE", 1e-7)
+    monkeypatch.setattr(backlog, "_LONG_SLICE", 1e-7)
     monkeypatch.setattr(ordering, "_BATCH", 7)
     monkeypatch.setattr(hits, "_SLICE_WORK", 1)
     monkeypatch.setattr(hits, "_SMALLEST_BATCH", 9)

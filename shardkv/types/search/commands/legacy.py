@@ -15,6 +15,7 @@ from ..declaration import GROWS, READS, WRITES, command
 from ..service import UNKNOWN_INDEX, open_index
 
 if TYPE_CHECKING:
+    from ..documents import Source
     from ..schema import Schema
 
 _INDEX: Final = value("index")
@@ -66,12 +67,21 @@ def _special_fields(schema: Schema, options: dict[bytes, bytes]) -> list[bytes]:
     return pairs
 
 
+def _holds(condition: bytes, source: Source) -> bool:
+    from ..expressions.parser import MissingValue, parse_expression
+
+    expression = parse_expression(condition)
+    try:
+        return bool(expression.evaluate(list(map(source.lookup, expression.properties))))
+    except MissingValue:
+        return False
+
+
 @command("FT.SAFEADD", GROWS, *_ADD, arity=-4, acl="write", internal=True)
 @command("FT.ADD", GROWS, *_ADD, arity=-4, acl="write")
 def add(ctx: Context, words: list[bytes]) -> Reply:
     """Stores a document as a hash. Deprecated: use HSET."""
     from ..documents import HashSource
-    from ..expressions.filters import compile_filter
 
     name, score, args = words[2], _check_score(words[3]), Arguments(words, 4)
     options = _add_options(args)
@@ -84,7 +94,7 @@ def add(ctx: Context, words: list[bytes]) -> Reply:
     if held is not None:
         if b"REPLACE" not in options:
             raise ReplyError("Document already exists")
-        if b"IF" in options and not compile_filter(options[b"IF"])(HashSource(schema, name, held, ctx.now).lookup):
+        if b"IF" in options and not _holds(options[b"IF"], HashSource(schema, name, held, ctx.now)):
             return Simple("NOADD")
     pairs = words[args.at :] + _special_fields(schema, options)
     if not pairs:

@@ -107,7 +107,7 @@ def _numeric(tokens: Tokens, field: bytes) -> Node:
     second = _number(tokens, "upper")
     if tokens.next.kind == "]":
         return nodes.Range(field, *first, *second)
-    return circle(field, first[0], second[0], _real(tokens), tokens.value("WORD"))
+    return circle(field, first[0], second[0], _real(tokens), tokens.value("WORD", "QUOTED"))
 
 
 def _real(tokens: Tokens) -> float:

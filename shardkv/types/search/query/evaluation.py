@@ -151,7 +151,7 @@ class Evaluator:
         return allowed & node.fields
 
     def _word(self, node: nodes.Term) -> Steps[Hits]:
-        if not node.text and node.verbatim and node.fields is not None:
+        if not node.text and node.fields is not None:
             fields = self._index.schema.text_fields(node.fields)
             if fields and not any(field.index_empty for field in fields):
                 raise ReplyError(_NEEDS_INDEXEMPTY)
