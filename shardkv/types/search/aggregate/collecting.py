@@ -9,9 +9,10 @@ from shardkv.module import ReplyError
 
 from ..arguments import Arguments, Steps
 from ..expressions.values import Value
+from ..slicing import MERGED_PER_SLICE, in_slices, sorted_start
 from .batches import BATCH, Batch
 from .reducers import Reducer
-from .sorting import ascending, descending, read_sort_keys, sorted_start
+from .sorting import ascending, descending, read_sort_keys
 
 _MOST: Final = 1 << 32
 
@@ -62,7 +63,7 @@ class Collect(Reducer):
         found = []
         for rows in states:
             first = yield from sorted_start(rows, self._end, self._rank)
-            found.append(tuple(map(self._entry, first[self._offset :])))
+            found.append(tuple((yield from in_slices(map(self._entry, first[self._offset :]), MERGED_PER_SLICE))))
         return found
 
     def _entry(self, row: Sequence[Value]) -> Entry:

@@ -17,9 +17,10 @@ from ..index import Index
 from ..query.nodes import Node
 from ..query.options import QueryOptions
 from ..query.running import Matches, run_query
+from ..slicing import in_slices
 from . import loops
 from .batches import ALL_FIELDS, DOCUMENT, Batch, Name, displayed
-from .stages import Origin, Transform, in_slices
+from .stages import Origin, Transform
 
 KEY: Final = b"__key"
 SCORE: Final = b"__score"

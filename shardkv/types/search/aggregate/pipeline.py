@@ -2,22 +2,19 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Iterator
-from itertools import repeat
-from typing import Any, Final
+from typing import Final
 
 from shardkv.module import Simple
 from shardkv.resp.encoder import encode
-from shardkv.resp.replies import Encoded, Reply
+from shardkv.resp.replies import Reply
 
-from ..arguments import Steps, number_text
-from ..expressions.values import NULL, Value
-from . import loops
-from .batches import ALL_FIELDS, BATCH, Batch, displayed
-from .collecting import Entry
+from ..arguments import Steps
+from ..slicing import in_slices
+from .batches import BATCH, Batch
+from .encoding import RowEncoder, joined, labelled
 from .plan import Plan
-from .stages import Collector, Limit, connect, in_slices
+from .stages import Collector, Limit, connect
 from .timer import Timer
 
 _VALUES_PER_SLICE: Final = 256
@@ -39,9 +36,9 @@ class Pipeline:
         """Why the result may be incomplete."""
         return list(dict.fromkeys([*self.plan.origin.warnings, *self._timer.warnings]))
 
-    def read(self, count: float, convert: Callable[[Batch], Iterator[Any]]) -> Steps[list[Any]]:
-        """What ``convert`` makes of the next ``count`` rows; of fewer at the end, or after a timeout."""
-        found: list[Any] = []
+    def read(self, count: float, convert: Callable[[Batch], Iterator[bytes]]) -> Steps[list[bytes]]:
+        """The next ``count`` rows, as one string for each batch; fewer at the end, or after a timeout."""
+        found: list[bytes] = []
         self._timer.restart()
         while count > 0:
             batch = yield from self.last.pull(int(min(count, BATCH)))
@@ -49,41 +46,33 @@ class Pipeline:
                 self.finished = True
                 break
             count -= batch.size
-            found += yield from in_slices(convert(batch), _VALUES_PER_SLICE // (len(self.plan.names) + 4))
+            if batch.size:
+                pieces = yield from in_slices(convert(batch), _VALUES_PER_SLICE // (len(self.plan.names) + 4))
+                found.append(b"".join(pieces))
             if count > 0 and self.last.streams and self._timer.expired():
                 break
             yield
         return found
 
-    def properties(self, batch: Batch) -> Iterator[dict[bytes, Reply]]:
-        """The rows as replies show them."""
-        names, expand = list(self.plan.names), self.plan.options.expand
-        columns = [batch.columns.get(displayed(name)) or batch.column(name) for name in names]
-        if columns and not expand and ALL_FIELDS not in batch.columns and not any(map(loops.has_none, columns)):
-            shown = (each if loops.all_of_type(each, bytes) else map(_shown, each, repeat(False)) for each in columns)
-            yield from map(dict, map(zip, repeat(names), zip(*shown, strict=True)))
-            return
-        for everything, *row in zip(batch.column(ALL_FIELDS), *columns, strict=True):
-            named = {name: _shown(value, expand) for name, value in zip(names, row, strict=True) if value is not None}
-            yield named | everything | named if everything else named
+    def encoded_rows(self, count: float, *, resp3: bool, wrapped: bool) -> Steps[tuple[int, list[bytes]]]:
+        """``read`` with a RowEncoder: the number of rows, and their bytes."""
+        encoder = RowEncoder(list(self.plan.names), resp3=resp3, expand=self.plan.options.expand, wrapped=wrapped)
+        before = self.last.produced
+        pieces = yield from self.read(count, encoder.pieces)
+        return self.last.produced - before, pieces
 
     def reply(self, count: float, resp3: bool) -> Steps[Reply]:
         """The reply of FT.AGGREGATE with the next ``count`` rows."""
-
-        def encoded(batch: Batch) -> Iterator[Encoded]:
-            for row in self.properties(batch):
-                yield Encoded(encode(labelled(extra_attributes=row, values=[]) if resp3 else row, resp3))
-
-        rows = yield from self.read(count, encoded)
+        rows, pieces = yield from self.encoded_rows(count, resp3=resp3, wrapped=resp3)
         total = self._total(bool(rows))
         self._replies += 1
         if not resp3:
-            return [total, *rows]
+            return joined(1 + rows, [encode(total, resp3), *pieces])
         return labelled(
             attributes=[],
             total_results=total,
             format=Simple("EXPAND" if self.plan.options.expand else "STRING"),
-            results=rows,
+            results=joined(rows, pieces),
             warning=list(map(Simple, self.warnings)),
         )
 
@@ -95,21 +84,3 @@ class Pipeline:
         if self._replies:
             return int(has_rows)
         return 1 + sum(stage.offset for stage in stages if isinstance(stage, Limit)) if has_rows else self.last.total
-
-
-def labelled(**fields: Reply) -> dict[Simple, Reply]:
-    """A map whose keys are simple strings."""
-    return {Simple(name): value for name, value in fields.items()}
-
-
-def _shown(value: Value, expand: bool) -> Reply:
-    kind = type(value)
-    if kind is float and expand:
-        return int(value) if value.is_integer() and abs(value) < 1 << 63 else value
-    if kind is float:
-        return b"-nan" if value != value and math.copysign(1, value) < 0 else number_text(value)
-    if kind is tuple:
-        return [_shown(item, expand) for item in value]
-    if kind is Entry:
-        return {name: _shown(item, expand) for name, item in value}
-    return None if value is NULL else value

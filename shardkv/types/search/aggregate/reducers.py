@@ -13,10 +13,9 @@ from typing import Any, Final
 from ....errors import ReplyError
 from ..arguments import Arguments, Steps, shown
 from ..expressions.values import NULL, Value, as_number, as_text, sort_key
+from ..slicing import in_slices, sorted_start
 from . import loops
 from .batches import Batch
-from .sorting import sorted_start
-from .stages import in_slices
 
 MAX_SAMPLE: Final = 1000
 _HLL_HEADER: Final = b"\0\0\0\0\x08"

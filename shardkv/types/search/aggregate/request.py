@@ -17,7 +17,7 @@ from .clauses import Clauses, Loading, Paging
 from .fusion import Candidates, Fuse
 from .hybrid_request import HybridRequest
 from .loading import KEY, SCORE, Matching
-from .plan import Plan
+from .plan import DEFAULT_ROWS, Plan
 from .sorting import Nearest
 from .stages import Filter
 
@@ -38,6 +38,8 @@ def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOpti
     while args:
         if args.peek() in (b"ADDSCORES", b"WITHCOUNT", b"WITHOUTCOUNT"):
             flags.add(args.word().upper())
+        elif args.peek() in (b"RETURN", b"HIGHLIGHT", b"SUMMARIZE"):
+            raise ReplyError(f"{shown(args.peek())} is not supported on FT.AGGREGATE")
         elif not clauses.take(args) and not options.take(args):
             raise ReplyError(f"Unknown argument `{shown(args.word())}` at position {args.at - 3} for <main>")
     options.check_format(index.schema, ctx.resp3)
@@ -48,19 +50,19 @@ def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOpti
     if sharded and isinstance(root, Knn) and root.alias is not None:
         plan.stages.append(Nearest(root.alias, min(root.k, 1 << 32)))
     if b"WITHCOUNT" in flags:
-        _count_exactly(clauses)
+        _count_exactly(clauses, settings.search_max_aggregate_results)
     for step in clauses.steps:
         plan.add(step)
     origin.with_terms = plan.uses_terms
     return Request(plan, clauses.paging, text if origin.with_scores else None)
 
 
-def _count_exactly(clauses: Clauses) -> None:
+def _count_exactly(clauses: Clauses, default_rows: int) -> None:
     """A sort without keys makes the pipeline read all rows before the total is reported."""
     last = clauses.arrange()
     if last.keys is None:
         last.keys = []
-        last.count = clauses.settings.search_max_aggregate_results if last.count is None else last.count
+        last.count = default_rows if last.count is None else last.count
     for step in clauses.steps:
         if isinstance(step, Filter):
             step.exact = True
@@ -93,7 +95,7 @@ def hybrid_request(ctx: Context, words: Sequence[bytes], settings: SearchOptions
             plan.add(load)
     plan.names |= dict.fromkeys(aliases)
     if clauses.paging is None:
-        clauses.arrange()
+        _count_exactly(clauses, DEFAULT_ROWS)
     for step in clauses.steps:
         if not isinstance(step, Loading):
             plan.add(step)

@@ -14,9 +14,10 @@ from ..options import SearchOptions
 from ..results.profile import Profile
 from ..results.search import cluster_statistics, unpacked_statistics
 from .cursors import Cursors
+from .encoding import joined, labelled
 from .fusion import TEXT_SCORE, VECTOR_SCORE, Candidates
 from .loading import Matching
-from .pipeline import Pipeline, labelled
+from .pipeline import Pipeline
 from .request import Request, aggregate_request, hybrid_request
 from .shards import FromShards, answer_shard
 
@@ -42,11 +43,11 @@ def hybrid(ctx: Context, words: Sequence[bytes], profile: Profile | None = None)
     stopwatch = request.plan.index.keyspace.stopwatch
     started = stopwatch()
     pipeline = yield from _start(ctx, request, b"_FT.HYBRID", words, profile)
-    rows = yield from pipeline.read(inf, pipeline.properties)
+    rows = yield from pipeline.encoded_rows(inf, resp3=ctx.resp3, wrapped=False)
     _report(pipeline, profile)
     return labelled(
         total_results=pipeline.last.total,
-        results=rows,
+        results=joined(*rows),
         warnings=list(map(Simple, pipeline.warnings)),
         execution_time=(stopwatch() - started) * 1000.0,
     )

@@ -30,8 +30,7 @@ def _unpacked(data: bytes) -> Any:
 
 def _packed(batch: Batch) -> Iterator[bytes]:
     batch.columns.pop(DOCUMENT, None)
-    if batch.size:
-        yield msgpack.packb((batch.size, batch.columns), default=lambda null: _PACKED_NULL)
+    yield msgpack.packb((batch.size, batch.columns), default=lambda null: _PACKED_NULL)
 
 
 def answer_shard(plan: Plan, paged: bool) -> Steps[list[bytes]]:

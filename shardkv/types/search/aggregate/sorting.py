@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from heapq import merge
 from itertools import islice
 from typing import Any, Final
@@ -10,15 +10,15 @@ from typing import Any, Final
 from ....errors import ReplyError
 from ..arguments import Arguments, Steps, shown
 from ..expressions.values import Value, sort_key
+from ..slicing import MERGED_PER_SLICE, drained, in_slices
 from . import loops
 from .batches import BATCH, Batch, Name
-from .stages import Collector, in_slices
+from .stages import Collector
 
 _INVERTED: Final = bytes(range(255, -1, -1))
 #: Rows that lack the property come last in both directions.
 _LAST: Final = (9,)
 _MAX_SORT_KEYS: Final = 8
-_MERGED_PER_SLICE: Final = 128
 
 
 def read_sort_keys(args: Arguments) -> list[tuple[bytes, bool]]:
@@ -34,12 +34,6 @@ def read_sort_keys(args: Arguments) -> list[tuple[bytes, bool]]:
     if len(keys) > _MAX_SORT_KEYS:
         raise ReplyError(f"Cannot sort by more than {_MAX_SORT_KEYS} fields")
     return keys
-
-
-def sorted_start(values: list[Any], count: int, key: Callable[[Any], Any] | None = None) -> Steps[list[Any]]:
-    """``sorted(values, key=key)[:count]``, in slices."""
-    runs = yield from in_slices((sorted(values[at : at + BATCH], key=key) for at in range(0, len(values), BATCH)), 1)
-    return (yield from in_slices(islice(merge(*runs, key=key), count), _MERGED_PER_SLICE))
 
 
 def ascending(value: Value) -> tuple[Any, ...]:
@@ -114,9 +108,9 @@ class Sort(Collector):
 
     def _emit(self, wanted: int) -> Steps[Batch | None]:
         if self._merged is None:
-            self._merged = islice(merge(*self._runs), self._end)
-            yield from in_slices(islice(self._merged, self._offset), _MERGED_PER_SLICE)
-        entries = yield from in_slices(islice(self._merged, wanted), _MERGED_PER_SLICE)
+            self._merged = islice(merge(*map(drained, self._runs)), self._end)
+            yield from in_slices(islice(self._merged, self._offset), MERGED_PER_SLICE)
+        entries = yield from in_slices(islice(self._merged, wanted), MERGED_PER_SLICE)
         return Batch.of_rows(self._names, [entry[-1] for entry in entries]) if entries else None
 
 

@@ -11,6 +11,7 @@ from typing import ClassVar, Final
 from ..arguments import Steps
 from ..expressions.parser import Expression
 from ..expressions.values import Value
+from ..slicing import in_slices
 from . import loops
 from .batches import BATCH, Batch, displayed
 from .timer import Timer
@@ -135,15 +136,6 @@ class Transform(Stage):
 
     @abstractmethod
     def _transform(self, batch: Batch) -> Steps[Batch]: ...
-
-
-def in_slices(values: Iterator[Value], count: int) -> Steps[list[Value]]:
-    """All values, computed ``count`` at a time."""
-    found: list[Value] = []
-    while more := list(islice(values, max(1, count))):
-        found += more
-        yield
-    return found
 
 
 def _evaluated(expression: Expression, batch: Batch) -> Steps[list[Value]]:

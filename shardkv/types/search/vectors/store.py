@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 from array import array
 from collections.abc import Iterator, Sequence
-from itertools import islice
 from operator import itemgetter
 from typing import Final
 
 from pyroaring import BitMap
 
 from ..arguments import Steps
+from ..slicing import sorted_start
 from .attributes import Tuning
 from .elements import ELEMENTS, METRICS
 from .graph import Graph
@@ -150,11 +150,11 @@ class VectorStore:
         for slots in slices:
             self._collect(found, self.space.scan(blob, slots, k * self._most_per_document, bound))
             if len(found) >= 2 * k:
-                found = _nearest(found, k)
+                found = yield from _nearest(found, k)
                 bound = max(found.values())
             yield
-        return _nearest(found, k) if len(found) > k else found
+        return (yield from _nearest(found, k)) if len(found) > k else found
 
 
-def _nearest(found: dict[int, float], k: int) -> dict[int, float]:
-    return dict(islice(sorted(found.items(), key=itemgetter(1, 0)), k))
+def _nearest(found: dict[int, float], k: int) -> Steps[dict[int, float]]:
+    return dict((yield from sorted_start(found.items(), k, itemgetter(1, 0))))

@@ -1,0 +1,85 @@
+"""Rows as RESP, in small pieces, so that neither many rows nor a long list in one of them holds up other clients."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from itertools import repeat
+
+from shardkv.module import Simple
+from shardkv.resp.encoder import encode
+from shardkv.resp.replies import Encoded, Reply
+
+from ..arguments import number_text
+from ..expressions.values import NULL, Value
+from . import loops
+from .batches import ALL_FIELDS, Batch, displayed
+from .collecting import Entry
+
+
+def labelled(**fields: Reply) -> dict[Simple, Reply]:
+    """A map whose keys are simple strings."""
+    return {Simple(name): value for name, value in fields.items()}
+
+
+def joined(count: int, pieces: Sequence[bytes]) -> Encoded:
+    """An array of ``count`` elements that are already encoded."""
+    return Encoded(b"*%d\r\n%b" % (count, b"".join(pieces)))
+
+
+class RowEncoder:
+    """Encodes each row as a map of its properties. ``wrapped``: inside ``extra_attributes``, as FT.AGGREGATE does."""
+
+    def __init__(self, names: list[bytes], *, resp3: bool, expand: bool, wrapped: bool) -> None:
+        self._names, self._resp3, self._expand = names, resp3, expand
+        wrapper = encode(labelled(extra_attributes=Encoded(b"|"), values=[]), resp3) if wrapped else b"|"
+        self._before, self._after = wrapper.split(b"|")
+
+    def pieces(self, batch: Batch) -> Iterator[bytes]:
+        """The bytes of a batch."""
+        columns = [batch.columns.get(displayed(name)) or batch.column(name) for name in self._names]
+        plain = (loops.all_of_type(column, bytes) or loops.all_of_type(column, float) for column in columns)
+        if ALL_FIELDS not in batch.columns and not self._expand and all(plain):
+            return self._uniform_rows(batch.size, columns)
+        return self._rows(batch.column(ALL_FIELDS), columns)
+
+    def _map_header(self, size: int) -> bytes:
+        return b"%%%d\r\n" % size if self._resp3 else b"*%d\r\n" % (2 * size)
+
+    def _uniform_rows(self, count: int, columns: list[Sequence[Value]]) -> Iterator[bytes]:
+        parts: list[Iterator[bytes]] = [repeat(self._before + self._map_header(len(columns)), count)]
+        for name, column in zip(self._names, columns, strict=True):
+            texts = column if loops.all_of_type(column, bytes) else map(_text, column)
+            parts += (repeat(encode(name, self._resp3)), map(encode, texts, repeat(self._resp3)))
+        return map(b"".join, zip(*parts, repeat(self._after), strict=False))
+
+    def _rows(self, whole_documents: Sequence[Value], columns: list[Sequence[Value]]) -> Iterator[bytes]:
+        for document, *values in zip(whole_documents, *columns, strict=True):
+            row = {name: value for name, value in zip(self._names, values, strict=True) if value is not None}
+            row = row | document | row if document else row
+            piece = [self._before, self._map_header(len(row))]
+            for name, value in row.items():
+                piece.append(encode(name, self._resp3))
+                if type(value) is tuple:
+                    yield b"%b*%d\r\n" % (b"".join(piece), len(value))
+                    yield from (encode(self._shown(item), self._resp3) for item in value)
+                    piece = []
+                else:
+                    piece.append(encode(self._shown(value), self._resp3))
+            yield b"".join((*piece, self._after))
+
+    def _shown(self, value: Value) -> Reply:
+        kind = type(value)
+        if kind is float and self._expand:
+            return int(value) if value.is_integer() and abs(value) < 1 << 63 else value
+        if kind is float:
+            return _text(value)
+        if kind is tuple:
+            return list(map(self._shown, value))
+        if kind is Entry:
+            return {name: self._shown(item) for name, item in value}
+        return None if value is NULL else value
+
+
+def _text(number: float) -> bytes:
+    return b"-nan" if number != number and math.copysign(1, number) < 0 else number_text(number)
