@@ -1,4 +1,4 @@
-"""Ten million TS.ADD over 10,000 series with a retention period: does memory stay level, and do others wait?"""
+"""Ten million TS.ADD over 10,000 series with a retention period: does memory stay level, and do requests wait?"""
 
 from __future__ import annotations
 
@@ -11,8 +11,7 @@ from typing import Final
 from tests.support.processes import Node
 from tests.support.wire import request
 
-from .modules import TIMEOUT, load, resident_bytes
-from .stalls import Pinger
+from .modules import TIMEOUT, cpu_seconds, load, resident_bytes
 
 SERIES: Final = 10_000
 SAMPLES: Final = 1_000  #: per series, one a second
@@ -25,41 +24,40 @@ MOST_WORK_MS: Final = 20.0
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """Resident megabytes after each quarter; the longest wait for a PING, and the node's most CPU time during one."""
+    """Resident megabytes after each quarter; the node's most CPU time from one pipeline's end to the next."""
 
     megabytes: list[float]
-    waited_ms: float
     worked_ms: float
 
 
 def measure(series: int, tell: Callable[[str], None]) -> Result:
-    """Fills the series in turns while another client sends PING."""
+    """Fills the series in turns. Housekeeping falls between the ends of two pipelines, so none is missed."""
     heads = [b"*4" + request("TS.ADD", f"sensor:{number}")[2:] for number in range(series)]
     batches = [[*heads[first : first + PIPELINE], b""] for first in range(0, series, PIPELINE)]
-    megabytes = []
+    megabytes, worst = [], 0.0
     with Node(save="") as node, socket.create_connection((node.host, node.port), TIMEOUT) as link:
         load(node, (("TS.CREATE", f"sensor:{number}", *SETTINGS) for number in range(series)))
-        pinger, replies = Pinger(node), link.makefile("rb")
-        pinger.start()
+        worked, replies = cpu_seconds(node), link.makefile("rb")
         for second in range(1, SAMPLES + 1):
             sample = request(1000 * second, f"{20 + math.sin(second):.2f}")[4:]
             for batch in batches:
                 link.sendall(sample.join(batch))
                 expected = b":%d\r\n" % (1000 * second) * (len(batch) - 1)
                 assert replies.read(len(expected)) == expected
+                before, worked = worked, cpu_seconds(node)
+                worst = max(worst, worked - before)
             if second % (SAMPLES // 4) == 0:
                 tell(f"retention: {second * series:,} samples")
                 megabytes.append(resident_bytes(node) / 1e6)
-        pinger.end()
         replies.close()
-    return Result(megabytes, *pinger.worst_ms())
+    return Result(megabytes, 1000 * worst)
 
 
 def as_text(result: Result) -> str:
     """The result in two lines."""
     return (
         f"resident MB after each quarter: {', '.join(f'{size:.1f}' for size in result.megabytes)}\n"
-        f"longest wait of a PING: {result.waited_ms:.1f} ms; most CPU time during one: {result.worked_ms:.1f} ms"
+        f"most CPU time for a pipeline of {PIPELINE}, housekeeping included: {result.worked_ms:.1f} ms"
     )
 
 
@@ -69,5 +67,5 @@ def missed(result: Result) -> list[str]:
     if (growth := result.megabytes[-1] / result.megabytes[0]) > MOST_GROWTH:
         complaints.append(f"retention: memory grew {growth:.2f} times after the first quarter")
     if result.worked_ms > MOST_WORK_MS:
-        complaints.append(f"retention: a PING waited for {result.worked_ms:.0f} ms of work")
+        complaints.append(f"retention: a pipeline waited for {result.worked_ms:.0f} ms of work")
     return complaints
