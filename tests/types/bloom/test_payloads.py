@@ -7,11 +7,11 @@ from random import Random
 from struct import pack
 
 import pytest
+from shardkv_cli.live.reading import same
 
 from shardkv.persist.rdb.module_codec import module_id
 from shardkv.persist.rdb.payload import sealed
 from shardkv.types.bloom import chunks
-from shardkv_cli.live.reading import same
 from tests.support.engine_client import EngineClient, decode
 from tests.support.recordings import Player, Scenario, load, same_reply, to_bytes
 from tests.types.bloom.workload import KEYS, using, workload
