@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from ...commands.declaration.grammar import block, integer, maybe, value
-from ...module import Context, Flags, ReplyError
+from ...module import Context, ReplyError
 from ...resp.replies import Reply
 from . import access
 from .applying import check_depth, for_each, update
@@ -20,7 +19,7 @@ from .arguments import (
     wrong_value,
 )
 from .building import Builder
-from .declaration import CHANGES, PATH, PER_BYTE, READS, VALUE, command, wrong_arity
+from .declaration import wrong_arity
 from .editing import extended, spliced
 from .nodes import ARRAY, Location, Node, Steps, type_name
 from .parsing import parse
@@ -31,7 +30,6 @@ from .results import usual
 
 _ARRAYS: Final = b"["
 _NO_ARRAY: Final = "not an array"
-_VALUES: Final = value("value", many=True)
 
 
 def _clamped(index: int, length: int) -> int:
@@ -65,15 +63,13 @@ def _insert(ctx: Context, words: list[bytes], index: int | None, texts: list[byt
     return (yield from update(ctx, words[1], path, _ARRAYS, change, collector))
 
 
-@command("JSON.ARRAPPEND", CHANGES, PATH, _VALUES, complexity=PER_BYTE)
 def arrappend(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Appends values to the arrays at a path."""
+    """JSON.ARRAPPEND."""
     return _insert(ctx, words, None, words[3:])
 
 
-@command("JSON.ARRINSERT", CHANGES, PATH, integer("index"), _VALUES, complexity=PER_BYTE)
 def arrinsert(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Inserts values before an index of the arrays at a path."""
+    """JSON.ARRINSERT."""
     return _insert(ctx, words, integer_value(words[3]), words[4:])
 
 
@@ -88,16 +84,8 @@ def _pop_format(ctx: Context, words: list[bytes]) -> tuple[bytes, list[bytes]]:
     return words[3], words[4:]
 
 
-@command(
-    "JSON.ARRPOP",
-    CHANGES,
-    maybe(value("format", token="FORMAT")),
-    maybe(block("path", PATH, maybe(integer("index")))),
-    complexity=PER_BYTE,
-    flags=Flags.WRITE,
-)
 def arrpop(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Removes and returns an element of the arrays at a path, by default the last."""
+    """JSON.ARRPOP."""
     form, rest = _pop_format(ctx, words)
     path = optional_path(rest, 0)
     if path.legacy and form != b"STRINGS":
@@ -116,9 +104,8 @@ def arrpop(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     return update(ctx, words[1], path, _ARRAYS, change, usual(ctx, path, _NO_ARRAY))
 
 
-@command("JSON.ARRTRIM", CHANGES, PATH, integer("start"), integer("stop"), flags=Flags.WRITE)
 def arrtrim(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Keeps only the elements from start to stop, inclusive, of the arrays at a path."""
+    """JSON.ARRTRIM."""
     path, start, stop = path_of(words[2]), integer_value(words[3]), integer_value(words[4])
 
     def change(location: Location, node: Node) -> tuple[Node, Reply]:
@@ -149,16 +136,8 @@ def _index_of(node: Node, sought: Node, start: int = 0, stop: int = 0) -> Steps[
     return -1
 
 
-@command(
-    "JSON.ARRINDEX",
-    READS,
-    PATH,
-    VALUE,
-    maybe(block("range", integer("start"), maybe(integer("stop")))),
-    complexity="O(N) in the size of the arrays",
-)
 def arrindex(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Returns the index of the first occurrence of a value in the arrays at a path, or -1."""
+    """JSON.ARRINDEX."""
     path, bounds = path_of(words[2]), list(map(integer_value, words[4:6]))
     if len(words) > 6:
         raise wrong_arity(ctx)

@@ -17,7 +17,7 @@ INT64: Final = 1 << 63
 
 @cache
 def pattern(source: bytes) -> re.Pattern[bytes]:
-    """A regular expression of this package, compiled at first use to keep the start of a node short."""
+    """A regular expression of this package, compiled at first use."""
     return re.compile(source, re.DOTALL)
 
 

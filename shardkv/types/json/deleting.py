@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from typing import Final, TypeAlias
 
-from ...module import Context, Flags
+from ...module import Context
 from ...resp.replies import Reply
 from . import access
 from .applying import on_current, store, update
 from .arguments import optional_path
 from .building import Builder
-from .declaration import CHANGES, OPTIONAL_PATH, command
 from .editing import replaced, without_member
 from .nodes import ARRAY, CONTAINERS, NUMBERS, OBJECT, Key, Location, Node, Steps
 from .results import Count
@@ -66,10 +65,8 @@ def _pruned(node: Node, marks: _Marks) -> Steps[tuple[Node, int]]:
     return (yield from _without(node, keys, marks)), count + len(keys)
 
 
-@command("JSON.FORGET", CHANGES, OPTIONAL_PATH, flags=Flags.WRITE)
-@command("JSON.DEL", CHANGES, OPTIONAL_PATH, flags=Flags.WRITE)
 def delete(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Deletes the values at a path, or the key for the root. Returns their number."""
+    """JSON.DEL and JSON.FORGET."""
     key, path = words[1], optional_path(words)
 
     def work(original: Node | None) -> Steps[tuple[Node | None, int]]:
@@ -99,7 +96,6 @@ def _clear(location: Location, node: Node) -> tuple[Node | None, bool]:
     return _CLEARED.get(node[0], b"0"), True
 
 
-@command("JSON.CLEAR", CHANGES, OPTIONAL_PATH, since="2.0.0", flags=Flags.WRITE)
 def clear(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Empties the arrays and objects at a path and sets its numbers to 0. Returns the number of values changed."""
+    """JSON.CLEAR."""
     return update(ctx, words[1], optional_path(words), CONTAINERS + NUMBERS, _clear, Count)

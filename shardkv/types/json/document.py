@@ -1,22 +1,16 @@
-"""The stored value, and its forms in snapshots and the AOF."""
+"""The stored value. It is imported when a node starts, and imports what it needs later."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from math import isfinite
 from typing import Final, Self
 
-from ...module import Malformed, Reader, ReplyError, Value, Writer
-from .access import text_of
-from .codec import dumps
-from .nodes import FILL, MAX_DEPTH, Member, Node, Part, Tree, finish, size_of
-from .parsing import parse, utf8
+from ...module import Reader, Value, Writer
+from .nodes import FILL, Member, Node, Part, Tree, size_of
 
 #: Bytes of a Document, and of a bytes object without its content.
 _DOCUMENT: Final = 48
 _TEXT: Final = 48
-# The kinds of nodes in the format of RedisJSON 1.
-_NULL, _STRING, _FLOAT, _INTEGER, _BOOLEAN, _OBJECT, _ARRAY, _NAME = (1 << bit for bit in range(8))
 
 
 def memory_of(node: Node) -> int:
@@ -38,20 +32,21 @@ class Document(Value, name="ReJSON-RL", version=3):
         """About the number of pages."""
         return size_of(self.root) // FILL + 1
 
+    def _text(self) -> bytes:
+        if isinstance(self.root, bytes):
+            return self.root
+        from .access import text_of
+
+        return text_of(self.root)
+
     def save(self, out: Writer) -> None:
-        out.text(text_of(self.root))
+        out.text(self._text())
 
     @classmethod
     def load(cls, source: Reader, version: int) -> Self:
-        """Reads what any release of RedisJSON saved."""
-        try:
-            root = finish(parse(source.text() if version in (2, 3) else _as_text(source, version), max_depth=MAX_DEPTH))
-        except ReplyError as error:
-            raise Malformed(f"an invalid JSON document: {error.text}") from None
-        if version == 2 and source.number():
-            source.text()  # the search index of RedisJSON's previews
-            source.text()
-        return cls(root)
+        from .loading import load_root
+
+        return cls(load_root(source, version))
 
     def copy(self) -> Self:
         return type(self)(self.root)
@@ -60,7 +55,7 @@ class Document(Value, name="ReJSON-RL", version=3):
         return _DOCUMENT + memory_of(self.root)
 
     def digest_items(self) -> Iterable[bytes]:
-        return [text_of(self.root)]
+        return [self._text()]
 
     def take_apart(self) -> Iterator[None]:
         """Frees the document branch by branch."""
@@ -73,35 +68,3 @@ class Document(Value, name="ReJSON-RL", version=3):
             if isinstance(part, Tree):
                 parts += part.parts
                 yield
-
-
-def _as_text(source: Reader, version: int) -> bytes:
-    from .binary_formats import from_cbor  # rarely needed
-
-    if version not in (0, 4):
-        raise Malformed(f"a JSON document in the unknown encoding version {version}")
-    return from_cbor(source.text()) if version else dumps(_old_tree(source, MAX_DEPTH))
-
-
-def _old_tree(source: Reader, depth: int) -> object:
-    """A value in encoding version 0, which has a field or more for each node."""
-    kind = source.number()
-    if kind == _NULL:
-        return None
-    if kind == _STRING:
-        return utf8(source.text())
-    if kind == _FLOAT and isfinite(real := source.real()):
-        return real
-    if kind == _INTEGER:
-        return source.signed()
-    if kind == _BOOLEAN:
-        return source.text() == b"1"
-    if kind not in (_OBJECT, _ARRAY) or not depth:
-        raise Malformed("a JSON document with an invalid or too deeply nested node")
-    members: dict[str | int, object] = {}
-    for position in range(source.number()):
-        if kind == _OBJECT and source.number() != _NAME:
-            raise Malformed("a JSON object with a member that has no name")
-        name = utf8(source.text()) if kind == _OBJECT else position
-        members[name] = _old_tree(source, depth - 1)
-    return members if kind == _OBJECT else list(members.values())

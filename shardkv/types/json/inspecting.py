@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
-from ...commands.declaration.flags import READ, AtIndex, KeySpec, Range
-from ...commands.declaration.grammar import block, flag, one_of
 from ...module import Context, ReplyError
 from ...resp.replies import Reply
 from . import access
 from .applying import for_each
 from .arguments import NO_KEY, no_path, optional_path, root_at, wrong_value
 from .codec import unquoted
-from .declaration import OPTIONAL_PATH, PER_BYTE, READS, command, wrong_arity
+from .declaration import wrong_arity
 from .document import memory_of
 from .nodes import ARRAY, OBJECT, STRING, Node, Steps, type_name
 from .paths import Path
@@ -32,9 +30,8 @@ def _first_or_none(root: Node | None, path: Path) -> Steps[Node | None]:
     return (yield from path.first(root)) if root is not None and path.is_valid else None
 
 
-@command("JSON.TYPE", READS, OPTIONAL_PATH)
 def type_(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Returns the types of the values at a path."""
+    """JSON.TYPE."""
     path, root = optional_path(words), root_at(ctx, words[1])
     reply: Reply
     if root is None or path.legacy:
@@ -45,9 +42,8 @@ def type_(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     return [reply] if ctx.resp3 else reply
 
 
-@command("JSON.STRLEN", READS, OPTIONAL_PATH)
 def strlen(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Returns the lengths of the strings at a path, in bytes."""
+    """JSON.STRLEN."""
     path, root = optional_path(words), root_at(ctx, words[1])
     if not path.legacy:
         return (yield from _lengths(ctx, root, path, STRING))
@@ -57,9 +53,8 @@ def strlen(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     return node and access.length(node)
 
 
-@command("JSON.ARRLEN", READS, OPTIONAL_PATH)
 def arrlen(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Returns the lengths of the arrays at a path."""
+    """JSON.ARRLEN."""
     path, root = optional_path(words), root_at(ctx, words[1])
     if not path.legacy:
         return (yield from _lengths(ctx, root, path, ARRAY))
@@ -69,9 +64,8 @@ def arrlen(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     return node and access.length(node)
 
 
-@command("JSON.OBJLEN", READS, OPTIONAL_PATH)
 def objlen(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Returns the numbers of members of the objects at a path."""
+    """JSON.OBJLEN."""
     path, root = optional_path(words), root_at(ctx, words[1])
     if not path.legacy:
         if root is None:
@@ -91,9 +85,8 @@ def _names(node: Node, resp3: bool) -> Steps[Reply]:
     return (yield from elements.result())
 
 
-@command("JSON.OBJKEYS", READS, OPTIONAL_PATH, complexity=PER_BYTE)
 def objkeys(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Returns the member names of the objects at a path."""
+    """JSON.OBJKEYS."""
     path, root = optional_path(words), root_at(ctx, words[1])
     if not path.legacy:
         if root is None:
@@ -107,13 +100,8 @@ def objkeys(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     return node and (yield from _names(node, ctx.resp3))
 
 
-@command(
-    "JSON.DEBUG",
-    one_of("subcommand", block("memory", READS, OPTIONAL_PATH, token="MEMORY"), flag("HELP")),
-    keys=(KeySpec(READ, AtIndex(2), Range(0, 1, 0)),),
-)
 def debug(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Returns the approximate memory of the values at a path, in bytes."""
+    """JSON.DEBUG."""
     subcommand = words[1].upper()
     if subcommand == b"HELP":
         return _HELP

@@ -13,12 +13,8 @@ from ...engine.lane.keyspace cimport SOUGHT_MOST, miss, used
 from ...engine.lane.output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil, say_number
 from ...engine.lane.requests cimport Request, Word, integer, is_word, word
 from . import nodes
-from .codec import dumps, number
-from .compacting import compacted
 from .document import Document
 from .kernels cimport SIZE, Text, append_in_page, find, member_end, reach, rebuilt, replace_in_page
-from .paging import text_of
-from .parsing import parse_at_once
 
 cdef enum:
     LONGEST_PATH = 256  #: so short that it cannot lead near the limit of nesting
@@ -27,6 +23,16 @@ cdef Py_ssize_t ROOT = slot_offset(Document, b"root")
 cdef Py_ssize_t PAGE = nodes.PAGE, AT_ONCE = nodes.AT_ONCE
 cdef object MAX_VALUE_DEPTH = nodes.MAX_VALUE_DEPTH
 cdef long long MAX_SIZE = nodes.MAX_SIZE
+cdef object dumps = None, number = None, compacted = None, text_of = None, parse_at_once = None
+
+
+cdef int import_the_rest() except -1:
+    """A node that gets no JSON commands does not need these."""
+    global dumps, number, compacted, text_of, parse_at_once
+    from .codec import dumps, number
+    from .compacting import compacted
+    from .paging import text_of
+    from .parsing import parse_at_once
 
 
 cdef inline bint in_name(char byte) noexcept:
@@ -46,13 +52,15 @@ cdef inline bint is_legacy(Word *path) noexcept:
 
 
 cdef tuple location_of(Word *path):
-    """The location that a simple path names, or None."""
+    """The location that a simple path names, or None. Every request begins with this."""
     cdef const char *at = path.text
     cdef const char *end = at + path.size
     cdef Word key
     cdef long long index
     cdef char opener
     cdef list keys = []
+    if parse_at_once is None:
+        import_the_rest()
     if not 0 < path.size <= LONGEST_PATH:
         return None
     at += at[0] == c"$" or (at[0] == c"." and path.size == 1)

@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from functools import cached_property, lru_cache
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from ...errors import ReplyError
 from . import access
 from .nodes import Node, Steps
 from .parsing import utf8
-from .selectors import Search
-
-if TYPE_CHECKING:
-    from .selectors import Matches, Query
+from .path_parser import parse_path
+from .selectors import Matches, Query, Search
 
 #: Longer paths are not cached.
 _CACHED_LENGTH: Final = 256
@@ -32,8 +30,6 @@ class Path:
     @cached_property
     def query(self) -> Query:
         """The compiled form. Raises ReplyError."""
-        from .path_parser import parse_path  # not needed to start a node
-
         return parse_path(self.text.encode())
 
     @property

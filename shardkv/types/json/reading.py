@@ -5,15 +5,13 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from ...commands.declaration.flags import READ
-from ...commands.declaration.grammar import key, maybe, value
 from ...module import Context, ReplyError
 from ...resp.replies import Reply
 from .applying import for_each
 from .arguments import FORMAT_NEEDS_RESP3, WRONG_FORMAT, no_path, optional_path, root_at
 from .building import Builder
 from .codec import dumps
-from .declaration import OPTIONAL_PATH, PATH, PER_BYTE, READS, command, wrong_arity
+from .declaration import wrong_arity
 from .document import Document
 from .nodes import ARRAY, OBJECT, Node, Steps
 from .parsing import utf8
@@ -78,15 +76,8 @@ def _get_arguments(ctx: Context, words: list[bytes]) -> tuple[list[Path], dict[b
     return paths or [path_of(b".")], options
 
 
-@command(
-    "JSON.GET",
-    READS,
-    *(maybe(value(name, token=name.upper())) for name in ("indent", "newline", "space", "format")),
-    maybe(value("path", many=True)),
-    complexity=PER_BYTE,
-)
 def get(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Returns the values at one or more paths as JSON text."""
+    """JSON.GET."""
     paths, options = _get_arguments(ctx, words)
     root = root_at(ctx, words[1])
     if root is None:
@@ -103,9 +94,8 @@ def get(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     return (yield from as_text(node, *layout))
 
 
-@command("JSON.MGET", key("key", READ, many=True), PATH, complexity=PER_BYTE)
 def mget(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Returns the values at one path in several documents."""
+    """JSON.MGET."""
     path = path_of(words[-1])
     roots = [held.root if isinstance(held, Document) else None for held in map(ctx.look, words[1:-1])]
     if not path.is_valid:
@@ -118,9 +108,8 @@ def mget(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     return replies
 
 
-@command("JSON.RESP", READS, OPTIONAL_PATH, complexity=PER_BYTE)
 def resp(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Returns the values at a path as nested RESP arrays."""
+    """JSON.RESP."""
     path, root = optional_path(words), root_at(ctx, words[1])
     if root is None:
         return None

@@ -7,13 +7,12 @@ import operator
 from collections.abc import Callable
 from functools import partial
 
-from ...module import Context, Flags, ReplyError
+from ...module import Context, ReplyError
 from ...resp.replies import Reply
 from . import access
 from .applying import update
 from .arguments import wrong_value
 from .codec import INT64, dumps, number
-from .declaration import CHANGES, OPTIONAL_PATH, PATH, PER_BYTE, VALUE, command
 from .editing import extended
 from .nodes import BOOLEANS, NUMBERS, STRING, Location, Node, Steps, type_name
 from .parsing import parse
@@ -63,27 +62,23 @@ def _calculate(ctx: Context, words: list[bytes], operation: Callable[[float, flo
     return (yield from update(ctx, words[1], path, NUMBERS, change, collector))
 
 
-@command("JSON.NUMINCRBY", CHANGES, PATH, VALUE, flags=Flags.WRITE)
 def numincrby(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Adds to the numbers at a path."""
+    """JSON.NUMINCRBY."""
     return _calculate(ctx, words, operator.add)
 
 
-@command("JSON.NUMMULTBY", CHANGES, PATH, VALUE, flags=Flags.WRITE)
 def nummultby(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Multiplies the numbers at a path."""
+    """JSON.NUMMULTBY."""
     return _calculate(ctx, words, operator.mul)
 
 
-@command("JSON.NUMPOWBY", CHANGES, PATH, VALUE, flags=Flags.WRITE)
 def numpowby(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Raises the numbers at a path to a power."""
+    """JSON.NUMPOWBY."""
     return _calculate(ctx, words, _power)
 
 
-@command("JSON.TOGGLE", CHANGES, PATH, since="2.0.0")
 def toggle(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Negates the booleans at a path."""
+    """JSON.TOGGLE."""
     path = path_of(words[2])
 
     def change(location: Location, node: Node) -> tuple[Node, Reply]:
@@ -93,9 +88,8 @@ def toggle(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     return update(ctx, words[1], path, BOOLEANS, change, usual(ctx, path, "not a bool"))
 
 
-@command("JSON.STRAPPEND", CHANGES, OPTIONAL_PATH, VALUE, complexity=PER_BYTE)
 def strappend(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Appends a JSON string to the strings at a path."""
+    """JSON.STRAPPEND."""
     word, text = words[2:4] if len(words) > 3 else (b".", words[2])
     path = path_of(word)
     suffix = yield from _operand(text)

@@ -5,18 +5,19 @@ from __future__ import annotations
 from itertools import zip_longest
 from typing import Final
 
-from ...commands.declaration.grammar import block, flag, maybe, one_of
 from ...errors import SyntaxFault
 from ...module import OK, Context, ReplyError
 from ...resp.replies import Reply
 from .access import children, find
 from .applying import check_depth, checked, on_current, store
 from .arguments import json_value, root_at
-from .declaration import CHANGES, PATH, PER_BYTE, VALUE, command, wrong_arity
+from .binary_formats import from_bson
+from .declaration import wrong_arity
 from .editing import replaced, with_member, without_member
 from .nodes import OBJECT, Node, Steps
 from .parsing import utf8
 from .paths import Path, path_of
+from .precision import DIGITS, rounded
 
 _ONLY_AT_ROOT: Final = "ERR new objects must be created at the root"
 
@@ -86,9 +87,6 @@ def _with_options(ctx: Context, text: bytes, options: list[bytes], mode: str) ->
 
 
 def _converted(ctx: Context, text: bytes, settings: dict[str, str]) -> Steps[Node]:
-    from .binary_formats import from_bson  # rarely needed
-    from .precision import DIGITS, rounded
-
     form, precision = settings.get("FORMAT", "JSON"), settings.get("FPHA", "").upper()
     if form not in ("JSON", "STRING", "BSON"):
         raise ReplyError("ERR wrong format")
@@ -108,29 +106,18 @@ def _write(ctx: Context, words: list[bytes], mode: str) -> Steps[Reply]:
     return OK
 
 
-@command(
-    "JSON.SET",
-    CHANGES,
-    PATH,
-    VALUE,
-    maybe(one_of("condition", flag("NX"), flag("XX"))),
-    maybe(one_of("fpha", *map(flag, ("BF16", "FP16", "FP32", "FP64")), token="FPHA")),
-    complexity=PER_BYTE,
-)
 def set_(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Replaces the values at a path, adds a member to an object, or creates a document."""
+    """JSON.SET."""
     return _write(ctx, words, "")
 
 
-@command("JSON.MERGE", CHANGES, PATH, VALUE, since="2.6.0", complexity=PER_BYTE)
 def merge(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Applies a JSON Merge Patch (RFC 7396) to the values at a path."""
+    """JSON.MERGE."""
     return _write(ctx, words, "MERGE")
 
 
-@command("JSON.MSET", block("triplet", CHANGES, PATH, VALUE, many=True), since="2.6.0", complexity=PER_BYTE)
 def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
-    """Sets values in one or more documents, atomically."""
+    """JSON.MSET."""
     keys, assignments = words[1::3], []
     for key, word, text in zip_longest(keys, words[2::3], words[3::3]):
         if word is not None and root_at(ctx, key, writing=True) is None and not path_of(word).is_root:
