@@ -23,6 +23,7 @@ from .text.words import fold
 #: A shard's number of documents and, for each word, the documents with each similar word; None if it has the word.
 Findings: TypeAlias = tuple[int, list[dict[bytes, int] | None]]
 
+_KEYWORDS: Final = (b"TERMS", b"DISTANCE", b"DIALECT", b"FULLSCOREINFO", b"TIMEOUT")
 _WORDS_PER_SLICE: Final = 256
 
 
@@ -55,6 +56,8 @@ class SpellCheck:
             if (words := ctx.service(Dictionaries).words.get(name)) is None:
                 raise ReplyError(f"Dict does not exist: {shown(name)}")
             self._lists[use.upper()].append(words)
+            while args and args.peek() not in _KEYWORDS:
+                args.word()  # Redis documents terms after the dictionary, and ignores them
         elif args.accept(b"FULLSCOREINFO"):
             self._raw_counts = True
         elif not self.options.take(args):

@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from itertools import repeat
 from operator import attrgetter, methodcaller
 from typing import Any, Final
 
+from shardkv.types.json.api import compile_path
 from shardkv.values.hashes import HashValue
 
 from ..arguments import Steps
-from ..documents import Source
+from ..documents import MULTI_VALUE_DIALECT, Source
 from ..expressions.parser import MATCHED_TERMS
 from ..expressions.values import Value, as_number
 from ..index import Index
 from ..query.nodes import Node
 from ..query.options import QueryOptions
 from ..query.running import Matches, run_query
+from ..schema import Field
 from ..slicing import in_slices
+from ..text.words import fold
 from . import loops
 from .batches import ALL_FIELDS, DOCUMENT, Batch, Name, displayed
 from .stages import Origin, Transform
@@ -122,6 +126,10 @@ class Load(Transform):
             yield ALL_FIELDS, lambda source: {b"$": source.expanded(b"$")}
         elif self.everything:
             yield ALL_FIELDS, methodcaller("load_all", options.dialect)
+        if options.dialect >= MULTI_VALUE_DIALECT and self._index.schema.on_json and not options.expand:
+            for field in (self._index.schema.fields[name] for name in self.sortables):
+                if not compile_path(field.path).is_single:
+                    yield displayed(field.name), partial(_all_sortable_values, field)
         for name, path in self.fields.items():
             if path == KEY:
                 yield name, attrgetter("key")
@@ -129,8 +137,14 @@ class Load(Transform):
             yield name, methodcaller("load", path, 2)
             if options.expand:
                 yield displayed(name), methodcaller("expanded", path)
-            elif options.dialect >= 3 and self._index.schema.on_json:
+            elif options.dialect >= MULTI_VALUE_DIALECT and self._index.schema.on_json:
                 yield displayed(name), methodcaller("load", path, options.dialect)
+
+
+def _all_sortable_values(field: Field, source: Source) -> Value:
+    """The index keeps only the first of them."""
+    text = source.load(field.name, MULTI_VALUE_DIALECT)
+    return fold(text) if isinstance(text, bytes) and not field.unf else text
 
 
 def _as_numbers(values: list[Value]) -> list[Value]:

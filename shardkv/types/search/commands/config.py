@@ -35,6 +35,17 @@ _OPTIONS: Final[dict[str, Any]] = _IRREGULAR | {
     if option not in _IRREGULAR.values()
 }
 _ACTION: Final = one_of("action", flag("GET"), flag("HELP"), flag("SET"))
+#: Internals of Redis that have no counterpart here. They show Redis's defaults and cannot be set.
+_FIXED: Final = {
+    "GC_POLICY": b"fork",
+    "UPGRADE_INDEX": None,
+    "_NUMERIC_COMPRESS": b"false",
+    "_NUMERIC_RANGES_PARENTS": b"0",
+    "_FREE_RESOURCE_ON_THREAD": b"true",
+    "_PRIORITIZE_INTERSECT_UNION_CHILDREN": b"false",
+    "FORK_GC_CLEAN_NUMERIC_EMPTY_NODES": b"true",
+    "_FORK_GC_CLEAN_NUMERIC_EMPTY_NODES": b"true",
+}
 _LIMITS: Final = ("MAXSEARCHRESULTS", "MAXAGGREGATERESULTS")
 
 
@@ -43,28 +54,32 @@ def config(ctx: Context, words: list[bytes]) -> Reply:
     """Reads (GET), describes (HELP) or changes (SET) a search option of this node. Deprecated: use CONFIG."""
     settings, name, action = ctx.options(SearchOptions), shown(words[2]).upper(), words[1].upper()
     if action == b"SET":
-        if name not in _OPTIONS:
+        if name not in _OPTIONS and name not in _FIXED:
             raise ReplyError("Invalid option")
-        if _OPTIONS[name].mutable is IMMUTABLE:
+        if name in _FIXED or _OPTIONS[name].mutable is IMMUTABLE:
             raise ReplyError("Not modifiable at runtime")
         if len(words) < 4:
             raise ReplyError(MISSING)
         settings.assign(_OPTIONS[name], _parsed(name, _OPTIONS[name], words[3]))
         return OK if len(words) == 4 else Simple("EXCESSARGS")
-    values = {Simple(each): _text(settings, each) for each in _OPTIONS if name in ("*", each)}
+    values = {Simple(each): _text(settings, each) for each in (*_OPTIONS, *_FIXED) if name in ("*", each)}
     if action == b"GET":
         return values if ctx.resp3 else list(values.items())
     if action != b"HELP":
         return Simple("No such configuration action")
-    rows = [(each, Simple("Description"), _help(_OPTIONS[each]), Simple("Value"), values[each]) for each in values]
+    rows = [(each, Simple("Description"), _help(_OPTIONS.get(each)), Simple("Value"), values[each]) for each in values]
     return {row[0]: dict((row[1:3], row[3:])) for row in rows} if ctx.resp3 else rows
 
 
-def _help(option: Option[Any]) -> Simple:
+def _help(option: Option[Any] | None) -> Simple:
+    if option is None:
+        return Simple("An internal setting of Redis, without effect here.")
     return Simple(f"{option.doc} ({option.effect})" if option.effect else option.doc)
 
 
 def _text(settings: SearchOptions, name: str) -> bytes | None:
+    if name in _FIXED:
+        return _FIXED[name]
     value = getattr(settings, _OPTIONS[name].attribute)
     if isinstance(value, bool):
         return b"true" if value else b"false"

@@ -201,7 +201,7 @@ def _check_count(name: str, count: int) -> None:
     least, most = _SPECIAL.get(name) or (FUNCTIONS[name].least, FUNCTIONS[name].most)
     if least <= count <= most:
         return
-    if name in NUMERIC:
+    if name in (*NUMERIC, "split"):
         raise ReplyError(f"Invalid number of arguments for {name}")
     if name == "format" and not count:
         raise ReplyError("Need at least one argument for format")
