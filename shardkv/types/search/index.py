@@ -13,6 +13,7 @@ from pyroaring import BitMap
 
 from shardkv.values.corruption import DamagedValue
 
+from .aggregate.column_cache import ColumnCache
 from .arguments import to_number
 from .backlog import Backlog, slice_seconds
 from .documents import Source, open_source, scalar
@@ -107,6 +108,7 @@ class Index:
         self.payloads: dict[int, bytes] = {}
         self.columns: dict[bytes, dict[int, bytes | float]] = {}  #: the values of SORTABLE fields
         self.value_bytes = 0  #: the size of the three above
+        self.column_cache = ColumnCache()
         self.missing: dict[bytes, BitMap] = {}
         self.fields: dict[bytes, FieldIndex] = {}
         self.expiries = NumberIndex(Field(b"", b"", "NUMERIC"), False)  #: when the keys expire
@@ -129,7 +131,9 @@ class Index:
 
     def memory(self) -> int:
         """The approximate size in bytes."""
-        documents = BYTES_PER_DOCUMENT * (len(self.keys) + len(self.retired)) + self.value_bytes
+        documents = (
+            BYTES_PER_DOCUMENT * (len(self.keys) + len(self.retired)) + self.value_bytes + self.column_cache.size
+        )
         return documents + self.text.memory() + sum(each.memory() for each in self.fields.values())
 
     def live_memory(self) -> int:
@@ -299,7 +303,7 @@ class Index:
             yield from each.sweep(dead)
         for documents in self.missing.values():
             documents -= dead
-        tables = self._tables()
+        tables, self.column_cache = self._tables(), ColumnCache()
         for count, doc in enumerate(dead):
             del self.retired[doc]
             self.value_bytes -= sum(_size(table.pop(doc, None)) for table in tables)

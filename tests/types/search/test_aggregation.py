@@ -96,6 +96,15 @@ def test_an_expression_over_columns_equals_the_same_row_by_row(large: Any, expre
     assert [row["a"] for row in found] == [row["b"] for row in found]
 
 
+def test_repeated_scans_see_writes_and_deletions(small: Any) -> None:
+    fill(small, 1100)
+    for deleted in (0, 100, 600):
+        small.delete("none", *(f"item:{number}" for number in range(deleted)))
+        small.hset("item:700", "id", 700 + deleted)
+        expected = sum(range(deleted, 1100)) + deleted
+        assert rows(small, "* GROUPBY 0 REDUCE SUM 1 @id AS s") == [{"s": str(expected)}]
+
+
 def test_withcount_counts_the_rows_that_pass_the_filters(large: Any) -> None:
     assert ask(large, "FT.AGGREGATE shop * WITHCOUNT FILTER @id%2 LIMIT 1 1") == [1150, ["id", "3"]]
 

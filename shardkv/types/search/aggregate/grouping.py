@@ -93,11 +93,9 @@ class Group(Collector):
     def _reduce(self, groups: Sequence[int], batch: Batch) -> Iterator[None]:
         yield
         for name, reducer in self.reducers.items():
-            states = reducer.states
-            states += [reducer.initial() for _ in range(self._count - len(states))]
+            reducer.grow(self._count)
             if self._reads_states:
-                for group, state in zip(groups, batch.columns[name], strict=True):
-                    states[group] = reducer.merged(states[group], state)
+                reducer.add_states(groups, batch.columns[name])
             else:
                 reducer.add(groups, batch)
             yield
@@ -108,7 +106,7 @@ class Group(Collector):
             return None
         batch = Batch(stop - start, {name: values[start:stop] for name, values in self._columns.items()})
         for name, reducer in self.reducers.items():
-            states = reducer.states[start:stop]
+            states = reducer.states_of(slice(start, stop))
             batch.columns[name] = states if self._emits_states else (yield from reducer.results(states))
         return batch
 

@@ -20,19 +20,16 @@ def all_of_type(values, kind):
     return True
 
 
-def count_rows(list counts not None, groups):
+def count_rows(double[::1] counts, groups):
     cdef Py_ssize_t group
     for group in groups:
-        counts[group] = <double>counts[group] + 1
+        counts[group] += 1
 
 
-def add_numbers(list states not None, groups, numbers):
+def add_numbers(double[::1] sums, groups, numbers):
     cdef Py_ssize_t at, group
-    cdef list state
     for at, group in enumerate(groups):
-        state = states[group]
-        state[0] = <double>state[0] + <double>numbers[at]
-        state[1] = <double>state[1] + 1
+        sums[group] += <double>numbers[at]
 
 
 def keep_least(list least not None, groups, numbers, double sign):
@@ -50,4 +47,27 @@ def not_beyond(values, bound, bint ascends):
     for at, value in enumerate(values):
         if type(value) is not type(bound) or not (value > bound if ascends else value < bound):
             found.append(at)
+    return found
+
+
+def gather(dict blocks not None, int bits, dict column not None, const unsigned int[::1] docs):
+    """A block is a list, or an array of doubles with NaN for None."""
+    cdef Py_ssize_t at, current = -1, mask = (1 << bits) - 1
+    cdef const double[::1] numbers
+    cdef list found = [None] * docs.shape[0]
+    cdef double number
+    for at in range(docs.shape[0]):
+        if docs[at] >> bits != current:
+            current = docs[at] >> bits
+            block = blocks.get(current)
+            if block is not None and type(block) is not list:
+                numbers = block
+        if block is None:
+            found[at] = column.get(docs[at])
+        elif type(block) is list:
+            found[at] = (<list>block)[docs[at] & mask]
+        else:
+            number = numbers[docs[at] & mask]
+            if number == number:
+                found[at] = number
     return found

@@ -59,7 +59,7 @@ class Matching(Origin):
                 ids.remove(doc)
         docs = ids.to_array()
         self._read += wanted
-        columns: dict[Name, Sequence[Value]] = {DOCUMENT: docs.tolist()}
+        columns: dict[Name, Sequence[Value]] = {DOCUMENT: docs}
         for name, distances in matches.distances.items():
             columns[name] = list(map(distances.get, docs))
         if self.with_scores:
@@ -86,7 +86,7 @@ class Load(Transform):
     def _transform(self, batch: Batch) -> Steps[Batch]:
         index, docs = self._index, batch.columns[DOCUMENT]
         for name in self.sortables:
-            batch.columns[name] = loops.look_up(index.columns.get(name, {}), docs)
+            batch.columns[name] = index.column_cache.values(name, index.columns[name], docs, index.last_id)
         if any(loops.has_none(batch.columns[name]) for name in self.sortables) and loops.has_none(
             loops.look_up(index.keys, docs)
         ):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from array import array
 from collections.abc import Iterable, Sequence
 from typing import Any
 
@@ -21,18 +22,16 @@ def all_of_type(values: Sequence[Any], kind: type) -> bool:
     return set(map(type, values)) <= {kind}
 
 
-def count_rows(counts: list[float], groups: Sequence[int]) -> None:
+def count_rows(counts: array[float], groups: Sequence[int]) -> None:
     """Add one to the count of each row's group."""
     for group in groups:
         counts[group] += 1.0
 
 
-def add_numbers(states: list[list[float]], groups: Sequence[int], numbers: Sequence[float]) -> None:
-    """Add each number to the sum and the count of its group."""
+def add_numbers(sums: array[float], groups: Sequence[int], numbers: Sequence[float]) -> None:
+    """Add each number to the sum of its group."""
     for group, number in zip(groups, numbers, strict=True):
-        state = states[group]
-        state[0] += number
-        state[1] += 1.0
+        sums[group] += number
 
 
 def keep_least(least: list[float], groups: Sequence[int], numbers: Sequence[float], sign: float) -> None:
@@ -50,3 +49,8 @@ def not_beyond(values: Sequence[Any], bound: Any, ascends: bool) -> list[int]:
         for at, value in enumerate(values)
         if type(value) is not kind or not (value > bound if ascends else value < bound)
     ]
+
+
+def gather(blocks: dict[int, Sequence[Any]], bits: int, column: dict[int, Any], docs: Sequence[int]) -> list[Any]:
+    """``look_up`` in a column of which ``blocks`` are partial copies. Only the compiled loop gains by reading those."""
+    return look_up(column, docs)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from abc import ABC, abstractmethod
+from array import array
 from collections.abc import Callable, Iterable, Sequence
 from hashlib import blake2b
 from heapq import heappush, heappushpop, nlargest
@@ -45,6 +46,19 @@ class Reducer(ABC):
     def add(self, groups: Sequence[int], batch: Batch) -> None:
         """Add each row to its group."""
 
+    def grow(self, count: int) -> None:
+        """Make room for ``count`` groups."""
+        self.states += [self.initial() for _ in range(count - len(self.states))]
+
+    def add_states(self, groups: Sequence[int], states: Sequence[Any]) -> None:
+        """Add the states that a shard has sent."""
+        for group, state in zip(groups, states, strict=True):
+            self.states[group] = self.merged(self.states[group], state)
+
+    def states_of(self, groups: slice) -> list[Any]:
+        """The states of a range of groups."""
+        return self.states[groups]
+
     def merged(self, state: Any, other: Any) -> Any:
         """A state after another shard's was added to it. Lists arrive as tuples."""
         state += other
@@ -77,32 +91,40 @@ def items(value: Value) -> tuple[Value, ...]:
     return value if type(value) is tuple else (value,)
 
 
-class _Count(Reducer):
+class _Totals(Reducer):
+    """COUNT, SUM and AVG. A state is a sum and a count; they are kept in two arrays instead of ``states``."""
+
     def _parse(self, args: Arguments) -> None:
-        if args:
+        self._sums, self._counts = array("d"), array("d")
+        if self.name != "COUNT":
+            super()._parse(args)
+        elif args:
             raise ReplyError("Count accepts 0 values only")
 
     def initial(self) -> float:
         return 0.0
 
-    def add(self, groups: Sequence[int], batch: Batch) -> None:
-        loops.count_rows(self.states, groups)
-
-
-class _Sum(Reducer):
-    """SUM and AVG. The state is the sum and the count."""
-
-    def initial(self) -> list[float]:
-        return [0.0, 0.0]
+    def grow(self, count: int) -> None:
+        for totals in (self._sums, self._counts):
+            totals.extend([self.initial()] * (count - len(totals)))
 
     def add(self, groups: Sequence[int], batch: Batch) -> None:
-        loops.add_numbers(self.states, *self._numbers(groups, batch))
+        if self.properties:
+            groups, numbers = self._numbers(groups, batch)
+            loops.add_numbers(self._sums, groups, numbers)
+        loops.count_rows(self._counts, groups)
 
-    def merged(self, state: list[float], other: Sequence[float]) -> list[float]:
-        return [state[0] + other[0], state[1] + other[1]]
+    def add_states(self, groups: Sequence[int], states: Sequence[Any]) -> None:
+        for totals, numbers in zip((self._sums, self._counts), zip(*states, strict=True), strict=True):
+            loops.add_numbers(totals, groups, numbers)
 
-    def result(self, state: list[float]) -> float:
+    def states_of(self, groups: slice) -> list[Any]:
+        return list(zip(self._sums[groups], self._counts[groups], strict=True))
+
+    def result(self, state: tuple[float, float]) -> float:
         total, count = state
+        if self.name == "COUNT":
+            return count
         return total / (count if self.name == "AVG" else 1) if count else math.nan
 
 
@@ -280,9 +302,9 @@ class _SketchSum(_Sketch):
 
 
 REDUCERS: Final[dict[str, Callable[[str, Arguments, Callable[[], float]], Reducer]]] = {
-    "COUNT": _Count,
-    "SUM": _Sum,
-    "AVG": _Sum,
+    "COUNT": _Totals,
+    "SUM": _Totals,
+    "AVG": _Totals,
     "MIN": _Extreme,
     "MAX": _Extreme,
     "STDDEV": _Deviation,
