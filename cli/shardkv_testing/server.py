@@ -295,7 +295,7 @@ _CHANGES: Final = (
     "acl|deluser", "acl|load", "acl|setuser", "client|pause", "config|set", "debug", "replicaof", "shutdown", "slaveof",
     "cluster|addslots", "cluster|delslots", "cluster|failover", "cluster|forget", "cluster|meet",
     "cluster|migrateslots", "cluster|replicate", "cluster|reset", "cluster|setslot", "module|load", "module|unload",
-    "ft.",
+    "backup|start", "cluster|migration", "hotkeys|start", "ft.",
 )  # fmt: skip
 
 

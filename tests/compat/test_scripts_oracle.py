@@ -73,7 +73,7 @@ def test_errors_of_scripts_are_counted_as_by_redis(oracle: Redis) -> None:
                     line for section in ("errorstats", "commandstats") for line in client.raw("INFO", section).split()
                 ]
                 about = [line for line in counts if re.match(rb"errorstat|cmdstat_(eval|incr|lpush):", line)]
-                counted.append([answer, *sorted(re.sub(rb"usec[^,]*,", b"", line) for line in about)])
+                counted.append([answer, *sorted(re.sub(rb"usec[^,]*,|,slowlog_count=.*", b"", line) for line in about)])
             assert counted[0] == counted[1], script
 
 

@@ -48,6 +48,22 @@ def test_under_lrm_only_writes_count_as_use(kind: type[EngineClient], policy: st
     assert [kv("OBJECT", "IDLETIME", name) for name in "shax"] == [0] * 4
 
 
+def test_lrm_evicts_old_keys_however_often_they_are_read(kv: EngineClient) -> None:
+    kv("CONFIG", "SET", "maxmemory-policy", "allkeys-lrm")
+    old, new = ([f"{age}:{number}" for number in range(200)] for age in ("old", "new"))
+    for names in (old, new):
+        kv.pipeline(*(("SET", name, "x" * 10_000) for name in names))
+        kv.wait(10_000)
+    kv("MGET", *old)
+    kv("CONFIG", "SET", "maxmemory", 2**30)
+    used = int(kv("INFO", "memory").partition("used_memory:")[2].split()[0])
+    kv("CONFIG", "SET", "maxmemory", used - 500_000)
+    kv.wait(100)
+    kv("SET", "one more", 1)
+    assert kv("EXISTS", *old) < 160
+    assert kv("EXISTS", *new) > 190
+
+
 def test_slow_log_entries_are_cut_as_configured(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-entry-max-argc", 3, "slowlog-entry-max-string-len", 5)
     kv("RPUSH", "abcdefg", 1, 2, 3)

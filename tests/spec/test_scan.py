@@ -136,7 +136,8 @@ def test_any_number_is_taken_as_a_cursor(kv: EngineClient) -> None:
 
 @pytest.mark.parametrize("option", [("TYPE", "list"), ("MATCH", "x")])
 def test_a_scan_ends_what_has_expired_whatever_it_looks_for(kv: EngineClient, option: tuple[str, str]) -> None:
-    kv("SET", "gone", "v", "EXAT", 1)
+    kv("SET", "gone", "v", "PX", 1)
+    kv.wait(2)
     assert kv("SCAN", 0, *option) == ["0", []]
     assert "expired_keys:1\r\n" in kv("INFO", "stats")
 

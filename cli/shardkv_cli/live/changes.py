@@ -201,4 +201,6 @@ def names_of(step: Step) -> list[Name]:
     if command is None or len(words) < command.fewest:
         shown = b" ".join(words[:2])[:64].decode("utf-8", "backslashreplace")
         raise NotUnderstood(f"the source has changed its data by a command that is not known here: {shown}")
+    if command.name == "trimslots":
+        raise NotUnderstood("slots of the source moved during the copy: run the import again after resharding")
     return [(database, words[at]) for at in command.key_positions(words)]

@@ -54,7 +54,7 @@ class Backup:
         self._started = trio.Event()
 
     def start(self) -> None:
-        """See ``BackupPort``, as for the next three."""
+        """Check the directory and schedule the snapshot. Raises OSError."""
         folder = Path(self._config.dir, self._config.backupdirname).absolute()
         if self._config.backupdirname == self._config.appenddirname:
             raise OSError("backupdirname and appenddirname are the same")
@@ -66,6 +66,7 @@ class Backup:
         self._started.set()
 
     def seal(self) -> None:
+        """Sync the recorded writes and add the manifest. Raises OSError, and the backup has then failed."""
         assert self._increment is not None
         try:
             write_all(self._increment, self._recorder.give())
@@ -78,6 +79,7 @@ class Backup:
         self._log("notice", f"Backup sealed: {self._paths[-1]}")
 
     def fail(self, reason: str) -> None:
+        """End the backup that is in progress, if any, and delete its files."""
         if not self.status.in_progress:
             return
         self._end("failed", [])
@@ -89,6 +91,7 @@ class Backup:
         self._log("warning", f"Backup failed: {reason}")
 
     def clean_up(self) -> None:
+        """Delete the files of the last backup, and no others. Raises OSError."""
         self._delete_files()
         self.status = BackupStatus()
 

@@ -145,6 +145,7 @@ def set_(ctx: Context, words: list[bytes]) -> Any:
     if not _condition_holds(ctx, name, options):
         return before
     if at is not None and ctx.passed(at):
+        ctx.host.stats.expired += 1
         delete_expired(ctx, name)
         return before if options.get else OK
     ctx.store(name, text, keep_ttl=options.expiry is not None)
