@@ -104,7 +104,7 @@ class HashSource(Source):
         if self._hash.times is not None:
             fields = {name: value for name, value in fields.items() if not self._expired(name)}
         for name in (self.schema.language_field, self.schema.score_field, self.schema.payload_field):
-            if name is not None and name not in self.schema.fields:
+            if name is not None:
                 fields.pop(name, None)
         return fields
 

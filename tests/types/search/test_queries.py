@@ -46,6 +46,10 @@ def test_case_is_folded_in_all_of_unicode(client: EngineClient) -> None:
     assert keys(client, "école @tags:{ПРИВЕТ} ÉC*") == ["d1"]
 
 
+def test_a_comparison_sign_without_a_field_separates_words(client: EngineClient) -> None:
+    assert keys(client, "red<école @n<2") == ["d1"]
+
+
 def test_negated_words_are_stemmed_too(client: EngineClient) -> None:
     assert keys(client, "-écoles") == ["d2"]
 
@@ -58,6 +62,7 @@ def test_aliases_are_listed_and_info_has_a_search_section(client: EngineClient) 
 
 def test_a_parameter_is_never_read_as_syntax(client: EngineClient) -> None:
     assert keys(client, "@tags:{$p}", "PARAMS", 2, "p", "a} | {b") == ["d2"]
+    assert keys(client, "@tags:{$p}", "PARAMS", 2, "p", r"a\} \| \{b") == ["d2"]
     for value in ("*", "re*", "x|red", "-x", "$p", ")", "@n:[1 2]"):
         assert keys(client, '$p | "$p" | $p* | @tags:{$p}', "PARAMS", 2, "p", value) == []
 

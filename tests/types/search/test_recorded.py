@@ -49,7 +49,7 @@ KNOWN = (
     Difference("a stem counts also beside a tag", "scores: explained, more", r".*@tags:{classic} kings"),
     Difference(
         "TFIDF of a document without text is not infinite",
-        "documents: which|query: tags|json: (which|updates)",
+        "documents: which|query: (tags|geo)|json: (which|updates)",
         "FT.SEARCH",
         accept=_same_rows,
     ),

@@ -38,9 +38,11 @@ def pattern(tokens: Tokens) -> nodes.Pattern:
     kind, text, _ = tokens.take()
     if tokens.modern and text.startswith(b"$"):
         text = tokens.parameter(text[1:])
-    elif kind != "WILDCARD":
-        text = unescape(text[1:-1] if text[:1] in b"\"'" else text)
-    if kind == "WILDCARD" and len(text) > _MAX_WILDCARD_BYTES:
+    elif kind != "WILDCARD" and text[:1] in b"\"'":
+        text = text[1:-1]
+    if kind != "WILDCARD":
+        text = unescape(text)
+    elif len(text) > _MAX_WILDCARD_BYTES:
         raise ReplyError(f"Wildcard query string is too long. Maximum allowed length is {_MAX_WILDCARD_BYTES}")
     return nodes.Pattern(kind, text)
 
@@ -61,7 +63,7 @@ def _tag(tokens: Tokens) -> Node:
     words: list[Node] = []
     while not words or tokens.next.kind in (*WORDS, "QUOTED", "PARAM"):
         quoted = tokens.next.kind == "QUOTED"
-        words.append(nodes.Term(tokens.value(*WORDS, "QUOTED"), verbatim=quoted))
+        words.append(nodes.Term(tokens.word(*WORDS, "QUOTED"), verbatim=quoted))
     return words[0] if len(words) == 1 else nodes.Intersection(children=words)
 
 
@@ -107,7 +109,7 @@ def _numeric(tokens: Tokens, field: bytes) -> Node:
     second = _number(tokens, "upper")
     if tokens.next.kind == "]":
         return nodes.Range(field, *first, *second)
-    return circle(field, first[0], second[0], _real(tokens), tokens.value("WORD", "QUOTED"))
+    return circle(field, first[0], second[0], _real(tokens), tokens.value(*WORDS, "QUOTED"))
 
 
 def _real(tokens: Tokens) -> float:

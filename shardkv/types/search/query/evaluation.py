@@ -124,6 +124,8 @@ class Evaluator:
         return nothing()
 
     def _intersection(self, node: Node, children: list[Hits]) -> Steps[Hits]:
+        if len(children) == 1:
+            return children[0]
         slop = node.slop if node.slop >= 0 else self._options.slop
         in_order = self._options.in_order if node.in_order is None else node.in_order
         if isinstance(node, nodes.Phrase):

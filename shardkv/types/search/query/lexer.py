@@ -40,7 +40,8 @@ def _pattern(modern: bool) -> re.Pattern[bytes]:
         b"FIELD": b"@" + _WORD,
         b"PARAM": rb"\$" + _WORD,
         b"QUOTED": _QUOTED if modern else rb"(?!)",
-        b"SIGN": rb"""=>|[-|(){}\[\]:;~*%"]""" + (rb"|[=!]=|[<>]=?|\+(?=\$)" if modern else b""),
+        b"SIGN": rb"""=>|[-|(){}\[\]:;~*%"]""" + (rb"|\+(?=\$)" if modern else b""),
+        b"COMPARISON": rb"[=!]=|[<>]=?" if modern else rb"(?!)",
     }
     return re.compile(b"|".join(b"(?P<%b>%b)" % kind for kind in kinds.items()), re.DOTALL)
 
@@ -84,11 +85,14 @@ class Tokens:
 
     def _read(self, previous: Token) -> Token:
         match = next(self._matches, None)
+        while match is not None and match.lastgroup == "COMPARISON" and previous.kind != "FIELD":
+            self.count(1, match.start())
+            match = next(self._matches, None)
         if match is None:
             return Token("END", previous.text, previous.offset)
         self.count(1, match.start())
         kind, text = match.lastgroup or "", match[0]
-        if kind == "SIGN":
+        if kind in ("SIGN", "COMPARISON"):
             return Token(text.decode(), previous.text, match.start())
         start, end = _MARGINS.get(kind, (0, 0))
         return Token(kind, text[start : len(text) - end], match.start())
@@ -116,6 +120,10 @@ class Tokens:
         if self.modern and self.next.kind == "PARAM":
             return self.parameter(self.take().text)
         return unescape(self.take(*kinds).text)
+
+    def word(self, *kinds: str) -> bytes:
+        """``value`` for a word or tag. As in Redis, a parameter may escape punctuation, though it need not."""
+        return unescape(self.value(*kinds)) if self.next.kind == "PARAM" else self.value(*kinds)
 
     def parameter(self, name: bytes) -> bytes:
         """The value of a parameter. It is data, and never read as syntax."""

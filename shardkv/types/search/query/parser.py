@@ -50,7 +50,9 @@ def _check(root: Node, schema: Schema) -> None:
 
 
 def _too_deep(offset: int) -> ReplyError:
-    return ReplyError(f"Parser stack overflow at offset {offset}: a query may be nested {MAX_DEPTH} levels deep")
+    return ReplyError(
+        f"Syntax error at offset {offset}: Parser stack overflow. A query may be nested {MAX_DEPTH} levels deep"
+    )
 
 
 def _joined(kind: type[Node], operands: Iterable[Node]) -> Node:
@@ -131,14 +133,14 @@ class _Parser(ABC):
 
     def word(self) -> Node:
         literal = self.tokens.next.kind == "WORD"
-        text = fold(self.tokens.value(*WORDS))
+        text = fold(self.tokens.word(*WORDS))
         return nodes.Nothing() if literal and text in self.stopwords else nodes.Term(text)
 
     def _fuzzy(self) -> Node:
         distance = 0
         while distance < _MAX_FUZZINESS and self.tokens.accept("%"):
             distance += 1
-        text = fold(self.tokens.value(*WORDS, "QUOTED"))
+        text = fold(self.tokens.word(*WORDS, "QUOTED"))
         for _ in range(distance):
             self.tokens.take("%")
         return nodes.Pattern("FUZZY", text, distance)
@@ -160,7 +162,7 @@ class _Parser(ABC):
                 elif len(words) < 2:
                     raise tokens.error(token)
         terms: list[Node] = [nodes.Term(word, verbatim=True) for word in words]
-        return terms[0] if len(terms) == 1 else nodes.Phrase(children=terms)
+        return terms[0] if len(terms) == 1 and not (tokens.modern and text) else nodes.Phrase(children=terms)
 
     def _of_field(self) -> Node:
         tokens = self.tokens

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from array import array
-from math import floor, log, log2, tanh
+from math import floor, inf, log, log2, tanh
 from operator import truediv
 from typing import Any, ClassVar, Final
 
@@ -35,7 +35,7 @@ class TfIdf(_Classic):
     group_line = "(Weight {weight:.2f} * total children TFIDF {sum:.2f})"
 
     def scores(self, ids: array[int]) -> array[float]:
-        norms = [norm or 1 for norm in self.index.text.norms(ids, self.norm)]
+        norms = [norm or inf for norm in self.index.text.norms(ids, self.norm)]
         return array("d", map(truediv, map(truediv, self.with_document_scores(ids), norms), self.slops(ids)))
 
     def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
@@ -47,7 +47,7 @@ class TfIdf(_Classic):
         ids = array("I", [doc])
         line = (
             f"Final TFIDF : words TFIDF {self.sums(ids)[0]:.2f} * document score {self.document_score(doc):.2f} "
-            f"/ norm {self.index.text.norms(ids, self.norm)[0] or 1:.0f} / slop {self.slops(ids)[0]}"
+            f"/ norm {self.index.text.norms(ids, self.norm)[0]:.0f} / slop {self.slops(ids)[0]}"
         )
         return [line, [self.explain_part(self.root, doc)]]
 
@@ -101,7 +101,7 @@ class Bm25(TreeScorer):
         return log(1 + (max(0, self.statistics.documents - having) + 0.5) / (having + 0.5))
 
     def scale(self, leaf: Hits) -> float:
-        return self._idf(leaf) * _K1_PLUS_1
+        return self._idf(leaf) * _K1_PLUS_1 if self.average_length else 0.0
 
     def damping(self, ids: array[int]) -> array[float]:
         return self.index.text.norms(ids, LENGTH, _K1 * (1 - self.b), _K1 * self.b / (self.average_length or 1))
