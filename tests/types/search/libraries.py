@@ -61,7 +61,9 @@ class Target(NamedTuple):
     clustered: bool = False
 
     def client(self, **options: Any) -> Any:
-        return (redis.RedisCluster if self.clustered else redis.Redis).from_url(self.url, **options)
+        if self.clustered:  # RedisVL reads a RedisCluster's FT.INFO as a RESP2 list
+            return redis.RedisCluster.from_url(self.url, protocol=2, **options)
+        return redis.Redis.from_url(self.url, **options)
 
 
 def _targets(kind: str) -> Iterator[Target]:

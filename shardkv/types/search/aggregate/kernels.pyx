@@ -44,8 +44,13 @@ def keep_least(list least not None, groups, numbers, double sign):
 def not_beyond(values, bound, bint ascends):
     cdef Py_ssize_t at
     cdef list found = []
+    cdef bint numeric = type(bound) is float
+    cdef double sign = 1 if ascends else -1, limit = sign * <double>bound if numeric else 0
     for at, value in enumerate(values):
-        if type(value) is not type(bound) or not (value > bound if ascends else value < bound):
+        if numeric and type(value) is float:
+            if not sign * <double>value > limit:
+                found.append(at)
+        elif type(value) is not type(bound) or not (value > bound if ascends else value < bound):
             found.append(at)
     return found
 

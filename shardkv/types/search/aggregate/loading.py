@@ -8,6 +8,8 @@ from itertools import repeat
 from operator import attrgetter, methodcaller
 from typing import Any, Final
 
+from pyroaring import BitMap
+
 from shardkv.types.json.api import compile_path
 from shardkv.values.hashes import HashValue
 
@@ -53,7 +55,9 @@ class Matching(Origin):
         if self._read >= self.found:
             return None
         matches, index = self.matches, self._index
-        ids = matches.ids[self._read : self._read + wanted]
+        span = BitMap()  # much cheaper than a slice of the bitmap
+        span.add_range(matches.ids[self._read], matches.ids[min(self._read + wanted, self.found) - 1] + 1)
+        ids = matches.ids & span
         for doc in ids - index.live:
             if index.retired.get(doc) not in index.ids:  # deleted, not just written again
                 ids.remove(doc)
