@@ -6,6 +6,7 @@ from abc import ABC, abstractmethod
 from array import array
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from pyroaring import BitMap
@@ -29,6 +30,12 @@ def merge_statistics(parts: Iterable[Sequence[Any]]) -> Statistics:
     """The statistics of a cluster from those of its shards."""
     documents, lengths, frequencies = zip(*parts, strict=True)
     return Statistics(sum(documents), sum(lengths), dict(sum(map(Counter[bytes], frequencies), Counter[bytes]())))
+
+
+class _Batch(NamedTuple):
+    ids: array[int]
+    scores: array[float]
+    damping: array[float] | None
 
 
 def _zeros(count: int) -> array[float]:
@@ -90,32 +97,38 @@ class TreeScorer(Scorer):
         known = self.statistics.frequencies
         return known.get(leaf.identity, leaf.document_frequency) if known else leaf.document_frequency
 
-    def sums(
-        self, ids: array[int], parts: Sequence[Hits] | None = None, largest: bool = False, all_match: bool = False
-    ) -> array[float]:
-        """The sum, or the maximum, of the scores of ``parts``; by default the score of the whole query."""
-        scores, wanted = _zeros(len(ids)), None
-        damping = self.damping(ids) if any(not part.children for part in parts or (self.root,)) else None
-        for part in (self.root,) if parts is None else parts:
-            if part.postings is not None:
-                members, values, _ = part.postings
-                loops.accumulate(scores, ids, members, values, damping, part.weight * self.scale(part), largest)
-                continue
-            if part.kind == "NOT" or not (part.children or self.scale(part)):
-                continue
-            members = ids
-            if parts is not None and not all_match and part.kind != "UNION":  # a union's parts know their documents
-                wanted = wanted or BitMap(ids, optimize=False)
-                members = (part.ids & wanted).to_array()
-            if part.children:
-                loops.accumulate(scores, ids, members, self._of_children(part, members), None, part.weight, largest)
-            else:
-                loops.accumulate(scores, ids, members, None, damping, part.weight * self.scale(part), largest)
+    def sums(self, ids: array[int], part: Hits | None = None) -> array[float]:
+        """The scores that a part of the query, by default all of it, gives to documents that match it."""
+        scores = _zeros(len(ids))
+        self._add(part or self.root, _Batch(ids, scores, self.damping(ids)), largest=False, all_match=True)
         return scores
 
-    def _of_children(self, group: Hits, ids: array[int]) -> array[float]:
-        largest = group.best_only or (self.best_of_union and group.kind == "UNION")
-        return self.sums(ids, group.children, largest, all_match=group.kind == "INTERSECT")
+    def _add(self, part: Hits, batch: _Batch, *, largest: bool, all_match: bool) -> None:
+        """Add a part's scores to a batch, or keep the ``largest``. ``all_match``: it matches the whole batch."""
+        ids, scores, damping = batch
+        if part.postings is not None:
+            members, values, _ = part.postings
+            loops.accumulate(scores, ids, members, values, damping, part.weight * self.scale(part), largest)
+            return
+        if part.kind == "NOT" or not (part.children or self.scale(part)):
+            return
+        # The parts of a union or an option know their own documents.
+        members = (
+            ids
+            if all_match or part.kind in ("UNION", "OPTIONAL")
+            else (part.ids & BitMap(ids, optimize=False)).to_array()
+        )
+        if not part.children:
+            loops.accumulate(scores, ids, members, None, damping, part.weight * self.scale(part), largest)
+            return
+        best = part.best_only or (self.best_of_union and part.kind == "UNION")
+        inner = batch
+        if best or largest or part.weight != 1 or members is not ids:
+            inner = _Batch(members, _zeros(len(members)), damping if members is ids else self.damping(members))
+        for child in part.children:
+            self._add(child, inner, largest=best, all_match=part.kind == "INTERSECT")
+        if inner is not batch:
+            loops.accumulate(scores, ids, members, inner.scores, None, part.weight, largest)
 
     def with_document_scores(self, ids: array[int]) -> array[float]:
         """``sums``, multiplied by the score of each document."""
@@ -149,12 +162,13 @@ class TreeScorer(Scorer):
     def explain_part(self, hits: Hits, doc: int) -> Any:
         """The explanation of one node's score."""
         ids = array("I", [doc])
-        [score] = self.sums(ids, [hits])
+        [score] = self.sums(ids, hits)
         parts = [self.explain_part(child, doc) for child in self._parts(hits) if doc in child.ids]
         if parts and hits.kind == "OPTIONAL" and hits.weight == 1:
             return parts[0]
         if parts:
-            return [self.group_line.format(score=score, weight=hits.weight, sum=self._of_children(hits, ids)[0]), parts]
+            [unweighted] = self.sums(ids, replace(hits, weight=1.0))
+            return [self.group_line.format(score=score, weight=hits.weight, sum=unweighted), parts]
         frequency = array("d", [1.0])
         if hits.postings is not None:
             loops.accumulate(frequency, ids, hits.postings.ids, hits.postings.frequencies, None, 1.0, True)
