@@ -1,7 +1,7 @@
 """Runs one suite against one kind of server.
 
 The suites connect to port 6379 and flush what they find there. Each run therefore gets a network namespace of its own,
-in which nothing listens but the server that is started here.
+in which nothing listens but the server that is started here, and a PID namespace, whose processes all end with it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import socket
 import subprocess
 import sys
 import tempfile
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
@@ -27,7 +27,9 @@ from .workspace import Workspace
 PORT: Final = 6379
 REFERENCE: Final = "redis-server"
 TARGETS: Final = (REFERENCE, "node", "in-process")
-ISOLATE: Final = ("unshare", "--map-root-user", "--net")
+ISOLATE: Final = ("unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc")
+#: Seconds that pytest may take to exit after writing its report: it would wait for workers that a failed test left.
+EXIT_SECONDS: Final = 5
 #: Some tests depend on timing. On every target, one that fails is run again and listed with this outcome if it passes.
 FLAKY: Final = "passed on the second try"
 _PYTEST: Final = "-m pytest -q -p timeout --timeout=120 --continue-on-collection-errors"
@@ -45,7 +47,7 @@ def run(workspace: Workspace, suite: Suite, target: str) -> dict[str, str]:
         def pytest(arguments: str) -> dict[str, str]:
             report.unlink(missing_ok=True)
             words = shlex.split(f"{_PYTEST} {arguments} {_IN_PROCESS if target == 'in-process' else ''}")
-            command = [target, str(source), str(workspace.python), *words, f"--junitxml={report}"]
+            command = [target, str(source), str(report), str(workspace.python), *words]
             subprocess.run([*ISOLATE, sys.executable, "-m", __name__, *command], stdout=log, stderr=log, check=False)
             return _outcomes(report) if report.exists() else {f"pytest {arguments}": "did not start"}
 
@@ -67,7 +69,7 @@ def _outcomes(report: Path) -> dict[str, str]:
     return outcomes
 
 
-def _run_isolated(target: str, source: str, python: str, *words: str) -> int:
+def _run_isolated(target: str, source: str, report: str, python: str, *words: str) -> None:
     """Inside the namespace: start the server, then pytest."""
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     socket.create_server(("127.0.0.1", PORT)).close()  # raises if the port is another server's
@@ -82,8 +84,13 @@ def _run_isolated(target: str, source: str, python: str, *words: str) -> int:
         if target != "in-process":
             kind = Node if target == "node" else list(redis_servers().values())[-1]
             running.enter_context(kind(port=PORT, save=""))
-        return subprocess.run([python, *words], cwd=source, env=environment, check=False).returncode
+        pytest = subprocess.Popen([python, *words, f"--junitxml={report}"], cwd=source, env=environment)
+        reported = False
+        while pytest.poll() is None and not reported:
+            reported = Path(report).exists()
+            with suppress(subprocess.TimeoutExpired):
+                pytest.wait(EXIT_SECONDS)
 
 
 if __name__ == "__main__":
-    sys.exit(_run_isolated(*sys.argv[1:]))
+    _run_isolated(*sys.argv[1:])
