@@ -9,6 +9,7 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable, Mapping
+from functools import partial
 from threading import Condition, Event, RLock, Thread
 from typing import TYPE_CHECKING, Final, cast
 
@@ -84,7 +85,8 @@ class EngineHost:
         self._running = False  #: the thread that holds the lock is inside the engine
         self._leaving: list[Client] = []  #: closed meanwhile, by the garbage collector or a signal handler
         self._adopt(None)
-        clock.changed = self.moved
+        # No reference cycles: the engine is to be free for the next test as soon as its last client is gone.
+        clock.changed = partial(_clock_moved, weakref.ref(self))
 
     def _adopt(self, engine: reuse.ReusableEngine | None) -> None:
         """Start with a wiped engine: this one, or else a spare one, or else a new one."""
@@ -174,6 +176,7 @@ class EngineHost:
             self.engine.leave(client.session)
             client.ended = True
             client.came()
+            client.came = lambda: None  # ends the cycle with its socket
 
     def receive(self, client: Client, data: bytes) -> None:
         """Run what a client has sent. Raises BrokenPipeError if its connection has ended or is another process's."""
@@ -297,6 +300,11 @@ class EngineHost:
                 pause = min(pause, max(0.0, (deadline - self.clock.milliseconds) / 1000))
             self.news.wait(pause)
             self.look()
+
+
+def _clock_moved(reference: weakref.ref[EngineHost]) -> None:
+    if (host := reference()) is not None:
+        host.moved()
 
 
 def _never() -> bool:

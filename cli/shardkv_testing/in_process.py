@@ -36,7 +36,6 @@ class InProcess:
         """``seed`` decides what is random (SPOP, RANDOMKEY). Raises ConfigFault for a bad option."""
         self.clock = clock or Clock()
         self._host = EngineHost(self.clock, seed, node_options(options))
-        self._connection_classes: dict[type, type] = {}
         forks.share(self._host)
 
     def __deepcopy__(self, memo: object) -> Self:
@@ -73,13 +72,13 @@ class InProcess:
     def cluster_client(self, **arguments: Any) -> RedisCluster:
         """A ``RedisCluster`` that finds one node with all slots: keys of one request have to share a slot, as in any
         cluster. The engine needs ``cluster_enabled=True``."""
-        connection_class = self._bound(Connection)
+        to_engine = {"connection_class": Connection, "server": self}
 
         class Pool(redis.ConnectionPool):
             """Connects to the engine, whatever the address."""
 
             def __init__(self, **others: Any) -> None:
-                others["connection_class"] = connection_class
+                others.update(to_engine)
                 super().__init__(**others)
 
         # With a URL all versions of redis-py use the pool.
@@ -98,12 +97,6 @@ class InProcess:
     def listen(self, port: int = 0) -> AbstractContextManager[int]:
         """Inside the block, also serve a TCP port of 127.0.0.1 (0: a free one): ``with server.listen() as port``."""
         return listen(self._host, port)
-
-    def _bound(self, base: type) -> type:
-        """A connection class for this engine. Libraries copy the arguments of a pool, so the engine is not one."""
-        if base not in self._connection_classes:
-            self._connection_classes[base] = type(base.__name__, (base,), {"server": self})
-        return self._connection_classes[base]
 
 
 class _EngineConnection:
@@ -245,7 +238,8 @@ def _prepare(
         server = settings.get("server") or getattr(pool.connection_class, "server", None) or _implicit_engine(settings)
     else:  # a pool of real connections only lends its settings
         server = server or _implicit_engine(settings)
-        pool = pool_class(connection_class=server._bound(connection), **redis_arguments.for_pool(settings, pool_class))
+        settings = redis_arguments.for_pool(settings, pool_class) | {"server": server}
+        pool = pool_class(connection_class=connection, **settings)
     if not connected:
         server.connected = False
     owner.server, owner.clock = server, server.clock
