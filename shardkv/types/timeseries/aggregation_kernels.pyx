@@ -107,7 +107,8 @@ cdef class Aggregator:
             if kind == LAST or self.count == 1:
                 self.total = value
         elif kind == AVG and (self.scaled or isinf(self.total + value)):
-            self.total = self.total / self.count * (self.count - 1 if self.scaled else 1) + value / self.count
+            if not self.scaled or value != self.total:  # rounding must not move the mean of equal values
+                self.total = self.total / self.count * (self.count - 1 if self.scaled else 1) + value / self.count
             self.scaled = True
         else:
             self.total += value

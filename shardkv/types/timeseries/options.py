@@ -76,7 +76,11 @@ class SeriesOptions(Table, title="time series"):
         "aggregation:bucket:retention[:alignment] separated by semicolons. Units: m (milliseconds), s, M, h, d.",
     )
     ts_duplicate_policy = Option(Choice(*POLICIES[1:]), "block", "The DUPLICATE_POLICY of series that have none.")
-    ts_encoding = Option(Choice("compressed", "uncompressed"), "compressed", "The ENCODING of new time series.")
+    ts_encoding = Option(
+        Choice("compressed", "uncompressed"),
+        "compressed",
+        "The ENCODING of the series that ts-compaction-policy creates.",
+    )
     ts_ignore_max_time_diff = Option(Integer(0, LONG_MAX), 0, "The first argument of IGNORE for new time series.")
     ts_ignore_max_val_diff = Option(_Difference(), 0.0, "The second argument of IGNORE for new time series.")
     ts_num_threads = Option(

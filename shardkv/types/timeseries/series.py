@@ -31,6 +31,8 @@ class Series(Value, name="TSDB-TYPE", version=8):
 
     __slots__ = ("ignore_time", "ignore_value", "labels", "policy", "rules", "source", "timeline")
 
+    dump_version = 12
+
     def __init__(self, timeline: Timeline) -> None:
         self.timeline = timeline
         self.labels: Labels = ()

@@ -84,16 +84,14 @@ class Settings:
 
     def add_defaults(self, options: SeriesOptions) -> bool:
         """Fills in the options that differ from their built-in defaults. Returns whether there were any."""
-        before = self.retention, self.chunk_size, self.encoding, self.ignore
+        before = self.retention, self.chunk_size, self.ignore
         if self.retention is None:
             self.retention = options.ts_retention_policy or None
         if options.ts_chunk_size_bytes != SeriesOptions.ts_chunk_size_bytes.default:
             self.chunk_size = self.chunk_size or options.ts_chunk_size_bytes
-        if options.ts_encoding != SeriesOptions.ts_encoding.default:
-            self.encoding = self.encoding or options.ts_encoding
         if any(ignore := (options.ts_ignore_max_time_diff, options.ts_ignore_max_val_diff)):
             self.ignore = self.ignore or ignore
-        return before != (self.retention, self.chunk_size, self.encoding, self.ignore)
+        return before != (self.retention, self.chunk_size, self.ignore)
 
     def new_series(self) -> Series:
         """An empty series with these settings."""

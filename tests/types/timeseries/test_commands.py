@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+
 import pytest
 
 from shardkv.errors import ReplyError
@@ -20,9 +22,9 @@ def client() -> EngineClient:
 def test_options_are_the_defaults_of_new_series(client: EngineClient) -> None:
     ask(client, "CONFIG SET ts-retention-policy 500 ts-chunk-size-bytes 64 ts-encoding uncompressed")
     ask(client, "CONFIG SET ts-ignore-max-time-diff 5 ts-ignore-max-val-diff 0.5 ts-duplicate-policy last")
-    ask(client, "TS.CREATE a; TS.ADD b 1 1 RETENTION 0 ENCODING COMPRESSED")
+    ask(client, "TS.CREATE a; TS.ADD b 1 1 RETENTION 0")
     fields = ("retentionTime", "chunkSize", "chunkType")
-    assert [info(client, "a")[field] for field in fields] == [500, 64, "uncompressed"]
+    assert [info(client, "a")[field] for field in fields] == [500, 64, "compressed"]
     assert [info(client, "b")[field] for field in fields] == [0, 64, "compressed"]
     assert samples(client, "TS.ADD b 3 1.2; TS.ADD b 1 7; TS.RANGE b - +") == {1: 7}
 
@@ -42,11 +44,13 @@ def test_an_invalid_option_value_is_refused(client: EngineClient, setting: str) 
 
 
 def test_the_compaction_policy_creates_labelled_destinations(client: EngineClient) -> None:
-    ask(client, "CONFIG SET ts-compaction-policy max:1s:1h;avg:1M:0:5m; TS.CREATE plain; TS.ADD t 1 4 LABELS a b")
+    ask(client, "CONFIG SET ts-compaction-policy max:1s:1h;avg:1M:0:5m ts-encoding uncompressed")
+    ask(client, "TS.CREATE plain; TS.ADD t 1 4 LABELS a b")
     assert sorted(client("KEYS", "*")) == ["plain", "t", "t_AVG_60000_5", "t_MAX_1000"]
     assert ask(client, "TS.QUERYINDEX a=b aggregation=MAX time_bucket=1000") == ["t_MAX_1000"]
     assert samples(client, "TS.ADD t 1000 1; TS.RANGE t_MAX_1000 - +") == {0: 4}
     assert info(client, "t_MAX_1000")["retentionTime"] == 3_600_000
+    assert info(client, "t_MAX_1000")["chunkType"] == "uncompressed"
 
 
 def test_the_stream_is_independent_of_options_and_clock(client: EngineClient) -> None:
@@ -134,6 +138,12 @@ def test_a_reply_of_countless_empty_buckets_is_refused(client: EngineClient) -> 
 def test_the_deviation_of_equal_values_is_a_number(client: EngineClient) -> None:
     ask(client, "TS.CREATE t; TS.MADD t 1 0.1 t 2 0.1 t 3 0.1")
     assert samples(client, "TS.RANGE t - + AGGREGATION std.p 10") == {0: 0}
+
+
+def test_the_average_of_the_largest_values_is_exact(client: EngineClient) -> None:
+    for time in range(3):
+        client("TS.ADD", "t", time, sys.float_info.max)
+    assert samples(client, "TS.RANGE t - + AGGREGATION avg 10") == {0: sys.float_info.max}
 
 
 def test_deleting_the_open_bucket_reopens_the_last_closed_one(client: EngineClient) -> None:

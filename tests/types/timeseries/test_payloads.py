@@ -43,7 +43,7 @@ def test_a_payload_of_redis_is_restored_and_written_alike(sample: Scenario) -> N
     written = built("DUMP", sample["key"])
     assert restored("DUMP", sample["key"]) == written
     if not sample["name"].startswith("uncompressed"):  # there, Redis leaves uninitialized memory behind the samples
-        assert written[:-10] == payload[:-10]  # the rest is the RDB version and the checksum
+        assert written == payload
     assert [restored.raw(*words) for words in to_bytes(sample["reads"])] == to_bytes(sample["replies"])
 
 
