@@ -23,9 +23,13 @@ def pattern(source: bytes) -> re.Pattern[bytes]:
 
 @cache
 def _library() -> tuple[Callable[[Any], Any], ...]:
-    from msgspec import Raw
-    from msgspec.json import Decoder, Encoder
+    try:
+        from msgspec import Raw
+        from msgspec.json import Decoder, Encoder
+    except ImportError:
+        from .standard_codec import decode, decode_members, encode
 
+        return decode, encode, decode_members
     return Decoder().decode, Encoder().encode, Decoder(list[Raw] | dict[str, Raw]).decode
 
 
