@@ -80,12 +80,12 @@ def argetrange(ctx: Context, words: list[bytes]) -> list[bytes | None]:
 def arscan(ctx: Context, words: list[bytes]) -> list[Any]:
     """Returns the indexes and values of the elements in a range of an array, skipping gaps."""
     start, end = parse_index(words[2]), parse_index(words[3])
-    held = read_array(ctx, words[1])
     if len(words) not in (4, 6):
         raise ctx.command.miscounted()
     if len(words) == 6 and words[4].upper() != b"LIMIT":
         raise SyntaxFault
     limit = parse_limit(words[5]) if len(words) == 6 else None
+    held = read_array(ctx, words[1])
     return [[index_reply(index), text] for index, text in islice(held.items(start, end), limit)]
 
 
@@ -149,5 +149,5 @@ def _density(counts: list[int], sparse_max: int) -> dict[bytes, Any]:
         b"sparse-slices": len(sparse),
         b"avg-dense-size": dense_room / (len(dense) or 1),
         b"avg-dense-fill": sum(dense) / (dense_room or 1),
-        b"avg-sparse-size": sum(map(_capacity, sparse)) / (len(sparse) or 1),
+        b"avg-sparse-size": sum(min(_capacity(count), sparse_max) for count in sparse) / (len(sparse) or 1),
     }

@@ -127,7 +127,7 @@ def hgetex(ctx: Context, words: list[bytes]) -> list[bytes | None]:
                 answer if places[field] == place else None
                 for place, (field, answer) in enumerate(zip(fields, answers, strict=True))
             ]
-        set_times(ctx, name, held, list(dict.fromkeys(fields)), at)
+        set_times(ctx, name, held, fields, at)
     elif options.expiry == b"PERSIST":
         held.make_room_for_times()
         cleared = [field for field in fields if held.persist(field)]
@@ -170,7 +170,7 @@ def hsetex(ctx: Context, words: list[bytes]) -> int:
     touch_fields(ctx, name, "hset", pairs[::2])
     ctx.replicate(b"HSET", name, *pairs)
     if options.at is not None:
-        set_times(ctx, name, held, fields, options.at)
+        set_times(ctx, name, held, pairs[::2], options.at)
     elif keep:
         _repeat_times(ctx, name, held, fields)
     return 1

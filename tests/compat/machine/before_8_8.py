@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
-from .cases import Case, Difference, event_of, texts
+from .cases import Case, Difference, texts
 from .consumers import new_fields_apart
 
 _WITH_FIELDS: Final = ("HEXPIRE", "HPEXPIRE", "HEXPIREAT", "HPEXPIREAT", "HGETEX", "HSETEX")
@@ -53,8 +53,8 @@ BEFORE_8_8: Final = (
     Difference(
         "events of MSETEX",
         "Valkey publishes set before expire",
-        forgives=lambda event, suspects: event_of(event)[0] == b"expire" and b"MSETEX" in map(bytes.upper, suspects),
         telling=lambda name, words: name == "MSETEX",
+        after=lambda case: case.name == "events" and sorted(case.ours) == sorted(case.theirs),
     ),
     Difference(
         "ACL categories",

@@ -26,7 +26,7 @@ POOL: Final = frozenset(ALL_KEYS)
 #: Commands that may be answered with several replies, or amid messages.
 SEVERAL: Final = SUBSCRIBING | {"PUBLISH", "SPUBLISH", "CLIENT|TRACKING"}
 #: Commands that may give a key or a field a moment to live, and the seconds after which it is over.
-TIMED: Final = frozenset(("SET", "PSETEX", "PEXPIRE", "GETEX", "HPEXPIRE", "HSETEX", "HGETEX"))
+TIMED: Final = frozenset(("INCREX", "MSETEX", "SET", "PSETEX", "PEXPIRE", "GETEX", "HPEXPIRE", "HSETEX", "HGETEX"))
 PASSING: Final = 0.023
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from tests.support.wire_replies import Map
+
 from .cases import Case, Difference
 
 
@@ -27,7 +29,25 @@ def _odd_bound(case: Case) -> bool:
     return odd and case.our_refusal == "ERR min or max is not a float"
 
 
+def _array_layout(case: Case) -> bool:
+    """Count, length, cursor and number of slices are equal."""
+    if case.name != "ARINFO" or case.refusal or case.our_refusal:
+        return False
+    ours, theirs = (reply.pairs[:4] if isinstance(reply, Map) else reply[:8] for reply in (case.ours, case.theirs))
+    return bool(ours == theirs)
+
+
+def _claims_beside_history(case: Case) -> bool:
+    words = [word.upper() for word in case.words]
+    if case.name != "XREADGROUP" or not {b"CLAIM", b"STREAMS"} <= set(words):
+        return False
+    streams = words[words.index(b"STREAMS") + 1 :]
+    return {b">"} < set(streams[len(streams) // 2 :])
+
+
 SINCE_8_8: Final = (
+    Difference("CLAIM beside history", "8.8 drops CLAIM after an ID that is not >", _claims_beside_history, parts=True),
+    Difference("layout of arrays", "Redis's capacities depend on what an array held before", _array_layout),
     Difference("hexadecimal bounds", "8.8 takes them again, as 7.0 did and 8.2 does not", _odd_bound, parts=True),
     Difference("negative indexes", "C's strtoull turns some into positive ones", _negative_index, parts=True),
     Difference("SET GET with a bad digest", "8.8 sends the old value and the error", _two_replies, parts=True),
