@@ -39,7 +39,7 @@ def observed(client: Any) -> list[Any]:
     info = client.info("clients", "persistence", "stats", "replication", "keyspace", "errorstats")
     client.sadd("set", *range(100))
     return [
-        {name: value for name, value in info.items() if "cpu" not in name and "time" not in name},
+        {name: value for name, value in info.items() if "cpu" not in name},
         sorted(client.info("commandstats")),
         client.client_id(),
         client.spop("set", 5),
@@ -70,7 +70,7 @@ def test_an_engine_is_reused_only_as_good_as_new(requests: str, reusable: bool) 
     reuse._spare.clear()
     new, used = shardkv.client(), shardkv.client()
     engine = used.server._host.engine
-    connection = used.connection_pool.get_connection()
+    connection: Any = used.connection_pool.get_connection()
     for request in requests.split("; "):
         connection.send_command(*request.split())
     engine.slow_log.reset()  # on a busy machine any command may be slow
