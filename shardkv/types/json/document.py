@@ -44,6 +44,7 @@ class Document(Value, name="ReJSON-RL", version=3):
 
     @classmethod
     def load(cls, source: Reader, version: int) -> Self:
+        """Reads what any release of RedisJSON saved."""
         from .loading import load_root
 
         return cls(load_root(source, version))
