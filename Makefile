@@ -71,6 +71,15 @@ format: setup ## put the code into the one format
 test: setup tools check ## everything that must pass before a commit lands
 	HYPOTHESIS_PROFILE=ci $(PYTEST) $(WORKERS) --second-try -m "not long" $(TESTS) $(ARGS)
 	SHARDKV_PURE=1 $(PYTEST) $(WORKERS) --second-try -m "not long" $(PURE_TESTS) $(ARGS)
+	$(PYTEST) -n 3 --dist worksteal -m "not long" tests/pythons $(ARGS)
+
+.PHONY: pythons
+pythons: setup ## the data plane and its laws on the other Pythons (minutes)
+	$(PYTEST) -n 2 tests/pythons/test_every_python.py $(ARGS)
+
+.PHONY: wheels
+wheels: setup tools ## build and test this machine's wheels, into dist; ARGS="-k 3.13" for one
+	$(PYTEST) tests/pythons/test_wheels.py $(ARGS)
 
 .PHONY: unit
 unit: setup ## one module at a time, in process

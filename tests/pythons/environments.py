@@ -1,0 +1,62 @@
+"""Other Pythons, from conda-forge, and how to run the laws of the compiled code on them."""
+
+from __future__ import annotations
+
+import os
+import platform
+import subprocess
+import sys
+import sysconfig
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from tests.house.sources import ROOT
+from tests.support import conda_packages
+from tests.support.debian_packages import Failed
+
+#: All other tests run on this one.
+CURRENT: Final = f"3.{sys.version_info.minor}{'t' if sysconfig.get_config_var('Py_GIL_DISABLED') else ''}"
+VERSIONS: Final = ("3.11", "3.12", "3.13", "3.14", "3.14t")
+#: ``make test`` builds a real wheel for this one.
+WHEEL_IN_CI: Final = "3.12"
+#: The tests that compare compiled code with its plain Python.
+LAWS: Final = (
+    "laws/test_lane*.py",
+    "laws/test_inside.py",
+    "laws/test_order.py",
+    "laws/test_rdb_twins.py",
+    "**/test_*kernels.py",
+    "types/*/test_twins.py",
+)
+
+
+def run(*words: str | Path, folder: Path = ROOT, **variables: str) -> str:
+    done = subprocess.run(words, cwd=folder, env=os.environ | variables, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, f"{done.stdout[-5000:]}\n{done.stderr[-5000:]}"
+    return done.stdout.strip()
+
+
+def interpreter(version: str) -> Path:
+    package = f"python-freethreading={version[:-1]}" if version.endswith("t") else f"python={version}"
+    try:
+        python = conda_packages.install(package) / "bin/python"
+    except Failed as reason:
+        if platform.machine() == "x86_64":
+            raise
+        pytest.skip(f"{package} is not available: {reason}")
+    assert run(python, "-c", "import sys; print(f'3.{sys.version_info.minor}{sys.abiflags}')") == version
+    return python
+
+
+def pip_install(python: Path, *wanted: str | Path) -> None:
+    """Install packages, and what the laws need."""
+    pip = (sys.executable, "-m", "pip", "--python", python, "install", "-q", "--prefer-binary", "--no-compile")
+    run(*pip, *wanted, "pytest", "hypothesis", "redis", CFLAGS="-O0 -g0", CXXFLAGS="-O0 -g0")
+
+
+def check_laws(python: Path, tree: Path) -> None:
+    laws = sorted({path for pattern in LAWS for path in (tree / "tests").glob(pattern)})
+    # The compiled modules need the GIL. Without the variable a free-threaded Python enables it with a warning.
+    run(python, "-m", "pytest", "-q", "-m", "not long", *laws, folder=tree, PYTHON_GIL="1", HYPOTHESIS_PROFILE="ci")
