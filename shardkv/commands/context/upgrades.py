@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from ...errors import ReplyError
 
 if TYPE_CHECKING:
     from ...replication.primary import Replica
-    from ..declaration.spec import Body
     from .context import Context
     from .host import Host
 
@@ -38,7 +38,9 @@ def require_current_replicas(ctx: Context, feature: str) -> None:
         raise ReplyError(f"ERR replica {address} runs an earlier shardkv without {feature}; upgrade it first")
 
 
-def with_current_replicas(run: Body, feature: str) -> Body:
+def with_current_replicas(
+    run: Callable[[Context, list[bytes]], object], feature: str
+) -> Callable[[Context, list[bytes]], object]:
     """A command's ``run`` behind ``require_current_replicas``."""
 
     def checked(ctx: Context, words: list[bytes]) -> object:
