@@ -10,7 +10,6 @@ from typing import Any, Final
 
 from pyroaring import BitMap
 
-from shardkv.types.json.api import compile_path
 from shardkv.values.hashes import HashValue
 
 from ..arguments import Steps
@@ -132,8 +131,7 @@ class Load(Transform):
             yield ALL_FIELDS, methodcaller("load_all", options.dialect)
         if options.dialect >= MULTI_VALUE_DIALECT and self._index.schema.on_json and not options.expand:
             for field in (self._index.schema.fields[name] for name in self.sortables):
-                if not compile_path(field.path).is_single:
-                    yield displayed(field.name), partial(_all_sortable_values, field)
+                yield displayed(field.name), partial(_all_sortable_values, field)
         for name, path in self.fields.items():
             if path == KEY:
                 yield name, attrgetter("key")
@@ -147,7 +145,9 @@ class Load(Transform):
 
 def _all_sortable_values(field: Field, source: Source) -> Value:
     """The index keeps only the first of them."""
-    text = source.load(field.name, MULTI_VALUE_DIALECT)
+    values = source.values(field.path)
+    several = len(values) > 1 or any(isinstance(value, list) for value in values)
+    text = source.load(field.name, MULTI_VALUE_DIALECT) if several else source.sort_value(field)
     return fold(text) if isinstance(text, bytes) and not field.unf else text
 
 
