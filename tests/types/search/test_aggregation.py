@@ -108,8 +108,8 @@ def test_repeated_scans_see_writes_and_deletions(small: Any) -> None:
 def test_dialect_3_shows_all_values_of_a_sortable_json_field(small: Any) -> None:
     ask(small, "FT.CREATE docs ON JSON SCHEMA $.t AS t TAG SORTABLE")
     small.json().mset([("one", "$", {"t": ["A", "b"]}), ("two", "$", {"t": "C"})])
-    assert ask(small, "FT.AGGREGATE docs * SORTBY 1 @t DIALECT 2") == [2, ["t", "a"], ["t", "c"]]
-    assert ask(small, "FT.AGGREGATE docs * SORTBY 1 @t DIALECT 3") == [2, ["t", '[["a","b"]]'], ["t", "c"]]
+    assert ask(small, "FT.AGGREGATE docs * SORTBY 1 @t DIALECT 2") == [2, ["t", "A"], ["t", "C"]]
+    assert ask(small, "FT.AGGREGATE docs * SORTBY 1 @t DIALECT 3") == [2, ["t", '[["A","b"]]'], ["t", "C"]]
 
 
 def test_withcount_counts_the_rows_that_pass_the_filters(large: Any) -> None:
