@@ -47,7 +47,9 @@ def addresses(ports: Sequence[int]) -> list[Address]:
     return [Address("127.0.0.1", port) for port in ports]
 
 
-def start_launcher(folder: Path, port: int, node_command: str | None, modules: Sequence[str] = ()) -> subprocess.Popen[bytes]:
+def start_launcher(
+    folder: Path, port: int, node_command: str | None, modules: Sequence[str] = ()
+) -> subprocess.Popen[bytes]:
     """Starts the launcher in the background. Raises Failure if a port is taken."""
     command = tuple(shlex.split(node_command)) if node_command else NODE_COMMAND
     try:
@@ -179,7 +181,9 @@ def main() -> None:
 @main.command("start")
 @local_options
 @click.option("--port", type=click.IntRange(1, HIGHEST_PORT), default=7000, show_default=True, help="The first port.")
-@click.option("--loadmodule", "modules", multiple=True, metavar="NAME", help="A module for every node; may be repeated.")
+@click.option(
+    "--loadmodule", "modules", multiple=True, metavar="NAME", help="A module for every node; may be repeated."
+)
 @click.option("--node-command", hidden=True)
 def start(folder: Path, port: int, node_command: str | None, modules: Sequence[str] = ()) -> None:
     """Start the cluster, unless it runs, and show it."""
