@@ -141,7 +141,7 @@ class Engine:
             b"large-reply": self.observer.large_replies,
         }
         self.latency = self.observer.latency
-        self.short_way = ShortWay(self, stopwatch)
+        self.short_way: ShortWay = ShortWay(self, stopwatch)
         self._short_way = self.short_way.run
         self.replica_reads = ReplicaReads(self)
         self._names = Names(config.rename_command, self.short_way.learn)

@@ -47,6 +47,10 @@ FEW_SLOTS: Final = SLOT_COUNT // 8
 NEWBORN_MAX: Final = 1 << 16
 
 
+def _dense_tables() -> tuple[list[Slot], list[dict[bytes, int] | None], list[int]]:
+    return [{} for _ in range(SLOT_COUNT)], [None] * SLOT_COUNT, [0] * SLOT_COUNT
+
+
 class Database:
     """The keys of one database. All times are Unix milliseconds."""
 
@@ -85,7 +89,7 @@ class Database:
         #: Slots whose keys are not this node's any more (True) or not yet: no walk comes to them. Shared by all
         #: databases.
         self.hidden = {} if hidden is None else hidden
-        tables = sparse_tables() if sparse else ([{} for _ in range(SLOT_COUNT)], [None] * SLOT_COUNT, [0] * SLOT_COUNT)
+        tables = sparse_tables() if sparse else _dense_tables()
         self.values: list[Slot] = tables[0]
         self.expires: list[dict[bytes, int] | None] = tables[1]
         self.served = served  #: 1 where a plain request for the slot is answered here; shared by all databases

@@ -31,6 +31,7 @@ class Value(Accounted):
 
     type_name: ClassVar[str] = ""
     type_version: ClassVar[int] = 0
+    dump_version: ClassVar[int] = 0  #: the least RDB version that a DUMP payload of the type is marked with
     encoding: ClassVar[str] = "raw"
     weighed_each_write = True
 

@@ -81,6 +81,6 @@ def test_an_error_in_a_later_slice_is_answered(sliced: EngineClient) -> None:
     assert finish(sliced).startswith(b"-ERR 'sample.slowset' failed with ZeroDivisionError")
 
 
-def test_a_skipped_reply_stays_skipped_after_slices(sliced: EngineClient) -> None:
+def test_a_command_whose_reply_is_not_awaited_is_never_sliced(sliced: EngineClient) -> None:
     replies = sliced.pipeline(["CLIENT", "REPLY", "SKIP"], ["SAMPLE.SLOWSET", "a", 3], ["GET", "a"])
-    assert replies + finish(sliced) == b"$1\r\n3\r\n"
+    assert replies == b"$1\r\n3\r\n"

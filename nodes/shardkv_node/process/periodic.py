@@ -76,11 +76,11 @@ class _Scheduler:
             for task, job in list(jobs.items()):
                 if job.due <= now + _TOLERANCE and task in jobs:  # a job may cancel tasks
                     job.schedule(now, self._shortest)
-                    if job.finishes() and jobs.pop(task, None):
+                    if job.finishes() and jobs.pop(task, None) is not None:
                         trio.lowlevel.reschedule(task)
 
 
-_scheduler: Final = RunVar[_Scheduler]("periodic")
+_scheduler: Final = RunVar[_Scheduler | None]("periodic")
 
 
 def _current() -> _Scheduler:

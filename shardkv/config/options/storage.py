@@ -125,7 +125,7 @@ class AppendOnly(Table, title="append only file"):
     preload_file = Option(
         Text(),
         "",
-        "aof:MANIFEST, aof:FILE or rdb:FILE: what is loaded at start instead of the node's own data. Remove it after "
+        "What is loaded at start instead of the node's own data: aof:MANIFEST, aof:FILE or rdb:FILE. Remove it after "
         "a restore, or the next start restores again.",
         mutable=IMMUTABLE,
         check=_preload_format,

@@ -48,7 +48,7 @@ class SteppedCommand:
         self._steps = steps
         self._session = session = ctx.session
         self._may_wait = not (ctx.inside or ctx.obeying or session.is_primary or engine.replies_at_once)
-        self._silent = bool(session.reply_skip)
+        self._silent = session.reply_off or bool(session.reply_skip)
         self._received: list[Any] | ReplyError | None = None  #: the result of the last yield
 
     @property
@@ -60,7 +60,8 @@ class SteppedCommand:
     def advance(self, ctx: Context) -> Any:
         """Run one slice. Returns the reply, or NO_REPLY if the client has to wait."""
         engine, steps = self._engine, self._steps
-        sliced = self._may_wait and engine.services.scheduler is not None
+        # A client that awaits no reply may disconnect at once, which would cancel a command between two slices.
+        sliced = self._may_wait and not self._silent and engine.services.scheduler is not None
         until = engine.stopwatch() + SLICE_SECONDS if sliced else inf
         while True:
             received, self._received = self._received, None
