@@ -89,7 +89,7 @@ class Database:
         #: Slots whose keys are not this node's any more (True) or not yet: no walk comes to them. Shared by all
         #: databases.
         self.hidden = {} if hidden is None else hidden
-        tables = sparse_tables() if sparse else _dense_tables()
+        tables: Any = sparse_tables() if sparse else _dense_tables()
         self.values: list[Slot] = tables[0]
         self.expires: list[dict[bytes, int] | None] = tables[1]
         self.served = served  #: 1 where a plain request for the slot is answered here; shared by all databases
