@@ -48,7 +48,7 @@ def test_engines_have_their_own_modules_and_counters(kv: EngineClient) -> None:
         ("no_such.package", None, "there is no Python module 'no_such'"),
         ("a/b", None, "neither the name of a Python module nor a .py file"),
         ("missing.py", None, "there is no such file"),
-        ("json", None, "it does not define 'module"),
+        ("string", None, "it does not define 'module"),
         ("m.py", "import no_such_dependency", "No module named 'no_such_dependency'"),
         ("m.py", "def (", "raised SyntaxError"),
         ("m.py", "\nraise SystemExit(2)", "m.py, line 2"),

@@ -43,7 +43,7 @@ def arop(ctx: Context, words: list[bytes]) -> bytes | int | None:
     if operation == b"USED":
         return held.count_between(start, end)
     texts = (text for _, text in held.items(start, end))
-    return countOf(texts, words[5]) if operation == b"MATCH" else _aggregate(operation, list(_numbers(texts)))
+    return countOf(texts, words[5]) if operation == b"MATCH" else _aggregate(operation, list(texts))
 
 
 def _numbers(texts: Iterable[bytes]) -> Iterator[Exact]:
@@ -55,12 +55,16 @@ def _numbers(texts: Iterable[bytes]) -> Iterator[Exact]:
                 yield parse_exact(text)
 
 
-def _aggregate(operation: bytes, numbers: list[Exact]) -> bytes | int | None:
+def _aggregate(operation: bytes, texts: list[bytes]) -> bytes | int | None:
+    numbers = list(_numbers(texts))
     if operation in _BITWISE:
         integers = [int(number) for number in numbers if INT64_MIN <= number <= INT64_MAX]
         return reduce(_BITWISE[operation], integers) if integers else None
     if not numbers:
         return None
-    if operation == b"SUM":
-        return format_significant(reduce(add_exact, numbers))
-    return format_significant(min(numbers) if operation == b"MIN" else max(numbers))
+    result = reduce(add_exact, numbers) if operation == b"SUM" else (min if operation == b"MIN" else max)(numbers)
+    if result == 0:  # exact numbers have no negative zero, but Redis's floats do
+        negative = [text.startswith(b"-") for text in texts if 0 in _numbers([text])]
+        if sum(negative) == len(numbers) if operation == b"SUM" else negative[0]:
+            return b"-0"
+    return format_significant(result)
