@@ -63,6 +63,12 @@ CHANGED: Final[dict[str, tuple[str, str]]] = {
         "character. Use 'Ag$lshzxeKEtmdnocaSTIV'.",
         "8.8 has more letters",
     ),
+    "CONFIG SET maxmemory-policy foo": (
+        "ERR CONFIG SET failed (possibly related to argument 'maxmemory-policy') - argument(s) must be one of the "
+        "following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, volatile-lrm, allkeys-lru, "
+        "allkeys-lfu, allkeys-random, allkeys-lrm, noeviction",
+        "8.6 has more policies",
+    ),
     "LOLWUT abc": ("no error: b", "art of our own"),
     "COMMAND GETKEYS get": ("ERR Invalid number of arguments specified for command", "8.0 looks at the command"),
     "COMMAND GETKEYS ping": ("ERR The command has no key arguments", "8.0 looks at the command"),

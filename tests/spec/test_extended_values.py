@@ -83,3 +83,10 @@ def test_hashes_in_a_file_refer_to_its_templates() -> None:
     assert [event[1].as_dict() for event in events if isinstance(event, tuple)] == [{b"a": b"x", b"b": b"y"}] * 2
     with pytest.raises(RdbFault, match="template is not in the file"):
         list(RdbReader(Config()).feed(make_file(keys, 15)))
+
+
+def test_arop_keeps_the_sign_of_zero_as_redis_does(kv: EngineClient) -> None:
+    kv("ARSET", "a", 0, "0", "-0", "5")
+    assert [kv("AROP", "a", 0, 1, name) for name in ("MIN", "MAX", "SUM")] == ["0", "0", "0"]
+    assert [kv("AROP", "a", 1, 1, name) for name in ("MIN", "MAX", "SUM")] == ["-0", "-0", "-0"]
+    assert [kv("AROP", "a", 1, 2, name) for name in ("MIN", "MAX", "SUM")] == ["-0", "5", "5"]
