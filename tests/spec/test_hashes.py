@@ -376,3 +376,10 @@ def test_fields_that_expire_are_counted(kv: EngineClient) -> None:
     assert kv("HGET", "h", "a") is None
     assert "expired_subkeys:1\r\n" in kv("INFO", "stats")
     assert "subexpiry=0" in kv("INFO", "keyspace")
+
+
+def test_a_fields_block_that_is_cut_short_gets_the_errors_of_redis(kv: EngineClient) -> None:
+    assert kv.raw("HGETEX", "h", "EX", 1, "FIELDS") == b"-ERR wrong number of arguments for 'hgetex' command\r\n"
+    for name in ("HGETEX", "HSETEX"):
+        assert kv.raw(name, "h", "EX", 1, "FIELDS", 1) == b"-ERR wrong number of arguments\r\n"
+        assert kv.raw(name, "h", "EX", 1, "FIELDS", "x") == b"-ERR invalid number of fields\r\n"

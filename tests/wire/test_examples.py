@@ -14,6 +14,7 @@ EXAMPLES = Path(__file__).parents[2] / "examples"
 SAYS = {
     "cluster_in_a_test.py": "still there: Ada",
     "embed_engine.py": "the worker got: [b'jobs', b'paint the fence']",
+    "search_documents.py": "nearest: Night trains across Europe",
     "sensor_readings.py": "48 hourly averages",
     "simulate_failure.py": "acknowledged writes lost: 0",
 }

@@ -253,6 +253,8 @@ class SlotJobs:
 
     async def _transfer(self, job: SlotJob, target: _Peer) -> None:
         name = ranges_word(job.slots)
+        if needed := self._engine.modules.added:
+            await target.require_modules(needed)
         await target.ask([b"CLUSTER", b"SYNCSLOTS", b"BEGIN", job.name.encode(), job.source.encode(), name])
         job.enter("snapshotting")
         places = self._places(job)

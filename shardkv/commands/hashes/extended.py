@@ -40,6 +40,7 @@ class _Options:
             too_short=ctx.command.miscounted,
             bad_count="ERR invalid number of fields",
             width=2 if sets else 1,
+            least=1,
         )
 
     def _take(self, token: bytes, rest: Iterator[bytes]) -> bool:

@@ -20,10 +20,12 @@ def read_fields(
     too_short: Callable[[], ReplyError],
     bad_count: str,
     width: int = 1,
+    least: int = 2,
 ) -> list[bytes]:
     """The words of the FIELDS block, ``width`` for each field. Raises ReplyError.
 
     ``take_option(token, rest)`` gets every other word in upper case, and returns whether it is an option.
+    ``too_short`` is the error if fewer than ``least`` words follow FIELDS.
     """
     fields: list[bytes] = []
     rest = iter(words)
@@ -35,7 +37,7 @@ def read_fields(
             continue
         if fields:
             raise ReplyError("ERR FIELDS keyword specified multiple times")
-        if length_hint(rest) < 2:
+        if length_hint(rest) < least:
             raise too_short()
         count = width * parse_int_or(next(rest), bad_count, 1, _INT_MAX)
         fields = list(islice(rest, count))
