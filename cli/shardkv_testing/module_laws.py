@@ -106,7 +106,9 @@ class _Node(NoWorld):
         self.lines.append(text)
 
     def state(self) -> _State:
-        return {key: (digest_value(self.db, key, value), self.db.expiry(key)) for key, value in self.db.items()}
+        db = self.db
+        held = (entry for slot in db.live for entry in db.values[slot].items())
+        return {key: (digest_value(db, key, value), db.expiry(key)) for key, value in held}
 
     def ask(self, *requests: list[bytes]) -> Any:
         """The reply to the last request of a new client, or the first error."""

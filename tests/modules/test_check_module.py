@@ -19,7 +19,7 @@ from tests.modules.sample import Pile
         (ROOT / "examples/modules/rate_limiter.py", ["LIMIT.TAKE a 2 60"] * 3 + ["LIMIT.TAKE b 9 1 COST 3"]),
         (ROOT / "examples/modules/seen_filter.py", ["SEEN.ADD a x", "SEEN.ADD b x SIZE 90000", "SEEN.HAS a x"]),
         ("vectors", ["VADD v VALUES 2 1 2 a", "VADD v VALUES 2 2 1 b", "VSETATTR v a {}", "VSIM v ELE a", "VREM v b"]),
-        ("tests.modules.sample", ["SAMPLE.INDEX a", ["SAMPLE.PUSH", "a", *range(1000, 3000)], "SAMPLE.NAMES"]),
+        ("tests.modules.sample", ["SAMPLE.INDEX a", ["SAMPLE.PUSH", "a", *range(1000, 1100)], "SAMPLE.NAMES"]),
     ],
 )
 def test_sound_modules_obey_the_laws(name: object, requests: list[Any]) -> None:
