@@ -147,7 +147,17 @@ class ReplicationManager:
 
     def snapshot(self, order: Snapshot) -> None:
         """See ``Transport``."""
-        self.sender.make(order)
+        self.sender.nursery.start_soon(self._begin_snapshot)
+        self._reactor.hasten()
+
+    async def _begin_snapshot(self) -> None:
+        """Fork outside PSYNC, so that the other clients of that round get their replies first. The fork is the latency
+        event ``fork``, as when it follows ``repl-diskless-sync-delay``. Replicas may have come or gone meanwhile."""
+        self._engine.begin(clock.unix_ms())
+        order = self._replication.primary.snapshot_due(self._engine.now, self._replication.rules())
+        if order is not None:
+            self.sender.make(order)
+            self._reactor.flush_woken()
 
     def attached(self, replica: Replica) -> None:
         """See ``Transport``."""
