@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from importlib import import_module
 from importlib.util import find_spec, module_from_spec
 from random import Random
 from types import ModuleType
@@ -18,7 +19,7 @@ from tests.support.recordings import Player
 from tests.types.json import examples
 
 KERNELS = "shardkv.types.json.kernels"
-kernels = pytest.importorskip(KERNELS)
+kernels = import_module(KERNELS)
 
 
 def uncompiled(name: str) -> ModuleType:
