@@ -223,7 +223,7 @@ class Waiting:
         if blocked is None:
             return False
         if blocked.elsewhere:
-            return self._engine.proxy is not None and self._engine.proxy.courier.unblock(session, error=error)
+            return self._engine.proxy is not None and self._engine.proxy.forwarder.unblock(session, error=error)
         reply = ReplyError("UNBLOCKED client unblocked via CLIENT UNBLOCK") if error else blocked.on_timeout
         self.end(session, reply)
         return True

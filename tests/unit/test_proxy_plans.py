@@ -10,9 +10,9 @@ import pytest
 from shardkv.cluster.nodes import Node, bitmap_of_range
 from shardkv.cluster.proxy.cross_slot import Move, move, split_transaction
 from shardkv.cluster.proxy.division import Division, divide, divided
-from shardkv.cluster.proxy.errands import Errand, Pause, Plan, Verdict, judge, node_named
 from shardkv.cluster.proxy.pipelines import Piped, pipeline
 from shardkv.cluster.proxy.plans import by_body, count_all, keys, random_key
+from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, judge, node_named
 from shardkv.cluster.proxy.scan import scan
 from shardkv.cluster.proxy.transactions import watch, watched_transaction
 from shardkv.cluster.proxy.waiting import Timeout, at_the_owner, first_of
@@ -32,7 +32,7 @@ def view() -> ClusterView:
     return VIEW
 
 
-def carry_out(plan: Plan, answer: Callable[[Errand], bytes]) -> tuple[bytes, list[list[str]]]:
+def carry_out(plan: Plan, answer: Callable[[RemoteRequest], bytes]) -> tuple[bytes, list[list[str]]]:
     """The plan's reply, and what was asked in each step."""
     steps: list[list[str]] = []
     replies: list[bytes] | None = None
@@ -45,20 +45,20 @@ def carry_out(plan: Plan, answer: Callable[[Errand], bytes]) -> tuple[bytes, lis
             steps.append([f"pause {step.seconds}"])
             replies = []
             continue
-        steps.append([text_of(errand) for errand in step])
-        replies = [answer(errand) for errand in step]
+        steps.append([text_of(remote) for remote in step])
+        replies = [answer(remote) for remote in step]
 
 
-def text_of(errand: Errand) -> str:
+def text_of(remote: RemoteRequest) -> str:
     """``node or slot: its requests``."""
-    where = errand.node or {A: "a", B: "b"}.get(errand.slot, str(errand.slot))
-    return f"{where}: {'; '.join(b' '.join(words).decode() for words in errand.requests)}"
+    where = remote.node or {A: "a", B: "b"}.get(remote.slot, str(remote.slot))
+    return f"{where}: {'; '.join(b' '.join(words).decode() for words in remote.requests)}"
 
 
-def answers(*replies: bytes) -> Callable[[Errand], bytes]:
+def answers(*replies: bytes) -> Callable[[RemoteRequest], bytes]:
     """These, one after the other."""
     left = iter(replies)
-    return lambda errand: next(left)
+    return lambda remote: next(left)
 
 
 def array(*items: object) -> bytes:
@@ -82,16 +82,16 @@ def array(*items: object) -> bytes:
     ],
 )
 def test_a_refusal_is_told_from_an_answer(reply: bytes, verdict: Verdict) -> None:
-    assert judge(Errand(((b"GET", b"a"),), A), [reply]) == (verdict, reply)
+    assert judge(RemoteRequest(((b"GET", b"a"),), A), [reply]) == (verdict, reply)
 
 
 def test_a_transaction_of_which_one_request_was_sent_on_goes_on_as_a_whole() -> None:
-    errand = Errand(((b"MULTI",), (b"GET", b"a"), (b"EXEC",)), A)
-    assert judge(errand, [b"+OK\r\n", MOVED, b"-EXECABORT discarded\r\n"]) == (Verdict.ELSEWHERE, MOVED)
+    remote = RemoteRequest(((b"MULTI",), (b"GET", b"a"), (b"EXEC",)), A)
+    assert judge(remote, [b"+OK\r\n", MOVED, b"-EXECABORT discarded\r\n"]) == (Verdict.ELSEWHERE, MOVED)
 
 
 def test_what_a_certain_node_refuses_is_the_plans_to_judge() -> None:
-    assert judge(Errand(((b"WATCH", b"a"),), node="low"), [MOVED]) == (Verdict.DONE, MOVED)
+    assert judge(RemoteRequest(((b"WATCH", b"a"),), node="low"), [MOVED]) == (Verdict.DONE, MOVED)
 
 
 @pytest.mark.parametrize(
@@ -167,17 +167,17 @@ def test_what_the_owner_does_not_take_together_goes_one_by_one() -> None:
 def test_a_random_key_is_rather_one_of_the_larger_shard() -> None:
     """The low shard has 9 keys, the high one has 1; then all of the low one have expired."""
 
-    def ask(errand: Errand) -> bytes:
-        if errand.requests[0] == (b"DBSIZE",):
-            return b":9\r\n" if errand.slot == 0 else b":1\r\n"
-        return b"$3\r\nlow\r\n" if errand.slot == 0 else b"$4\r\nhigh\r\n"
+    def ask(remote: RemoteRequest) -> bytes:
+        if remote.requests[0] == (b"DBSIZE",):
+            return b":9\r\n" if remote.slot == 0 else b":1\r\n"
+        return b"$3\r\nlow\r\n" if remote.slot == 0 else b"$4\r\nhigh\r\n"
 
     dice = Random(1)
     found = [carry_out(random_key([b"RANDOMKEY"], view, dice), ask)[0] for _ in range(1000)]
     assert 850 < found.count(b"$3\r\nlow\r\n") < 950
 
-    def expired(errand: Errand) -> bytes:
-        reply = ask(errand)
+    def expired(remote: RemoteRequest) -> bytes:
+        reply = ask(remote)
         return b"$-1\r\n" if reply.endswith(b"low\r\n") else reply
 
     assert carry_out(random_key([b"RANDOMKEY"], view, dice), expired)[0] == b"$4\r\nhigh\r\n"
@@ -221,7 +221,7 @@ def test_a_wait_goes_on_at_the_next_owner_with_the_time_that_is_left() -> None:
     now = [0.0]
     timeout = Timeout("blpop", [b"BLPOP", b"a", b"10"], lambda: now[0])
 
-    def answer(errand: Errand) -> bytes:
+    def answer(remote: RemoteRequest) -> bytes:
         now[0] += 4
         return MOVED if now[0] < 8 else b"*-1\r\n"
 

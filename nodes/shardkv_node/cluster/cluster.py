@@ -42,7 +42,7 @@ from .bus_links import BusLimits
 from .driver import ClusterDriver
 from .name_servers import NameServers
 from .nodes_file import NodesFile, NodesFileFault
-from .proxy import Courier
+from .proxy import RequestForwarder
 from .search_definitions import SearchDefinitions
 from .slot_deletion import Dropping
 from .slot_imports import SlotImports
@@ -153,15 +153,15 @@ class ClusterNode:
         if view.newborn:
             self._file.write(self.machine.view, urgent=True)  # it is that only once
         self._dropping = Dropping(self._engine, self.hide)
-        self._courier = Courier(
+        self._forwarder = RequestForwarder(
             self._reactor,
             self._config,
             views=lambda: self.view,
             tls=lambda: self._tls if self._config.tls_cluster else None,
             log=self._log,
         )
-        self._search = SearchDefinitions(self._engine, self._courier, lambda: self.view, self.flush_woken)
-        self._engine.proxy = Proxying(self._engine, self._courier)
+        self._search = SearchDefinitions(self._engine, self._forwarder, lambda: self.view, self.flush_woken)
+        self._engine.proxy = Proxying(self._engine, self._forwarder)
         self._engine.proxy.on = self._config.cluster_proxy
         self._engine.cluster = self
         self._engine.refresh_calm()
@@ -232,7 +232,7 @@ class ClusterNode:
             nursery.start_soon(self._jobs.run)
             nursery.start_soon(self._imports.run)
             nursery.start_soon(self._dropping.run)
-            nursery.start_soon(self._courier.run)
+            nursery.start_soon(self._forwarder.run)
             nursery.start_soon(self._names.run)
             nursery.start_soon(self._search.run)
             task_status.started()

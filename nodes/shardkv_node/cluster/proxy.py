@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.cluster.proxy.errands import Errand, Pause, Plan, Verdict, is_refusal, judge, node_named
+from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, is_refusal, judge, node_named
 
-from .proxy_links import Delivery, Link, Tongue
+from .proxy_links import Delivery, Link, LinkProtocol
 from .proxy_pool import Pool
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ class _Job:
 
     plan: Plan
     session: Session
-    tongue: Tongue
+    protocol: LinkProtocol
     done: Callable[[bytes | None], None]
     replies: list[bytes] = field(default_factory=list)
     open: int = 0
@@ -61,7 +61,7 @@ class _Job:
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
-class _Errand(Delivery):
+class _PendingRequest(Delivery):
     """One of a job's errands."""
 
     job: _Job
@@ -71,7 +71,7 @@ class _Errand(Delivery):
     refusal: bytes = _DOWN
 
 
-class Courier:
+class RequestForwarder:
     """Runs the plans of all clients."""
 
     def __init__(
@@ -98,7 +98,7 @@ class Courier:
 
     def carry(self, session: Session, plan: Plan, done: Callable[[bytes | None], None]) -> None:
         """Carry out a plan for a client; ``done`` is called once, unless the client leaves before."""
-        job = self._jobs[session] = _Job(plan, session, Tongue(session.resp3, session.db.index), done)
+        job = self._jobs[session] = _Job(plan, session, LinkProtocol(session.resp3, session.db.index), done)
         self._go_on(job, None)
         self._reactor.note_errand(session)
 
@@ -114,7 +114,7 @@ class Courier:
         """A node is to forget what it remembers of a client (WATCH)."""
         link = self._pool.kept(session, node)
         if link is not None:
-            link.give(Delivery(Errand(((b"UNWATCH",),), repeatable=True), _ignore))
+            link.give(Delivery(RemoteRequest(((b"UNWATCH",),), repeatable=True), _ignore))
             link.flush()
 
     def remembers(self, session: Session, node: NodeId) -> bool:
@@ -135,8 +135,8 @@ class Courier:
         if its_own is None or not its_own.client_id:
             return False
         words = (b"CLIENT", b"UNBLOCK", its_own.client_id, b"ERROR" if error else b"TIMEOUT")
-        link = self._pool.shared(its_own.node, its_own.tongue)
-        link.give(Delivery(Errand((words,), repeatable=True), _ignore))
+        link = self._pool.shared(its_own.node, its_own.protocol)
+        link.give(Delivery(RemoteRequest((words,), repeatable=True), _ignore))
         link.flush()
         return True
 
@@ -164,8 +164,8 @@ class Courier:
         job.waits_at = None
         job.replies = [b""] * len(step)
         job.open = len(step)
-        for place, errand in enumerate(step):
-            self._send(_Errand(errand, self._returned, job=job, place=place))
+        for place, remote in enumerate(step):
+            self._send(_PendingRequest(remote, self._returned, job=job, place=place))
 
     def _pause(self, job: _Job, pause: Pause) -> None:
         if job.alone:
@@ -195,49 +195,49 @@ class Courier:
 
     # ---- errands
 
-    def _send(self, errand: _Errand) -> None:
+    def _send(self, remote: _PendingRequest) -> None:
         """Give an errand to the node that it belongs to now."""
-        asked = errand.errand
-        if errand.job.alone and not asked.owed:
-            errand.job.over = True
+        asked = remote.remote
+        if remote.job.alone and not asked.owed:
+            remote.job.over = True
             return
         view = self._views()
-        to = errand.to or asked.node or view.owners[asked.slot]
+        to = remote.to or asked.node or view.owners[asked.slot]
         node = None if to is None else view.nodes.get(to)
         if node is None or node.failing:
-            errand.to, errand.asking = "", False
-            self._refused(errand)
+            remote.to, remote.asking = "", False
+            self._refused(remote)
             return
-        job = errand.job
+        job = remote.job
         if asked.private:
-            link = job.waits_at = self._pool.private(job.session, node, job.tongue)
+            link = job.waits_at = self._pool.private(job.session, node, job.protocol)
             job.nothing = b""
         else:
-            link = self._pool.shared(node, job.tongue)
+            link = self._pool.shared(node, job.protocol)
         if link.backlog > BACKLOG_MAX:
-            self._refused(errand)
+            self._refused(remote)
             return
-        errand.to = node.id
-        errand.replies.clear()
-        link.give(errand)
+        remote.to = node.id
+        remote.replies.clear()
+        link.give(remote)
         self._given[link] = None
 
     def _returned(self, delivery: Delivery, replies: list[bytes] | None) -> None:
         """An errand has its replies, or its connection is gone."""
-        assert isinstance(delivery, _Errand)
-        job, errand = delivery.job, delivery.errand
+        assert isinstance(delivery, _PendingRequest)
+        job, remote = delivery.job, delivery.remote
         if job.over:
             return
         asked, delivery.to, delivery.asking = delivery.to, "", False
         if replies is None:
             if delivery.refused_for:
                 self._end(job, _not_let_in(delivery.refused_for))
-            elif delivery.left and not errand.repeatable:
+            elif delivery.left and not remote.repeatable:
                 self._end(job, None)
             else:
                 self._refused(delivery)
             return
-        verdict, reply = judge(errand, replies)
+        verdict, reply = judge(remote, replies)
         if verdict is Verdict.DONE:
             self._answered(delivery, reply)
             return
@@ -252,36 +252,36 @@ class Courier:
                 return
         self._refused(delivery)
 
-    def _answered(self, errand: _Errand, reply: bytes) -> None:
-        job = errand.job
+    def _answered(self, remote: _PendingRequest, reply: bytes) -> None:
+        job = remote.job
         if not is_refusal(reply):
             job.until = None
-        job.replies[errand.place] = reply
+        job.replies[remote.place] = reply
         job.open -= 1
         if not job.open:
             self._go_on(job, job.replies)
             self._flush()
 
-    def _refused(self, errand: _Errand) -> None:
+    def _refused(self, remote: _PendingRequest) -> None:
         """Nobody can take an errand now. One for a certain node is the plan's again."""
-        if errand.errand.node is not None:
-            self._wait(partial(self._give_back, errand), 0)
+        if remote.remote.node is not None:
+            self._wait(partial(self._give_back, remote), 0)
             return
         now = trio.current_time()
-        errand.until = errand.until or now + self._patience
-        if now > errand.until:
-            self._answered(errand, errand.refusal)
+        remote.until = remote.until or now + self._patience
+        if now > remote.until:
+            self._answered(remote, remote.refusal)
             return
-        errand.redirected = 0
-        self._wait(partial(self._try_again, errand), 0)
+        remote.redirected = 0
+        self._wait(partial(self._try_again, remote), 0)
 
-    def _try_again(self, errand: _Errand) -> None:
-        if not errand.job.over:
-            self._send(errand)
+    def _try_again(self, remote: _PendingRequest) -> None:
+        if not remote.job.over:
+            self._send(remote)
 
-    def _give_back(self, errand: _Errand) -> None:
-        if not errand.job.over:
-            self._answered(errand, b"")
+    def _give_back(self, remote: _PendingRequest) -> None:
+        if not remote.job.over:
+            self._answered(remote, b"")
 
     def _flush(self) -> None:
         """Send what the connections were given."""

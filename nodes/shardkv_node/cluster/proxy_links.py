@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 from hiredis import pack_command
 
-from shardkv.cluster.proxy.errands import Errand
+from shardkv.cluster.proxy.remote_requests import RemoteRequest
 from shardkv.resp.reply_cutter import NotAReply, ReplyCutter
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ class Delivery:
     """An errand on its way. ``returned`` is called with its replies, or with None: they are lost with the connection.
     ``left`` says then whether any of it may have arrived."""
 
-    errand: Errand
+    remote: RemoteRequest
     returned: Callable[[Delivery, list[bytes] | None], None]
     asking: bool = False
     replies: list[bytes] = field(default_factory=list)
@@ -52,11 +52,11 @@ class Delivery:
     @property
     def expects(self) -> int:
         """How many replies there will be."""
-        return len(self.errand.requests) + self.asking
+        return len(self.remote.requests) + self.asking
 
 
 @dataclass(frozen=True, slots=True)
-class Tongue:
+class LinkProtocol:
     """How clients of a connection speak: their protocol, and the number of their database."""
 
     resp3: bool
@@ -66,9 +66,9 @@ class Tongue:
 class Link:
     """One connection to another node, or to this one. It can be given errands before it is there."""
 
-    def __init__(self, node: Node, tongue: Tongue, reactor: Reactor) -> None:
+    def __init__(self, node: Node, protocol: LinkProtocol, reactor: Reactor) -> None:
         self.node = node
-        self.tongue = tongue
+        self.protocol = protocol
         self.closed = False
         self.client_id = b""  #: as which the other side knows it
         self.used = trio.current_time()
@@ -90,7 +90,7 @@ class Link:
     @property
     def awaits_only_reads(self) -> bool:
         """Whether replies are outstanding, all to requests that can be sent again on another connection."""
-        return not self.idle and all(sent.errand.repeatable and not sent.errand.private for sent in self._awaited)
+        return not self.idle and all(sent.remote.repeatable and not sent.remote.private for sent in self._awaited)
 
     @property
     def backlog(self) -> int:
@@ -102,7 +102,7 @@ class Link:
     def give(self, delivery: Delivery) -> None:
         """Add an errand; ``flush`` sends it."""
         delivery.start = self._given
-        packed = b"".join([pack_command(tuple(words)) for words in delivery.errand.requests])  # type: ignore[arg-type]  # stub: a tuple of one
+        packed = b"".join([pack_command(tuple(words)) for words in delivery.remote.requests])  # type: ignore[arg-type]  # stub: a tuple of one
         if delivery.asking:
             packed = b"*1\r\n$6\r\nASKING\r\n" + packed
         self._given += len(packed)
@@ -210,10 +210,10 @@ class Link:
         if config.masterauth:
             user = [config.masteruser.encode("utf-8", "surrogateescape")] if config.masteruser else []
             words.append([b"AUTH", *user, config.masterauth])
-        if self.tongue.resp3:
+        if self.protocol.resp3:
             words.append([b"HELLO", b"3"])
-        if self.tongue.database:
-            words.append([b"SELECT", b"%d" % self.tongue.database])
+        if self.protocol.database:
+            words.append([b"SELECT", b"%d" % self.protocol.database])
         # Who says that is not served by proxy itself.
         return [
             *words,

@@ -11,7 +11,7 @@ import trio
 from shardkv.cluster.nodes import PFAIL
 
 from ..process.periodic import poll
-from .proxy_links import Link, Tongue
+from .proxy_links import Link, LinkProtocol
 
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
@@ -45,26 +45,26 @@ class Pool:
         self._views = views
         self._tls = tls
         self._watching = watching
-        self._shared: dict[tuple[NodeId, Tongue], Link] = {}
+        self._shared: dict[tuple[NodeId, LinkProtocol], Link] = {}
         self._private: dict[Session, dict[NodeId, Link]] = {}
         self._fresh: list[Link] = []  #: to be dialled
         self._dialling = 0
         self._wake = trio.Event()
 
-    def shared(self, node: Node, tongue: Tongue) -> Link:
+    def shared(self, node: Node, protocol: LinkProtocol) -> Link:
         """That which all clients share."""
-        link = self._shared.get((node.id, tongue))
+        link = self._shared.get((node.id, protocol))
         if link is None or link.closed:
-            link = self._shared[node.id, tongue] = self._new(node, tongue)
+            link = self._shared[node.id, protocol] = self._new(node, protocol)
         return link
 
-    def private(self, session: Session, node: Node, tongue: Tongue) -> Link:
+    def private(self, session: Session, node: Node, protocol: LinkProtocol) -> Link:
         """That of one client."""
         link = self.kept(session, node.id)
-        if link is not None and link.tongue != tongue:
+        if link is not None and link.protocol != protocol:
             link.close()
         if link is None or link.closed:
-            link = self._private.setdefault(session, {})[node.id] = self._new(node, tongue)
+            link = self._private.setdefault(session, {})[node.id] = self._new(node, protocol)
         return link
 
     def kept(self, session: Session, node: NodeId) -> Link | None:
@@ -89,8 +89,8 @@ class Pool:
                 for link in fresh:
                     nursery.start_soon(self._open, link)
 
-    def _new(self, node: Node, tongue: Tongue) -> Link:
-        link = Link(node, tongue, self._reactor)
+    def _new(self, node: Node, protocol: LinkProtocol) -> Link:
+        link = Link(node, protocol, self._reactor)
         self._fresh.append(link)
         self._reactor.hurry("proxy", True)
         self._wake.set()

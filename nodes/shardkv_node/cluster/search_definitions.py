@@ -7,13 +7,13 @@ from typing import Any, Final
 
 import trio
 
-from shardkv.cluster.proxy.errands import Errand, Plan
+from shardkv.cluster.proxy.remote_requests import Plan, RemoteRequest
 from shardkv.cluster.view import ClusterView
 from shardkv.commands.context.session import Session
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 
-from .proxy import Courier
+from .proxy import RequestForwarder
 
 _DEFINITIONS: Final = [b"_FT.DEFINITIONS"]
 _RETRY_SECONDS: Final = 0.1
@@ -23,9 +23,9 @@ class SearchDefinitions:
     """Fetches them when the node first sees another shard, and again when it starts to import slots."""
 
     def __init__(
-        self, engine: Engine, courier: Courier, views: Callable[[], ClusterView], flush: Callable[[], None]
+        self, engine: Engine, forwarder: RequestForwarder, views: Callable[[], ClusterView], flush: Callable[[], None]
     ) -> None:
-        self._engine, self._courier, self._views, self._flush = engine, courier, views, flush
+        self._engine, self._forwarder, self._views, self._flush = engine, forwarder, views, flush
         self._state = (False, False)
         self._wanted = trio.Event()
 
@@ -68,10 +68,10 @@ class SearchDefinitions:
 
     async def _fetch(self, slot: int) -> bytes | None:
         def plan() -> Plan:
-            return (yield [Errand((_DEFINITIONS,), slot, repeatable=True)])[0]
+            return (yield [RemoteRequest((_DEFINITIONS,), slot, repeatable=True)])[0]
 
         send, receive = trio.open_memory_channel[bytes | None](1)
         session = Session(id=0, db=self._engine.databases.open(0), created=self._engine.now)
-        self._courier.carry(session, plan(), send.send_nowait)
+        self._forwarder.carry(session, plan(), send.send_nowait)
         self._flush()
         return await receive.receive()

@@ -14,7 +14,7 @@ from typing import Final
 from ...resp.reply_cutter import elements, text_of
 from ..nodes import NodeId
 from .division import Division, Words, first_error, join_array
-from .errands import Errand, Pause, Plan
+from .remote_requests import Pause, Plan, RemoteRequest
 from .transactions import whole
 from .waiting import Timeout, pauses
 
@@ -25,12 +25,12 @@ _ERROR: Final = ord("-")
 def split_transaction(requests: Sequence[Division], watched: Sequence[NodeId], broken: bytes) -> Plan:
     """Run each slot's part of a transaction, if what is watched has not changed a moment before."""
     if watched:
-        told = yield [Errand(whole(()), node=node, private=True) for node in watched]
+        told = yield [RemoteRequest(whole(()), node=node, private=True) for node in watched]
         if any(reply != _INTACT for reply in told):
             return broken
     groups: dict[int, list[Words]] = {}
     places = [[(slot, _put(groups.setdefault(slot, []), words)) for slot, words in each.parts] for each in requests]
-    answers = yield [Errand(whole(group), slot) for slot, group in groups.items()]
+    answers = yield [RemoteRequest(whole(group), slot) for slot, group in groups.items()]
     error = first_error(answers)
     if error and all(answer[0] == _ERROR for answer in answers):
         return error
@@ -70,7 +70,7 @@ def move(wish: Move, timeout: Timeout, nothing: bytes) -> Plan:
     push = b"LPUSH" if wish.target_left else b"RPUSH"
     pause = pauses()
     while True:
-        (found,) = yield (Errand(((b"LINDEX", wish.source, index),), wish.source_slot, repeatable=True),)
+        (found,) = yield (RemoteRequest(((b"LINDEX", wish.source, index),), wish.source_slot, repeatable=True),)
         if found[0] == _ERROR:
             return found
         value = text_of(found)
@@ -79,15 +79,15 @@ def move(wish: Move, timeout: Timeout, nothing: bytes) -> Plan:
                 return nothing
             yield Pause(next(pause), nothing)
             continue
-        (pushed,) = yield (Errand(((push, wish.target, value),), wish.target_slot),)
+        (pushed,) = yield (RemoteRequest(((push, wish.target, value),), wish.target_slot),)
         if pushed[0] == _ERROR:
             return pushed
         taken = (b"LREM", wish.source, b"1" if wish.source_left else b"-1", value)
-        (removed,) = yield (Errand((taken,), wish.source_slot, owed=True),)
+        (removed,) = yield (RemoteRequest((taken,), wish.source_slot, owed=True),)
         if removed == b":1\r\n":
             return found
         # Somebody else was faster: it is theirs.
         undo = (b"LREM", wish.target, b"1" if wish.target_left else b"-1", value)
-        yield (Errand((undo,), wish.target_slot, owed=True),)
+        yield (RemoteRequest((undo,), wish.target_slot, owed=True),)
         if removed[0] == _ERROR:
             return removed

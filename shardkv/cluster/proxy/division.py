@@ -10,7 +10,7 @@ from typing import Final, TypeAlias
 
 from ...keyspace.slots import key_slot
 from ...resp.reply_cutter import elements
-from .errands import Errand, Plan
+from .remote_requests import Plan, RemoteRequest
 
 Words: TypeAlias = Sequence[bytes]
 
@@ -43,7 +43,7 @@ def divide(name: str, words: Words) -> Division | None:
 
 def divided(division: Division, *, repeatable: bool) -> Plan:
     """Ask the owners of all slots."""
-    replies = yield [Errand((words,), slot, repeatable=repeatable) for slot, words in division.parts]
+    replies = yield [RemoteRequest((words,), slot, repeatable=repeatable) for slot, words in division.parts]
     return division.join(replies)
 
 

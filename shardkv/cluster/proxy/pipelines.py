@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from ...resp.reply_cutter import elements
 from .division import Words
-from .errands import Errand, Plan
+from .remote_requests import Plan, RemoteRequest
 from .transactions import whole
 
 
@@ -27,7 +27,7 @@ class Piped:
 def pipeline(groups: Mapping[int, Sequence[Piped]], replies: list[bytes]) -> Plan:
     """Ask the owners of all slots; ``replies`` has those that are known already, and becomes complete."""
     answers = yield [
-        Errand(
+        RemoteRequest(
             (group[0].words,) if len(group) == 1 else whole([piped.words for piped in group]),
             slot,
             repeatable=all(piped.repeatable for piped in group),
@@ -42,6 +42,6 @@ def pipeline(groups: Mapping[int, Sequence[Piped]], replies: list[bytes]) -> Pla
                 replies[piped.place] = reply
         else:  # the owner does not take one of them, and none was carried out
             for piped in group:
-                (reply,) = yield (Errand((piped.words,), slot, repeatable=piped.repeatable),)
+                (reply,) = yield (RemoteRequest((piped.words,), slot, repeatable=piped.repeatable),)
                 replies[piped.place] = reply
     return b"".join(replies)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from ...resp.reply_cutter import elements, text_of
 from ..view import ClusterView
 from .division import Words, first_error, join_array, join_counts
-from .errands import Errand, Plan
+from .remote_requests import Plan, RemoteRequest
 
 if TYPE_CHECKING:
     from random import Random
@@ -48,7 +48,7 @@ _BY_BODY: Final = {b"EVALSHA": b"EVAL", b"EVALSHA_RO": b"EVAL_RO"}
 
 def one_slot(words: Words, slot: int, *, repeatable: bool = False, private: bool = False) -> Plan:
     """The owner of the slot answers."""
-    (reply,) = yield (Errand((words,), slot, repeatable=repeatable, private=private),)
+    (reply,) = yield (RemoteRequest((words,), slot, repeatable=repeatable, private=private),)
     return reply
 
 
@@ -70,19 +70,19 @@ def shard_slots(view: ClusterView) -> list[int]:
 
 def everywhere(words: Words, views: Views, *, repeatable: bool) -> Plan:
     """Each shard is asked; all say the same, or one has an error."""
-    replies = yield [Errand((words,), slot, repeatable=repeatable) for slot in shard_slots(views())]
+    replies = yield [RemoteRequest((words,), slot, repeatable=repeatable) for slot in shard_slots(views())]
     return first_error(replies) or replies[0]
 
 
 def count_all(words: Words, views: Views) -> Plan:
     """The sum over the shards (DBSIZE)."""
-    replies = yield [Errand((words,), slot, repeatable=True) for slot in shard_slots(views())]
+    replies = yield [RemoteRequest((words,), slot, repeatable=True) for slot in shard_slots(views())]
     return join_counts(replies)
 
 
 def keys(words: Words, views: Views) -> Plan:
     """The keys of all shards (KEYS). One that moved meanwhile is named once."""
-    replies = yield [Errand((words,), slot, repeatable=True) for slot in shard_slots(views())]
+    replies = yield [RemoteRequest((words,), slot, repeatable=True) for slot in shard_slots(views())]
     error = first_error(replies)
     if error:
         return error
@@ -92,7 +92,7 @@ def keys(words: Words, views: Views) -> Plan:
 def random_key(words: Words, views: Views, dice: Random) -> Plan:
     """A key of any shard that has one (RANDOMKEY). The larger a shard, the likelier it is its turn."""
     shards = shard_slots(views())
-    told = yield [Errand(((b"DBSIZE",),), slot, repeatable=True) for slot in shards]
+    told = yield [RemoteRequest(((b"DBSIZE",),), slot, repeatable=True) for slot in shards]
     error = first_error(told)
     if error:
         return error
@@ -107,7 +107,7 @@ def random_key(words: Words, views: Views, dice: Random) -> Plan:
 
 def known_scripts(words: Words, views: Views) -> Plan:
     """Which scripts all shards have (SCRIPT EXISTS)."""
-    replies = yield [Errand((words,), slot, repeatable=True) for slot in shard_slots(views())]
+    replies = yield [RemoteRequest((words,), slot, repeatable=True) for slot in shard_slots(views())]
     error = first_error(replies)
     if error:
         return error

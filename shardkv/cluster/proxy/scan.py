@@ -16,8 +16,8 @@ from ...keyspace.slots import SLOT_COUNT, SLOT_MASK, key_slot
 from ...resp.reply_cutter import elements, text_of
 from ...values.globs import glob
 from .division import Words
-from .errands import Errand, Pause, Plan, is_refusal, node_named
 from .plans import Views
+from .remote_requests import Pause, Plan, RemoteRequest, is_refusal, node_named
 
 _ERROR: Final = ord("-")
 _ASKED: Final = b"-ASK "
@@ -47,7 +47,7 @@ def scan(
     while True:
         at = b"shardkv-{%b}-%d" % (tag_of_slot(slot), place) if place else b"0-{%b}-0" % tag_of_slot(slot)
         request = (b"CLUSTERSCAN", at, b"COUNT", b"%d" % count, *options)
-        (reply,) = yield (Errand((request,), slot, repeatable=True, divided=True),)
+        (reply,) = yield (RemoteRequest((request,), slot, repeatable=True, divided=True),)
         if reply.startswith(_ASKED):
             names = yield from _of_both_sides(slot, reply, views, pattern, kind)
             if names is None:
@@ -78,7 +78,7 @@ def scan(
 
 def _of_both_sides(
     slot: int, asked: bytes, views: Views, pattern: bytes | None, kind: bytes | None
-) -> Generator[Sequence[Errand] | Pause, list[bytes], list[bytes] | None]:
+) -> Generator[Sequence[RemoteRequest] | Pause, list[bytes], list[bytes] | None]:
     """The keys of a slot that moves key by key, as ``asked`` says. None: a side could not be reached."""
     view = views()
     giver = view.owner_of(slot)
@@ -87,7 +87,9 @@ def _of_both_sides(
         return None
     names: dict[bytes, None] = {}
     for node in (giver, taker):
-        (reply,) = yield (Errand(((b"CLUSTER", b"GETKEYSINSLOT", b"%d" % slot, _ALL),), node=node.id, repeatable=True),)
+        (reply,) = yield (
+            RemoteRequest(((b"CLUSTER", b"GETKEYSINSLOT", b"%d" % slot, _ALL),), node=node.id, repeatable=True),
+        )
         if is_refusal(reply) or reply[0] == _ERROR:
             return None
         names |= dict.fromkeys(elements(reply))
@@ -96,7 +98,7 @@ def _of_both_sides(
         matches = glob(pattern)
         shown = [name for name in shown if matches(text_of(name) or b"")]
     if kind is not None and shown:
-        kinds = yield [Errand(((b"TYPE", text_of(name) or b""),), slot, repeatable=True) for name in shown]
+        kinds = yield [RemoteRequest(((b"TYPE", text_of(name) or b""),), slot, repeatable=True) for name in shown]
         shown = [name for name, told in zip(shown, kinds, strict=True) if told[1:-2] == kind]
     return shown
 

@@ -13,8 +13,8 @@ from typing import Final
 from ...keyspace.slots import key_slot
 from ..nodes import NodeId
 from .division import Words
-from .errands import Errand, Pause, Plan, is_refusal
 from .plans import Views
+from .remote_requests import Pause, Plan, RemoteRequest, is_refusal
 
 _AGAIN_SECONDS: Final = 0.02
 _OK: Final = b"+OK\r\n"
@@ -27,7 +27,7 @@ def whole(requests: Sequence[Words]) -> Sequence[Words]:
 
 def transaction(requests: Sequence[Words], slot: int) -> Plan:
     """A transaction whose keys have one slot."""
-    (reply,) = yield (Errand(whole(requests), slot),)
+    (reply,) = yield (RemoteRequest(whole(requests), slot),)
     return reply
 
 
@@ -38,7 +38,9 @@ def watch(keys: Sequence[bytes], views: Views, watched: Callable[[NodeId], None]
         view = views()
         owners = [view.owners[key_slot(key)] for key in left]
         served = [(key, owner) for key, owner in zip(left, owners, strict=True) if owner is not None]
-        replies = yield [Errand(((b"WATCH", key),), node=owner, repeatable=True, private=True) for key, owner in served]
+        replies = yield [
+            RemoteRequest(((b"WATCH", key),), node=owner, repeatable=True, private=True) for key, owner in served
+        ]
         for (key, owner), reply in zip(served, replies, strict=True):
             if is_refusal(reply):
                 continue
@@ -53,5 +55,5 @@ def watch(keys: Sequence[bytes], views: Views, watched: Callable[[NodeId], None]
 
 def watched_transaction(requests: Sequence[Words], node: NodeId, broken: bytes) -> Plan:
     """One that runs only if nothing has changed at the node where the client watches; ``broken`` if it has."""
-    (reply,) = yield (Errand(whole(requests), node=node, private=True),)
+    (reply,) = yield (RemoteRequest(whole(requests), node=node, private=True),)
     return broken if is_refusal(reply) else reply

@@ -14,8 +14,8 @@ from typing import Final
 from ...keyspace.slots import key_slot
 from ...resp.reply_cutter import elements, text_of
 from .division import Words
-from .errands import Errand, Pause, Plan, is_refusal, node_named
 from .plans import Views
+from .remote_requests import Pause, Plan, RemoteRequest, is_refusal, node_named
 
 #: Between two looks, in seconds: at first, and when there were as many as ``_EAGER``.
 _SOON: Final = 0.02
@@ -88,13 +88,13 @@ def at_the_owner(timeout: Timeout, slot: int, views: Views, nothing: bytes, *, r
     while True:
         owner = views().owner_of(slot)
         if owner is not None:
-            errand = Errand((words,), node=owner.id, repeatable=repeatable, private=True)
-            (reply,) = yield (errand,)
+            remote = RemoteRequest((words,), node=owner.id, repeatable=repeatable, private=True)
+            (reply,) = yield (remote,)
             if reply.startswith(_ASK):
                 taker = node_named(views(), reply, owner.id)
                 if taker is not None:
                     asking = ((b"ASKING",), words)
-                    (reply,) = yield (Errand(asking, node=taker.id, repeatable=repeatable, private=True),)
+                    (reply,) = yield (RemoteRequest(asking, node=taker.id, repeatable=repeatable, private=True),)
             if not is_refusal(reply):
                 return reply
         if timeout.over:
@@ -107,11 +107,11 @@ def first_of(pop: bytes, keys: Sequence[bytes], timeout: Timeout, nothing: bytes
     """Take from the first of several keys that has something, as soon as one has."""
     pause = pauses()
     while True:
-        found = yield [Errand(((b"EXISTS", key),), key_slot(key), repeatable=True) for key in keys]
+        found = yield [RemoteRequest(((b"EXISTS", key),), key_slot(key), repeatable=True) for key in keys]
         for key, there in zip(keys, found, strict=True):
             if there == b":0\r\n":
                 continue
-            (reply,) = yield (Errand(((pop, key),), key_slot(key)),)
+            (reply,) = yield (RemoteRequest(((pop, key),), key_slot(key)),)
             if reply[0] == _ERROR:
                 return reply
             name = b"$%d\r\n%b\r\n" % (len(key), key)

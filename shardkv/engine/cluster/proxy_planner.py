@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Final
 from ...cluster.proxy import plans
 from ...cluster.proxy.cross_slot import Move, move, split_transaction
 from ...cluster.proxy.division import Division, divide, divided
-from ...cluster.proxy.errands import Plan
 from ...cluster.proxy.plans import OF_ALL_SHARDS
+from ...cluster.proxy.remote_requests import Plan
 from ...cluster.proxy.scan import scan
 from ...cluster.proxy.transactions import transaction, watch, watched_transaction
 from ...cluster.proxy.waiting import POPS, Timeout, at_the_owner, first_of

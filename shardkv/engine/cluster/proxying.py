@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from ...cluster.proxy import plans
 from ...cluster.proxy.division import divide
-from ...cluster.proxy.errands import Plan
 from ...cluster.proxy.pipelines import Piped, pipeline
+from ...cluster.proxy.remote_requests import Plan
 from ...cluster.proxy.waiting import Timeout
 from ...commands.context.session import Blocked, Session
 from ...commands.declaration.flags import Flags
@@ -41,7 +41,7 @@ _KNOWS_NOT: Final = "ERR %s can't tell of writes that went to other nodes by clu
 _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
 
 
-class CourierPort(Protocol):
+class ForwarderPort(Protocol):
     """Who carries plans out."""
 
     watching: dict[Session, dict[NodeId, None]]  #: clients for whom other nodes watch keys
@@ -65,18 +65,18 @@ class CourierPort(Protocol):
 class Proxying:
     """The engine's side of it."""
 
-    __slots__ = ("_engine", "_planner", "_wrote", "courier", "on")
+    __slots__ = ("_engine", "_planner", "_wrote", "forwarder", "on")
 
-    def __init__(self, engine: Engine, courier: CourierPort) -> None:
+    def __init__(self, engine: Engine, forwarder: ForwarderPort) -> None:
         self._engine = engine
         self._planner = Planner(engine)
-        self.courier = courier
+        self.forwarder = forwarder
         self.on = False
         self._wrote: set[Session] = set()  #: who has written to other nodes
 
     def wants(self, session: Session, command: Command, refusal: ReplyError | None) -> bool:
         """Whether a request that routing has looked at may be one for other nodes."""
-        return (self.on and refusal is not None) or (command.name == "exec" and session in self.courier.watching)
+        return (self.on and refusal is not None) or (command.name == "exec" and session in self.forwarder.watching)
 
     def take_plain(self, session: Session, command: Command, words: list[bytes]) -> bool:
         """The same, in short, for what most requests are: a plain client's, for one key of a slot that is settled
@@ -204,11 +204,11 @@ class Proxying:
             error = error or engine.access.refuse_queued(session, request, its_words)
             if error is not None:
                 return error
-        watched = list(self.courier.watching.get(session, ()))
-        if not all(self.courier.remembers(session, node) for node in watched):
+        watched = list(self.forwarder.watching.get(session, ()))
+        if not all(self.forwarder.remembers(session, node) for node in watched):
             engine.transactions.end(session)
             return NullArray
-        self.courier.watching.pop(session, None)  # EXEC ends it there
+        self.forwarder.watching.pop(session, None)  # EXEC ends it there
         plan = self._planner.transaction(session, queue, watched)
         if plan is None:
             self._forget(session, watched)
@@ -218,22 +218,22 @@ class Proxying:
         return NO_REPLY
 
     def _watches(self, session: Session, node: NodeId) -> None:
-        self.courier.watching.setdefault(session, {})[node] = None
+        self.forwarder.watching.setdefault(session, {})[node] = None
 
     def unwatch(self, session: Session) -> None:
         """Whatever a client watches elsewhere, it does so no more."""
-        self._forget(session, self.courier.watching.pop(session, ()))
+        self._forget(session, self.forwarder.watching.pop(session, ()))
 
     def _forget(self, session: Session, nodes: Iterable[NodeId]) -> None:
         for node in nodes:
-            self.courier.forget(session, node)
+            self.forwarder.forget(session, node)
 
     # ---- the client meanwhile
 
     def leave(self, session: Session) -> None:
         """A client is gone."""
         self._wrote.discard(session)
-        self.courier.leave(session)
+        self.forwarder.leave(session)
 
     def takes_over(self, session: Session, blocked: Blocked) -> bool:
         """A client has waited here for keys that are another node's now. Whether it waits there from now on, for what
@@ -257,7 +257,7 @@ class Proxying:
         silent = session.reply_off or bool(session.reply_skip)
         blocked = Blocked((), None, _wait_on, None, session.db, command, words, engine.now, elsewhere=True)
         engine.waiting.add(session, blocked)
-        self.courier.carry(session, plan, partial(self._done, session, blocked, silent))
+        self.forwarder.carry(session, plan, partial(self._done, session, blocked, silent))
 
     def _done(self, session: Session, blocked: Blocked, silent: bool, reply: bytes | None) -> None:
         if session.blocked is not blocked:

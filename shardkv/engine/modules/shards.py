@@ -14,8 +14,8 @@ from hiredis import Reader
 from ...acl.selector import Selector
 from ...acl.user import User
 from ...cluster.nodes import UNKNOWN_YET, bitmap_of
-from ...cluster.proxy.errands import Errand, Pause, Plan
 from ...cluster.proxy.plans import Views, shard_slots
+from ...cluster.proxy.remote_requests import Pause, Plan, RemoteRequest
 from ...commands.context.context import Context
 from ...commands.declaration.flags import Flags
 from ...commands.declaration.spec import make_command
@@ -59,12 +59,14 @@ def ask_shards(words: list[bytes], user: User | None, views: Views, *, writes: b
         slots = shard_slots(views())
         if not slots:
             return encode_error("CLUSTERDOWN Hash slot not served")
-        errands = [Errand(requests, slot, repeatable=not writes, owed=writes, all_replies=True) for slot in slots]
+        remotes = [
+            RemoteRequest(requests, slot, repeatable=not writes, owed=writes, all_replies=True) for slot in slots
+        ]
         if writes:  # primaries without slots get it too, if they can be reached; their replies do not count
             spare = (node for node in views().nodes.values() if node.is_primary and not node.slots)
             known = (node.id for node in spare if not node.flags & UNKNOWN_YET)
-            errands += [Errand(requests, node=node, repeatable=True, owed=True) for node in known]
-        answers = (yield errands)[: len(slots)]
+            remotes += [RemoteRequest(requests, node=node, repeatable=True, owed=True) for node in known]
+        answers = (yield remotes)[: len(slots)]
         replies, total, steady = [], 0, True
         for answer in answers:
             if answer.startswith(b"-"):

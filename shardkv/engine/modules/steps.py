@@ -132,7 +132,7 @@ class SteppedCommand:
         writes = command is not None and command.is_write
         self._wait(ctx, None)
         plan = ask_shards(words, self._session.user, lambda: cluster.view, writes=writes)
-        proxy.courier.carry(self._session, plan, self._answered)
+        proxy.forwarder.carry(self._session, plan, self._answered)
         return True
 
     def _answered(self, result: bytes | None) -> None:

@@ -17,7 +17,7 @@ from ..view import ClusterView
 
 
 @dataclass(frozen=True, slots=True)
-class Errand:
+class RemoteRequest:
     """Requests for one node, one behind the other on one connection; the last one's reply is the errand's.
 
     They go to the owner of ``slot``, whoever that is by then, or to ``node`` and nobody else: where that can't have
@@ -47,7 +47,7 @@ class Pause:
 
 
 #: A plan's result is the client's reply in its final bytes.
-Plan: TypeAlias = Generator["Sequence[Errand] | Pause", list[bytes], bytes]
+Plan: TypeAlias = Generator["Sequence[RemoteRequest] | Pause", list[bytes], bytes]
 
 
 class Verdict(Enum):
@@ -81,15 +81,15 @@ def _verdict(reply: bytes) -> Verdict:
     return Verdict.DONE
 
 
-def judge(errand: Errand, replies: Sequence[bytes]) -> tuple[Verdict, bytes]:
+def judge(remote: RemoteRequest, replies: Sequence[bytes]) -> tuple[Verdict, bytes]:
     """What the replies to an errand's requests mean, and the one that says so. A transaction of which one request was
     refused was not carried out."""
     for reply in replies:
         verdict = _verdict(reply)
         if verdict is not Verdict.DONE:
-            final = errand.node is not None or (errand.divided and verdict is Verdict.ASK)
+            final = remote.node is not None or (remote.divided and verdict is Verdict.ASK)
             return Verdict.DONE if final else verdict, reply
-    return Verdict.DONE, b"".join(replies) if errand.all_replies else replies[-1]
+    return Verdict.DONE, b"".join(replies) if remote.all_replies else replies[-1]
 
 
 def is_refusal(reply: bytes) -> bool:
