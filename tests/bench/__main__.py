@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from . import (
+    beside,
     beside_fakeredis,
     bulk,
     clustered,
@@ -39,7 +40,7 @@ from .measure import Plan, side_by_side
 from .report import as_json, as_markdown, as_table
 from .workloads import QUICK, WORKLOADS
 
-# Requests a run by depth: about a second for redis-server, so that a tick of CPU time (10 ms) is one in a hundred.
+# Requests a run by depth: about a second for redis-server.
 THOROUGH = {1: 100_000, 16: 800_000}
 BRIEF = {1: 30_000, 16: 240_000}
 
@@ -57,7 +58,9 @@ def _conditions(chosen: argparse.Namespace) -> list[str]:
 
 
 def _sweep(chosen: argparse.Namespace) -> list[str]:
-    swept = sweep.measure(chosen.rounds or (1 if chosen.quick else 3), _tell)
+    swept = sweep.measure(chosen.rounds or (1 if chosen.quick else 3), _tell, chosen.cases)
+    if not swept:
+        return [f"no request of --sweep matches {chosen.cases!r}"]
     print(f"\n{sweep.as_table(swept)}")
     return sweep.missed(swept)
 
@@ -182,7 +185,7 @@ def _watching(chosen: argparse.Namespace) -> list[str]:
 
 #: The tables beside that of throughput: each measures, prints, and returns the promises missed.
 TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] = {
-    "sweep": ("CPU for a request of each of 130 kinds", _sweep),
+    "sweep": ("CPU for a request of each of 160 kinds", _sweep),
     "conditions": ("with a log, a replica, a memory limit, expiry, large values, many clients", _conditions),
     "logged": ("what appendonly with everysec costs SET", _logged),
     "replicated": ("what a replica costs SET, and full synchronisation", _replicated),
@@ -213,10 +216,22 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--speed", action="store_true", help="throughput and CPU, by redis-benchmark")
     for name, (about, _) in TABLES.items():
         parser.add_argument(f"--{name}", action="store_true", help=about)
+    parser.add_argument(
+        "--beside",
+        type=beside.server_kind,
+        action="append",
+        metavar="FILE",
+        help=f"--speed with one more server, and ratios to the best: its program, or {' or '.join(beside.NAMED)}",
+    )
+    parser.add_argument("--short", action="store_true", help="the short runs of --quick, but all tests and rounds")
     parser.add_argument("--rounds", type=int, help="runs of each test, of which the median counts (3; quick: 1)")
     parser.add_argument("--depth", type=int, action="append", choices=sorted(THOROUGH), help="only this pipeline depth")
     parser.add_argument("--tests", type=lambda text: text.split(","), help=f"only these, of {','.join(names)}")
-    parser.add_argument("--cases", default="", help="with --modules: a file of module_cases, or part of a row's name")
+    parser.add_argument(
+        "--cases",
+        default="",
+        help="with --modules: a file of module_cases, or part of a row's name; with --sweep: commands, by commas",
+    )
     parser.add_argument("--pin", action="store_true", help="servers on core 0, redis-benchmark on core 1")
     form = parser.add_mutually_exclusive_group()
     form.add_argument("--json", action="store_true", help="print JSON")
@@ -226,6 +241,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if unknown := sorted(set(chosen.tests or ()) - set(names)):
         parser.error(f"no such test: {', '.join(unknown)}")
 
+    chosen.speed |= bool(chosen.beside)
     asked = {name for name in TABLES if getattr(chosen, name)}
     everything = not (chosen.speed or asked)
     complaints = _speed(chosen, names) if chosen.speed or everything else []
@@ -245,7 +261,12 @@ def _about_speed(chosen: argparse.Namespace) -> bool:
 def _speed(chosen: argparse.Namespace, names: Sequence[str]) -> list[str]:
     """Measures throughput and prints it; the promises missed."""
     wanted = chosen.tests or (QUICK if chosen.quick else names)
-    rows, skipped = side_by_side([w for w in WORKLOADS if w.name in wanted], _plan(chosen), LEAST, _tell)
+    workloads = [workload for workload in WORKLOADS if workload.name in wanted]
+    if chosen.beside:
+        results = beside.compare(chosen.beside, workloads, _plan(chosen), _tell)
+        print((beside.as_json if chosen.json else beside.as_markdown)(results))
+        return beside.missed(results)
+    rows, skipped = side_by_side(workloads, _plan(chosen), LEAST, _tell)
     complaints = missed(rows)
     if chosen.json:
         print(as_json(rows, skipped, complaints))
@@ -256,7 +277,7 @@ def _speed(chosen: argparse.Namespace, names: Sequence[str]) -> list[str]:
 
 def _plan(chosen: argparse.Namespace) -> Plan:
     """How much to measure."""
-    requests = BRIEF if chosen.quick else THOROUGH
+    requests = BRIEF if chosen.quick or chosen.short else THOROUGH
     return Plan(
         rounds=chosen.rounds or (1 if chosen.quick else 3),
         requests={depth: count for depth, count in requests.items() if depth in (chosen.depth or requests)},

@@ -6,6 +6,7 @@ import csv
 import os
 import statistics
 import subprocess
+import time
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
@@ -105,7 +106,7 @@ def side_by_side(
                     break
                 tell(f"depth {depth}, round {turn + 1}" + (": " + ", ".join(w.name for w in asked)) * (asked != known))
                 for server in servers:
-                    _prepare(server, known)
+                    prepare(server, known)
                 for workload in asked:
                     for server in servers if turn % 2 == 0 else servers[::-1]:
                         taken[workload][server].append(run(server, workload, depth, plan))
@@ -126,13 +127,18 @@ def run(
     command += ["redis-benchmark", "-h", server.host, "-p", str(server.port), "--csv"]
     command += ["-c", str(clients), "-P", str(depth), "-n", str(count), "-r", str(keyspace)]
     command += workload.words or ("-t", workload.name)
-    before = server.cpu_seconds()
+    before = cpu_seconds(server)
     done = subprocess.run(command, capture_output=True, text=True, timeout=RUN_LIMIT, check=False)
-    used = server.cpu_seconds() - before
+    used = cpu_seconds(server) - before
     if done.returncode != 0 or not done.stdout:
         raise RuntimeError(f"{' '.join(command)} ended with {done.returncode}: {done.stdout}{done.stderr}")
     [result] = csv.DictReader(done.stdout.splitlines())
     return Sample(rps=float(result["rps"]), cpu_us=used / count * 1e6)
+
+
+def cpu_seconds(server: Server) -> float:
+    """CPU time of all of a server's threads, to the nanosecond; ``Server.cpu_seconds`` counts ticks of 10 ms."""
+    return time.clock_gettime(~server.pid << 3 | 2)  # the id that clock_getcpuclockid(3) returns on Linux
 
 
 def _knows(server: Server, workload: Workload) -> bool:
@@ -141,7 +147,7 @@ def _knows(server: Server, workload: Workload) -> bool:
     return not (isinstance(reply, Refusal) and "unknown command" in reply.text)
 
 
-def _prepare(server: Server, workloads: Iterable[Workload]) -> None:
+def prepare(server: Server, workloads: Iterable[Workload]) -> None:
     """Every round begins with the same data: none, but the list for LRANGE if nothing else pushes."""
     names = {workload.name for workload in workloads}
     with server.client() as client:

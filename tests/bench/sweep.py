@@ -1,4 +1,4 @@
-"""Server CPU for a request of each of 130 kinds beside redis-server, in pipelines: finds the commands that are far
+"""Server CPU for a request of each of 160 kinds beside redis-server, in pipelines: finds the commands that are far
 behind, which a benchmark of a few never shows."""
 
 from __future__ import annotations
@@ -13,22 +13,23 @@ from tests.support.oracle import Redis, Redis88
 from tests.support.processes import Node, Server
 from tests.support.wire import Client, Word, request
 
-from .measure import DOUBT, SETTINGS
+from .measure import DOUBT, SETTINGS, cpu_seconds
 
-#: At most so many times redis-server's CPU: each command that applications live on, the median of the others, and any.
+#: Limits, as multiples of redis-server's CPU: everyday and recent commands, the median of all, and any command.
 EVERYDAY_MOST: Final = 1.5
-MEDIAN_MOST: Final = 3.0
-MOST: Final = 8.0
+MEDIAN_MOST: Final = 0.8
+MOST: Final = 2.0
 _BATCH: Final = 50
 _END: Final = b"the very last reply"
 _COUNT: Final = 2000
-_SLOW: Final = frozenset({"INFO", "SORT", "GEOSEARCH"})
+_SLOW: Final = frozenset({"INFO", "SORT", "GEOSEARCH", "BITCOUNT"})
 _SLOW_COUNT: Final = 400
 
 #: Commands that applications live on.
 EVERYDAY: Final = frozenset(Path(__file__).with_name("everyday.txt").read_text().split())
 
-#: One request a line; ``_`` stands for a space inside a word.
+#: One request a line; ``_`` stands for a space inside a word, ``#`` for a number that is new in each request.
+#: In ``A <= B`` only A is measured; B runs beforehand with the same numbers, and creates what A deletes.
 REQUESTS: Final = tuple(
     line.strip() for line in Path(__file__).with_name("sweep.txt").read_text().splitlines() if line.strip()
 )
@@ -52,14 +53,18 @@ class Cost:
         return self.ours / self.theirs
 
     @property
-    def everyday(self) -> bool:
-        """Whether it is a command that applications live on."""
-        return self.request.split()[0] in EVERYDAY
+    def most(self) -> float:
+        """The highest ratio that is allowed."""
+        return EVERYDAY_MOST if self.request.split()[0] in EVERYDAY or self.request in RECENT else MOST
 
 
-def measure(rounds: int, tell: Callable[[str], None]) -> list[Cost]:
-    """Every kind of request, on both servers in turns."""
-    costs = _measure(Redis, REQUESTS, rounds, tell) + _measure(Redis88, RECENT, rounds, tell)
+def measure(rounds: int, tell: Callable[[str], None], commands: str = "") -> list[Cost]:
+    """Every kind of request on both servers in turns, or only those with one of the comma-separated ``commands``."""
+    wanted = set(commands.upper().split(","))
+    costs = []
+    for other, kinds in ((Redis, REQUESTS), (Redis88, RECENT)):
+        if chosen := [kind for kind in kinds if not commands or wanted.intersection(kind.split())]:
+            costs += _measure(other, chosen, rounds, tell)
     return sorted(costs, key=lambda cost: -cost.ratio)
 
 
@@ -72,13 +77,13 @@ def _measure(other: type[Redis], kinds: Sequence[str], rounds: int, tell: Callab
                 _prepare_recent(client)
         tell(f"{len(kinds)} kinds of requests")
         for kind in kinds:
-            words = [word.replace("_", " ") for word in kind.split()]
-            count = _SLOW_COUNT if words[0] in _SLOW else _COUNT
+            count = _SLOW_COUNT if kind.split()[0] in _SLOW else _COUNT
             taken: list[tuple[float, float]] = []
             for turn in range(DOUBT * rounds):
-                if turn == rounds and not missed([_median(kind, taken)]):
+                if turn == rounds and (cost := _median(kind, taken)).ratio <= cost.most:
                     break
-                taken.append((_cost(node, ours, words, count), _cost(redis, theirs, words, count)))
+                numbers = range(turn * count, (turn + 1) * count)
+                taken.append((_cost(node, ours, kind, numbers), _cost(redis, theirs, kind, numbers)))
             costs.append(_median(kind, taken))
     return costs
 
@@ -88,22 +93,34 @@ def _median(kind: str, taken: Sequence[tuple[float, float]]) -> Cost:
     return Cost(kind, mine, other)
 
 
-def _cost(server: Server, client: Client, words: Sequence[str], count: int) -> float:
-    batch = request(*words) * _BATCH + request("ECHO", _END)
-    before = _nanoseconds(server)
-    for _ in range(count // _BATCH):
+def _cost(server: Server, client: Client, kind: str, numbers: range) -> float:
+    measured, _, setup = kind.partition(" <= ")
+    if setup:
+        _send(client, _batches(setup, numbers))
+    batches = _batches(measured, numbers)
+    before = cpu_seconds(server)
+    _send(client, batches)
+    return (cpu_seconds(server) - before) / len(numbers) * 1e6
+
+
+def _batches(line: str, numbers: range) -> list[bytes]:
+    words = [word.replace("_", " ") for word in line.split()]
+    if "#" in line:
+        requests = [request(*(word.replace("#", str(number + 1)) for word in words)) for number in numbers]
+    else:
+        requests = [request(*words)] * len(numbers)
+    return [b"".join(requests[at : at + _BATCH]) + request("ECHO", _END) for at in range(0, len(requests), _BATCH)]
+
+
+def _send(client: Client, batches: Sequence[bytes]) -> None:
+    for batch in batches:
         client.send_bytes(batch)
-        # To read the replies one by one would take longer than to make them, and an idle server's own work would count.
+        # Parsing the replies would take longer than making them, and the idle server's own work would count.
         tail = b""
         while _END not in tail:
-            tail = tail[-len(_END) :] + client.socket.recv(1 << 20)
-    return (_nanoseconds(server) - before) / count / 1000
-
-
-def _nanoseconds(server: Server) -> int:
-    """CPU time of all threads, finer than the clock ticks of ``cpu_seconds``."""
-    threads = Path(f"/proc/{server.pid}/task").iterdir()
-    return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads)
+            if not (received := client.socket.recv(1 << 20)):
+                raise ConnectionError("the server has closed the connection")
+            tail = tail[-len(_END) :] + received
 
 
 def _prepare(client: Client) -> None:
@@ -114,6 +131,7 @@ def _prepare(client: Client) -> None:
 
     must("SET", "s", "x" * 100)
     must("SET", "n", 5)
+    must("SET", "megabyte", "y" * 1_000_000)
     must("SET", "big", "y" * 10_000)
     for number in range(100):
         must("SET", f"k{number}", "v" * 20)
@@ -143,14 +161,13 @@ def _prepare_recent(client: Client) -> None:
 
 def missed(costs: Sequence[Cost]) -> list[str]:
     """One sentence for each promise that isn't kept."""
-    others = [cost.ratio for cost in costs if not cost.everyday]
     complaints = [
-        f"{cost.request}: {cost.ratio:.1f} times redis-server's CPU, promised {most} at most"
+        f"{cost.request}: {cost.ratio:.1f} times redis-server's CPU, promised {cost.most} at most"
         for cost in costs
-        if cost.ratio > (most := EVERYDAY_MOST if cost.everyday else MOST)
+        if cost.ratio > cost.most
     ]
-    if others and (median := statistics.median(others)) > MEDIAN_MOST:
-        complaints.append(f"the median of less common commands is {median:.1f}, promised {MEDIAN_MOST} at most")
+    if (median := statistics.median(cost.ratio for cost in costs)) > MEDIAN_MOST:
+        complaints.append(f"the median is {median:.2f}, promised {MEDIAN_MOST} at most")
     return complaints
 
 

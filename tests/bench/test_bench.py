@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.bench import (
+    beside,
     bulk,
     clustered,
     conditions,
@@ -46,17 +47,23 @@ def test_one_slow_test_is_a_missed_promise() -> None:
     assert complaint.startswith("depth 16: spop is at 0.80")
 
 
+def test_throughput_and_cpu_are_each_compared_with_the_best_server() -> None:
+    result = beside.Result("get", 16, Sample(300, 1.0), {"quick": Sample(200, 3.0), "thrifty": Sample(100, 1.25)})
+    assert "| get | 1.50 | 1.25 |" in beside.as_markdown([result]).splitlines()
+    assert beside.missed([result]) == ["depth 16: CPU is 1.25 beside thrifty, the goal 1.5"]
+
+
 def test_a_condition_that_costs_too_much_is_a_missed_promise() -> None:
     [complaint] = conditions.missed([_row("appendonly: set", 1, 0.9), _row("appendonly: set", 16, 1.0)])
     assert complaint == "appendonly: set, depth 16: 1.00 of redis-server's throughput, promised 1.1"
 
 
 def test_everyday_commands_are_held_closer_than_others() -> None:
-    kept, broken = sweep.Cost("LCS s s2", 8.0, 1.0), sweep.Cost("GET s", 1.6, 1.0)
-    assert sweep.missed([sweep.Cost("GET s", 1.5, 1.0), sweep.Cost("TIME", 3.0, 1.0)]) == []
+    kept, broken = sweep.Cost("LCS s s2", 2.0, 1.0), sweep.Cost("GET s", 1.6, 1.0)
+    assert sweep.missed([sweep.Cost("GET s", 1.5, 1.0), sweep.Cost("TIME", 0.1, 1.0)]) == []
     assert sweep.missed([kept, broken]) == [
         "GET s: 1.6 times redis-server's CPU, promised 1.5 at most",
-        "the median of less common commands is 8.0, promised 3.0 at most",
+        "the median is 1.80, promised 0.8 at most",
     ]
 
 
