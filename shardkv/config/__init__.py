@@ -1,4 +1,4 @@
-"""Options: what they are, how files and command lines give them, how CONFIG shows and changes them."""
+"""Configuration: option declarations, config file and command line parsing, and support for CONFIG."""
 
 from __future__ import annotations
 

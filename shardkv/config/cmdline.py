@@ -15,7 +15,7 @@ SOURCE: Final = "the command line"
 
 @dataclass(frozen=True, slots=True)
 class CommandLine:
-    """What a command line asks for. File, standard input and ``lines`` count in this order: the last word wins."""
+    """A parsed command line. The file, standard input and ``lines`` apply in that order; the last setting wins."""
 
     file: str | None = None
     from_stdin: bool = False
@@ -25,11 +25,11 @@ class CommandLine:
 
 
 def parse(argv: Sequence[str]) -> CommandLine:
-    """Read the words after the program's name. Raises ConfigFault for unbalanced quotes within one of them.
+    """Parse the arguments after the program name. Raises ConfigFault if one has unbalanced quotes.
 
-    An option takes every word up to the next one that begins with ``--``; the first word after an option is its value
-    even if it begins so (``--masterauth --secret``), but for ``--save``, which may stand alone. ``"--port 7000"`` in
-    one word is an option with its value. Each option is numbered as a line of its own.
+    An option takes all arguments up to the next one that starts with ``--``. The first argument after an option is
+    always its value (``--masterauth --secret``), except after ``--save``, which needs none. ``"--port 7000"`` as a
+    single argument is also accepted. Each option gets its own line number.
     """
     if argv and argv[0] in ("-v", "--version"):
         return CommandLine(show_version=True)

@@ -1,4 +1,4 @@
-"""The grammar of redis.conf: one option a line, quoting, comments, ``include``. Files are read by the caller."""
+"""The grammar of redis.conf: one option per line, quoting, comments, ``include``. Files are read by the caller."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from .quoting import split_words
 from .schema import ConfigFault, Line
 
 ReadFile: TypeAlias = Callable[[str], Sequence[tuple[str, str]]]
-"""From a path or glob to the paths and texts of the files it means, in order. A glob may mean none.
+"""Maps a path or glob to the paths and contents of the matching files, in order. A glob may match nothing.
 
 A file that cannot be read is an OSError. Texts are decoded as UTF-8 with ``surrogateescape``.
 """
@@ -19,10 +19,10 @@ _BLANKS: Final = " \t\r\n"
 
 
 def read(text: str, source: str, read_file: ReadFile) -> Iterator[Line]:
-    """The lines of a configuration text, each ``include`` replaced by the lines it stands for.
+    """Parse a configuration text into lines, expanding each ``include``.
 
-    ``source`` names the text in complaints. Raises ConfigFault for unbalanced quotes and for an include that cannot be
-    read or that includes itself.
+    ``source`` names the text in error messages. Raises ConfigFault for unbalanced quotes and for an include that cannot
+    be read or that includes itself.
     """
     return _read(text, source, read_file, (source,))
 

@@ -1,4 +1,4 @@
-"""Names by pattern, as in CONFIG GET: ``*``, ``?``, ``[a-z]``, ``[^a]``, a backslash before a plain character."""
+"""Glob patterns for CONFIG GET: ``*``, ``?``, ``[a-z]``, ``[^a]`` and backslash escapes."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ _CLASS_ITEM: Final = re.compile(r"\\(.)|(.)-(.)|(.)", re.DOTALL)
 
 
 def is_pattern(word: str) -> bool:
-    """Whether ``word`` is more than a plain name."""
+    """Whether ``word`` contains glob characters."""
     return "*" in word or "?" in word or "[" in word
 
 
 @lru_cache(maxsize=64)
 def matcher(pattern: str) -> re.Pattern[str]:
-    """The pattern, to be used with ``fullmatch``; letters match in either case."""
+    """Compile the glob to a case-insensitive pattern for ``fullmatch``."""
     return re.compile("".join(_translate(token) for token in _TOKEN.finditer(pattern)), re.IGNORECASE | re.DOTALL)
 
 

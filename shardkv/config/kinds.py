@@ -1,4 +1,4 @@
-"""What an option's value can be: how it is read from words, shown by CONFIG GET and written by CONFIG REWRITE."""
+"""Option value types: how each is parsed, shown by CONFIG GET and written by CONFIG REWRITE."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _INTEGER: Final = re.compile(r"0|-?[1-9][0-9]*", re.ASCII)
 
 
 class BadValue(Exception):
-    """The words of an option do not make a value. ``reason`` is Redis's text."""
+    """An option's value is invalid. ``reason`` is Redis's error text."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(reason)
@@ -30,36 +30,36 @@ class BadValue(Exception):
 
 
 class Kind(ABC, Generic[T]):
-    """A kind of value. ``many``: it takes several words, and CONFIG SET splits its one argument at blanks."""
+    """A value type. With ``many`` it takes several arguments, and CONFIG SET splits its value at spaces."""
 
     many: ClassVar[bool] = False
 
     @property
     @abstractmethod
     def label(self) -> str:
-        """The kind in the words of the option reference."""
+        """The type's description in the option reference."""
 
     @abstractmethod
     def parse(self, words: Sequence[str]) -> T:
-        """The value that ``words`` mean. Raises BadValue."""
+        """Parse ``words`` into a value. Raises BadValue."""
 
     @abstractmethod
     def render(self, value: T) -> str:
         """The value as CONFIG GET shows it."""
 
     def merge(self, current: T, new: T, again: bool) -> T:
-        """What holds after ``new`` was given; ``again``: not for the first time in one reading of the configuration."""
+        """The value after applying ``new``. ``again``: the option already appeared in this configuration."""
         return new
 
     def lines(self, name: str, value: T, default: T) -> list[tuple[str, bool]]:
-        """The lines of CONFIG REWRITE, each with whether it is wanted even where the file has no such line yet.
+        """The lines for CONFIG REWRITE, each with a flag: add it even if the file has no such line yet.
 
-        None of them: the option's lines leave the file.
+        An empty result removes the option from the file.
         """
         return [(f"{name} {self.written(value)}", value != default)]
 
     def written(self, value: T) -> str:
-        """The value as a configuration line has it."""
+        """The value as written in a config file."""
         return self.render(value)
 
 
@@ -79,7 +79,7 @@ class Flag(Kind[bool]):
 
 
 class Integer(Kind[int]):
-    """A whole number between two bounds, both allowed. ``clamp``: the range into which others are moved."""
+    """An integer within inclusive bounds. Accepted values are then clamped to ``clamp``."""
 
     def __init__(self, least: int, most: int = INT_MAX, clamp: tuple[int, int] | None = None) -> None:
         self.least, self.most, self.clamp = least, most, clamp
@@ -98,7 +98,7 @@ class Integer(Kind[int]):
         return value
 
     def read(self, word: str) -> int:
-        """The number of a word, bounds not yet looked at. Raises BadValue."""
+        """Parse the number without checking bounds. Raises BadValue."""
         value = whole_number(word)
         if value is None:
             raise BadValue("argument couldn't be parsed into an integer")
@@ -123,7 +123,7 @@ class PowerOfTwo(Integer):
 
 
 class Octal(Integer):
-    """A number in base 8: the permissions of a file."""
+    """An octal number, for file permissions."""
 
     @property
     def label(self) -> str:
@@ -139,7 +139,7 @@ class Octal(Integer):
 
 
 class Memory(Integer):
-    """A number of bytes, with a unit or without: ``1k`` is 1000, ``1kb`` is 1024."""
+    """A number of bytes, with an optional unit: ``1k`` is 1000, ``1kb`` is 1024."""
 
     @property
     def label(self) -> str:
@@ -156,7 +156,7 @@ class Memory(Integer):
 
 
 class Limit(Memory):
-    """A number of bytes that has to fit into 64 bits with a sign: what does not is taken for a negative one."""
+    """A byte count that must fit in a signed 64-bit integer; larger values are rejected as negative."""
 
     def __init__(self, least: int = 0) -> None:
         super().__init__(least, LONG_MAX)
@@ -169,7 +169,7 @@ class Limit(Memory):
 
 
 class MemoryOrPercent(Integer):
-    """A number of bytes, or a share in percent, which is kept as a negative number."""
+    """A byte count, or a percentage (stored as a negative number)."""
 
     @property
     def label(self) -> str:
@@ -234,7 +234,7 @@ class Switches(Kind[tuple[str, ...]]):
 
 
 class Text(Kind[str]):
-    """Any text. ``kept``: an empty one stays in the file on rewrite; otherwise empty means absent."""
+    """Any string. CONFIG REWRITE omits an empty one unless ``kept`` is set."""
 
     label = "text"
 
@@ -257,7 +257,7 @@ class Text(Kind[str]):
 
 
 class Folder(Text):
-    """A path that CONFIG REWRITE writes always: a file means the same from wherever the node is started."""
+    """A path that CONFIG REWRITE always writes, so that the file works from any working directory."""
 
     label = "path"
 
@@ -284,7 +284,7 @@ class Secret(Kind[bytes]):
 
 
 def whole_number(word: str) -> int | None:
-    """A 64-bit integer in its canonical decimal form (no sign, blank or zero in front); None for anything else."""
+    """A 64-bit integer in its canonical decimal form (no leading plus, space or zero); None for anything else."""
     if len(word) > 20 or not _INTEGER.fullmatch(word):
         return None
     value = int(word)
@@ -292,7 +292,7 @@ def whole_number(word: str) -> int | None:
 
 
 def memory(word: str) -> int | None:
-    """The bytes of ``100``, ``1k``, ``1kb``, ``2mb``; None for anything else."""
+    """Parse a size such as ``100``, ``1k``, ``1kb`` or ``2mb`` into bytes; None if invalid."""
     match = _MEMORY.fullmatch(word)
     if match is None:
         return None
@@ -300,7 +300,7 @@ def memory(word: str) -> int | None:
 
 
 def with_unit(value: int) -> str:
-    """Bytes with the largest unit that loses nothing."""
+    """Format a byte count with the largest unit that divides it."""
     for unit in ("gb", "mb", "kb"):
         if value and value % _UNITS[unit] == 0:
             return f"{value // _UNITS[unit]}{unit}"

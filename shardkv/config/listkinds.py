@@ -1,4 +1,4 @@
-"""Kinds of several words: snapshot rules, output limits, addresses, event classes and their like."""
+"""Option types with several arguments: save rules, output limits, addresses, event classes and so on."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MAX_ADDRESSES: Final = 16
 
 
 class SaveRules(Kind[tuple[SaveRule, ...]]):
-    """Pairs of seconds and changes. Lines of one file add up; an empty one takes all rules away."""
+    """Pairs of seconds and changes. Lines accumulate within a file; an empty value clears all rules."""
 
     many = True
     label = "seconds changes ..."
@@ -39,14 +39,14 @@ class SaveRules(Kind[tuple[SaveRule, ...]]):
         return current + new if again and new else new
 
     def lines(self, name: str, value: tuple[SaveRule, ...], default: tuple[SaveRule, ...]) -> list[tuple[str, bool]]:
-        # Always written, for a file without a save line means the default rules.
+        # Always written, because a file without a save line means the default rules.
         if not value:
             return [(f'{name} ""', True)]
         return [(f"{name} {seconds} {changes}", True) for seconds, changes in value]
 
 
 class OutputLimits(Kind[Mapping[str, OutputLimit]]):
-    """Limits of unread output by class of client: normal, replica, pubsub. Classes that are not named keep theirs."""
+    """Output buffer limits per client class (normal, replica, pubsub). Omitted classes keep their limits."""
 
     many = True
     label = "class hard soft seconds ..."
@@ -91,7 +91,7 @@ class OutputLimits(Kind[Mapping[str, OutputLimit]]):
 
 
 class Addresses(Kind[tuple[str, ...]]):
-    """Addresses to listen on; ``-`` before one: it may be missing on this host; ``*``: all."""
+    """Addresses to listen on. A ``-`` prefix marks one as optional; ``*`` means all."""
 
     many = True
     label = "address ..."
@@ -113,7 +113,7 @@ class Addresses(Kind[tuple[str, ...]]):
 
 
 class PrimaryAddress(Kind[Endpoint | None]):
-    """``host port`` of the node to copy; ``no one``: none."""
+    """``host port`` of the primary, or ``no one``."""
 
     many = True
     label = "host port"
@@ -149,7 +149,7 @@ class EventClasses(Kind[str]):
         if not given <= set(self._LETTERS):
             raise BadValue(f"Invalid event class character. Use '{self._LETTERS}'.")
         if given >= set(self._ALL):
-            # Redis omits n, o and c here, and so loses them at CONFIG REWRITE; they go behind the others.
+            # Redis omits n, o and c here, and so loses them at CONFIG REWRITE; we append them.
             return "A" + "".join(letter for letter in "KEmSTIVnoc" if letter in given)
         return "".join(letter for letter in self._ALL + "nocKEmSTIV" if letter in given)
 
@@ -183,11 +183,11 @@ class Percentiles(Kind[tuple[float, ...]]):
         return " ".join(f"{number:.6f}".rstrip("0").rstrip(".") for number in value)
 
     def lines(self, name: str, value: tuple[float, ...], default: tuple[float, ...]) -> list[tuple[str, bool]]:
-        return [(f"{name} {self.render(value)}" if value else f'{name} ""', True)]  # Redis writes it always
+        return [(f"{name} {self.render(value)}" if value else f'{name} ""', True)]  # Redis always writes it
 
 
 class OomScores(Kind[tuple[int, int, int]]):
-    """How willingly the kernel kills a primary, a replica and a snapshot child."""
+    """OOM killer scores for a primary, a replica and a snapshot child."""
 
     many = True
     label = "primary replica child, -2000..2000"
@@ -247,7 +247,7 @@ class Renames(Kind[tuple[tuple[str, str], ...]]):
 
 
 class Lines(Kind[tuple[tuple[str, ...], ...]]):
-    """The words of each line of this name, as they stand; their owner reads them."""
+    """The raw arguments of each line with this directive; the subsystem that owns it parses them."""
 
     many = True
     label = "words ..."
@@ -267,7 +267,7 @@ class Lines(Kind[tuple[tuple[str, ...], ...]]):
 
 
 class Ignored(Kind[None]):
-    """Read and forgotten: a name that Redis gave up."""
+    """An option that Redis has removed: accepted and ignored."""
 
     label = "ignored"
 
@@ -279,7 +279,7 @@ class Ignored(Kind[None]):
 
 
 class Refused(Kind[None]):
-    """A directive that a node cannot honour, so that it must not start as if it could."""
+    """An unsupported directive that prevents the node from starting."""
 
     many = True
     label = "refused"

@@ -1,7 +1,7 @@
-"""The words of a configuration line and back: quoting as in redis.conf.
+"""Splitting and quoting of configuration lines, as in redis.conf.
 
-Text is ``str`` everywhere in this package; bytes that are no UTF-8 travel in it as surrogates (``surrogateescape``), so
-that whatever stands in a file or comes from CONFIG SET is given back unchanged.
+This package uses ``str`` throughout. Invalid UTF-8 bytes are kept as surrogates (``surrogateescape``), so values from
+files and CONFIG SET round-trip unchanged.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from typing import Final
 
-# A word: bare, and quoted from somewhere on. A closing quote must end it. Nothing is given back (*+), so that a word
-# is never empty by giving up, and a bad line is refused in one pass.
+# One argument: an unquoted part, then an optional quoted part whose closing quote must end it. Possessive quantifiers
+# (*+) prevent backtracking to an empty match and reject a bad line in one pass.
 _PIECE: Final = re.compile(
     rb"""\s*+(?:(?P<bare>[^\s"']*+)(?:"(?P<double>(?:\\.|[^"\\])*+)"(?=\s|\Z)"""
     rb"""|'(?P<single>(?:\\'|\\(?!')|[^'\\])*+)'(?=\s|\Z)|(?=\s|\Z)))""",
@@ -22,12 +22,12 @@ _NAMES: Final = {10: "\\n", 13: "\\r", 9: "\\t", 8: "\\b", 7: "\\a", 34: '\\"', 
 
 
 def to_bytes(text: str) -> bytes:
-    """The bytes that ``text`` stands for."""
+    """Encode ``text``, restoring escaped bytes."""
     return text.encode("utf-8", "surrogateescape")
 
 
 def to_text(data: bytes) -> str:
-    """The text of ``data``; ``to_bytes`` gives the same bytes back."""
+    """Decode ``data`` losslessly; the inverse of ``to_bytes``."""
     return data.decode("utf-8", "surrogateescape")
 
 

@@ -1,4 +1,4 @@
-"""What an option is, and what a table of options can do: CONFIG GET, CONFIG SET, and reading a file at start-up."""
+"""Options and option tables: CONFIG GET, CONFIG SET and loading at start-up."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ PROTECTED: Final = Mutability.PROTECTED
 
 
 class Option(Generic[T]):
-    """One option, declared once. Read from an instance of its table it is the value, typed.
+    """An option declaration. Reading it from a table instance returns the typed value.
 
     It is a descriptor without ``__set__``, so the value in the instance's ``__dict__`` wins: reading
     ``config.maxclients`` costs what any attribute costs.
@@ -54,10 +54,9 @@ class Option(Generic[T]):
     ) -> None:
         """``check`` gives the reason why a value is refused, or None.
 
-        ``no_effect``: why the option is accepted for good without doing anything; ``awaits``: the part of the system,
-        not built yet, that will read it. ``sensitive``: never to be logged. ``hidden``: CONFIG GET gives it only by its
-        full name. ``file_only``: a directive of files and command lines that CONFIG does not know. ``awaits_data``: it
-        stays as it is while data are being loaded.
+        ``no_effect``: why the option is accepted but ignored. ``awaits``: the unimplemented feature that will use it.
+        ``sensitive``: never logged. ``hidden``: CONFIG GET matches only its full name. ``file_only``: not available
+        through CONFIG. ``awaits_data``: cannot be changed while the dataset is loading.
         """
         self.kind = kind
         self.default = default
@@ -90,7 +89,7 @@ class Option(Generic[T]):
 
     @property
     def effect(self) -> str:
-        """Empty for an option that does something; otherwise why it does not."""
+        """Why the option has no effect; empty if it has one."""
         if self.no_effect is not None:
             taken = "accepted without effect" if self.check is None else "only this default is accepted"
             return f"{taken}: {self.no_effect}"
@@ -99,7 +98,7 @@ class Option(Generic[T]):
         return ""
 
     def parse(self, words: Sequence[str]) -> T:
-        """The value that ``words`` mean, checked. Raises BadValue."""
+        """Parse and validate ``words``. Raises BadValue."""
         value = self.kind.parse(words)
         reason = self.check(value) if self.check is not None else None
         if reason is not None:
@@ -109,7 +108,7 @@ class Option(Generic[T]):
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """A configuration line: the words, the text as written, and where it stands."""
+    """A configuration line: its arguments, original text and location."""
 
     source: str
     number: int
@@ -118,7 +117,7 @@ class Line:
 
 
 class ConfigFault(Exception):
-    """A configuration line that cannot be obeyed. ``reason`` is Redis's text where Redis has one."""
+    """An invalid configuration line. ``reason`` is Redis's text where Redis has one."""
 
     def __init__(self, source: str, line_number: int, text: str, reason: str) -> None:
         super().__init__(f"{source}, line {line_number}: {text!r}: {reason}")
@@ -129,7 +128,7 @@ class ConfigFault(Exception):
 
 
 def fault_line(fault: ConfigFault) -> str:
-    """The one line that a node says of a fault before it exits."""
+    """The one-line error that a node prints before it exits."""
     shown = "".join(letter if letter.isprintable() else "?" for letter in fault.text)
     return f"bad configuration in {fault.source}, line {fault.line_number}: '{shown}': {fault.reason}"
 
@@ -168,7 +167,7 @@ class Table:
     # ---- reading
 
     def get(self, patterns: Iterable[bytes]) -> dict[str, str]:
-        """CONFIG GET: names and values of what matches any of the globs, letters in either case.
+        """CONFIG GET: the names and values that match any of the globs, ignoring case.
 
         A hidden option is found only by its full name. Both names of an aliased option are given when both match. A
         plain name comes back as it was spelt.
@@ -193,17 +192,17 @@ class Table:
         return option.kind.render(self.__dict__[option.attribute])
 
     def is_default(self, option: Option[Any]) -> bool:
-        """Whether the option has the value it is born with."""
+        """Whether the option has its default value."""
         return bool(self.__dict__[option.attribute] == option.default)
 
     def idle(self) -> list[Option[Any]]:
-        """The options that have another value than at birth and do nothing with it."""
+        """The options that are set to a non-default value but have no effect."""
         return [option for option in self.options.values() if option.effect and not self.is_default(option)]
 
     # ---- changing
 
     def assign(self, option: Option[T], value: T) -> None:
-        """Set an option from within the program (REPLICAOF, the folder the node runs in); nothing is checked."""
+        """Set an option internally (REPLICAOF, the working directory), without validation."""
         self.__dict__[option.attribute] = value
 
     def become(self, table: type[Table]) -> None:
@@ -215,17 +214,17 @@ class Table:
         self.__class__ = table
 
     def snapshot(self) -> dict[str, Any]:
-        """All values, for ``restore``, with which a change that turns out impossible (a port in use) is taken back."""
+        """Copy all values, so that ``restore`` can undo a change that fails to apply (a port in use)."""
         return {option.attribute: self.__dict__[option.attribute] for option in self.options.values()}
 
     def restore(self, snapshot: Mapping[str, Any]) -> None:
-        """Take the values of ``snapshot`` again."""
+        """Restore the values saved by ``snapshot``."""
         self.__dict__.update(snapshot)
 
     def set(self, pairs: Sequence[tuple[bytes, bytes]], *, local: bool = False) -> tuple[str, ...]:
         """CONFIG SET: all pairs or none. ``local``: the client is on this host.
 
-        Gives the primary names of the options whose value is another one now. Raises ReplyError with Redis's text.
+        Returns the primary names of the options that changed. Raises ReplyError with Redis's text.
         """
         chosen = self._choose(pairs, local)
         before = self.snapshot()
@@ -241,12 +240,12 @@ class Table:
         return tuple(option.name for option in changed if self.__dict__[option.attribute] != before[option.attribute])
 
     def await_data(self, names: Iterable[bytes]) -> bool:
-        """Whether any of these stays as it is while data are being loaded."""
+        """Whether any of these options cannot be changed during loading."""
         options = (self.names.get(to_text(name).lower()) for name in names)
         return any(option is not None and option.awaits_data for option in options)
 
     def _choose(self, pairs: Sequence[tuple[bytes, bytes]], local: bool) -> dict[str, str]:
-        """Names, lower case, and their texts. All names are looked at before any value, as in Redis."""
+        """The lower-case names with their values. As in Redis, all names are validated before any value."""
         chosen: dict[str, str] = {}
         for name, text in ((to_text(name), to_text(value)) for name, value in pairs):
             option = self.names.get(name.lower())
@@ -272,7 +271,7 @@ class Table:
     # ---- start-up
 
     def load(self, lines: Iterable[Line]) -> None:
-        """Obey lines of files and command lines in order: later ones win. Raises ConfigFault at the first bad one."""
+        """Apply configuration lines in order; later ones win. Raises ConfigFault at the first invalid line."""
         for line in lines:
             try:
                 self._obey(line.words[0].lower(), line.words[1:])

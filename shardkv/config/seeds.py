@@ -1,4 +1,4 @@
-"""Where the nodes of a cluster may be found: names or addresses, each with the ports that listen there."""
+"""Cluster seeds: hostnames or addresses of nodes, with their ports."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _NAME_MAX: Final = 253
 
 
 class Seed(NamedTuple):
-    """``host`` has no brackets. ``bus_port`` is the port for clients and 10000, unless it was named."""
+    """``host`` has no brackets. ``bus_port`` defaults to the client port plus 10000."""
 
     host: str
     port: int
@@ -29,7 +29,7 @@ class Seed(NamedTuple):
 
 
 class Seeds(Kind[tuple[Seed, ...]]):
-    """``host:port``, or ``host:port@busport``, as often as there are seeds."""
+    """A list of ``host:port`` or ``host:port@busport``."""
 
     many = True
     label = "host:port[@busport] ..."
@@ -51,12 +51,14 @@ def _seed(word: str) -> Seed:
         raise BadValue(f"'{shown}' is not HOST:PORT or HOST:PORT@BUSPORT, as in node-1:6379 or [2001:db8::1]:6379")
     host, port = parts[1], int(parts[2])
     if not _is_host(host):
-        raise BadValue(f"'{shown}' names no host: a host name, an IPv4 address or an IPv6 address in brackets")
+        raise BadValue(
+            f"'{shown}' has no valid host: expected a hostname, an IPv4 address or an IPv6 address in brackets"
+        )
     bus_port = int(parts[3]) if parts[3] else port + _BUS_OFFSET
     if not 0 < port <= _PORT_MAX or (parts[3] and not 0 < bus_port <= _PORT_MAX):
         raise BadValue(f"'{shown}': a port is a number from 1 to {_PORT_MAX}")
     if bus_port > _PORT_MAX:
-        raise BadValue(f"'{shown}': there is no port {bus_port} for the cluster bus, so name it: HOST:PORT@BUSPORT")
+        raise BadValue(f"'{shown}': the default bus port {bus_port} is out of range; use HOST:PORT@BUSPORT")
     return Seed(host.strip("[]"), port, bus_port)
 
 

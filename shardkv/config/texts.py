@@ -1,4 +1,4 @@
-"""Files of text as people save them: in UTF-8 or UTF-16, with a byte order mark or without, and any line ends."""
+"""Reads text files in UTF-8 or UTF-16, with an optional byte order mark and any line endings."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Final
 
 from .quoting import to_text
 
-# The longer marks first: that of UTF-32 begins like that of UTF-16.
+# Longest first: the UTF-32 mark starts with the UTF-16 mark.
 _MARKS: Final = (
     (codecs.BOM_UTF8, "utf-8"),
     (codecs.BOM_UTF32_LE, "utf-32-le"),
@@ -18,10 +18,10 @@ _MARKS: Final = (
 
 
 def read_text(data: bytes) -> str:
-    """The text of a file, its lines ended by ``\\n``, and without a byte order mark.
+    """Decode a file, normalizing line endings to ``\\n`` and dropping the byte order mark.
 
-    Bytes that are no UTF-8 travel as surrogates (see ``quoting``), so that a password in another encoding stays what it
-    is. UTF-16 is known by its mark, or by the zero in each of the first two letters.
+    Invalid UTF-8 bytes are kept as surrogates (see ``quoting``), which preserves passwords in other encodings. UTF-16
+    is detected by its mark, or by a zero byte in each of the first two characters.
     """
     mark, encoding = next((pair for pair in _MARKS if data.startswith(pair[0])), (b"", _without_mark(data[:4])))
     data = data[len(mark) :]
@@ -37,11 +37,12 @@ def _without_mark(start: bytes) -> str:
 
 
 def doubt(source: str, number: int, line: str) -> str:
-    """What to tell of a line that holds bytes which are no UTF-8, for nobody knows what they stand for; else empty."""
+    """A warning about a line that is not valid UTF-8, or an empty string."""
     try:
         line.encode()
     except UnicodeEncodeError:
         return (
-            f"{source}, line {number} is not in UTF-8: its bytes are taken as they are, and clients must send the same"
+            f"{source}, line {number} is not in UTF-8: its bytes are used unchanged, and clients must send the same "
+            "bytes"
         )
     return ""

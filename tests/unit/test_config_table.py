@@ -134,18 +134,18 @@ def test_a_bad_line_is_named_with_its_place(line: str, reason: str) -> None:
 @pytest.mark.parametrize(
     ("line", "meant"),
     [
-        ("maxmemory 1gb # half of it", "a comment has a line of its own; behind an option it is part of the value"),
-        ("save 900 1 #often", "a comment has a line of its own; behind an option it is part of the value"),
-        ("bind 127.0.0.1 # local", "a comment has a line of its own; behind an option it is part of the value"),
+        ("maxmemory 1gb # half of it", "a comment needs its own line; after an option it is part of the value"),
+        ("save 900 1 #often", "a comment needs its own line; after an option it is part of the value"),
+        ("bind 127.0.0.1 # local", "a comment needs its own line; after an option it is part of the value"),
         ("; my settings", "a comment begins with #"),
-        ("port=7000", "no = stands between an option and its value"),
-        ("port: 7000", "no : stands between an option and its value"),
-        ("port = 7000", "no = stands between an option and its value"),
+        ("port=7000", "remove the = between the option and its value"),
+        ("port: 7000", "remove the : between the option and its value"),
+        ("port = 7000", "remove the = between the option and its value"),
         ("max-memory 1gb", "did you mean maxmemory?"),
         ("maxmemory_policy noeviction", "did you mean maxmemory-policy?"),
         ("apendonly yes", "did you mean appendonly?"),
         ("--port 7000", "did you mean port?"),
-        ("port\u00a07000", "a no-break space, as web pages have it, does not part words"),
+        ("port\u00a07000", "a no-break space (often copied from web pages) does not separate arguments"),
     ],
 )
 def test_a_slip_is_guessed(line: str, meant: str) -> None:

@@ -1,4 +1,4 @@
-"""Every option of a node, declared once: the groups, in the order in which people read them."""
+"""All options of a node, grouped in the order of the reference."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Config(
 ):
     """The options of a node and their values: ``config.maxclients`` is an ``int`` that costs one attribute read.
 
-    An engine's configuration is of a subclass that adds the options and the types of its modules.
+    Each engine uses a subclass that adds the options and types of its modules.
     """
 
     module_types: ClassVar[Mapping[str, Any]] = {}  #: the classes that RDB decoders load module values with, by name

@@ -1,4 +1,4 @@
-"""Options of scripts, events, logs of slow things, access control, TLS and metrics; and directives of files."""
+"""Options for scripts, notifications, the slow log, ACLs, TLS and metrics, and file-only directives."""
 
 from __future__ import annotations
 
@@ -9,67 +9,71 @@ from ..listkinds import EventClasses, Ignored, Lines, Percentiles, Refused, Rena
 from ..schema import IMMUTABLE, PROTECTED, Option, Table
 from .network import PORT
 
-_SESSIONS: Final = "Python keeps the sessions of TLS as OpenSSL does by itself"
+_SESSIONS: Final = "Python uses OpenSSL's default session cache"
 
 
 class Observation(Table, title="slow log, latency and events"):
-    """What the node tells of itself."""
+    """Monitoring."""
 
     slowlog_log_slower_than = Option(
         Integer(-1, LONG_MAX),
         10_000,
-        "Microseconds from which a command is slow. -1: none is; 0: every one.",
+        "Log commands that take at least this many microseconds. -1: none; 0: all.",
         aliases=("commandlog-execution-slower-than",),
     )
     slowlog_max_len = Option(
         Integer(0, LONG_MAX),
         128,
-        "How many slow commands are remembered.",
+        "Maximum number of slow log entries.",
         aliases=("commandlog-slow-execution-max-len",),
     )
-    slowlog_entry_max_argc = Option(Integer(2), 32, "The most arguments that an entry of these logs keeps.")
-    slowlog_entry_max_string_len = Option(Integer(1, LONG_MAX), 128, "The most bytes that it keeps of each argument.")
+    slowlog_entry_max_argc = Option(
+        Integer(2), 32, "Maximum number of arguments kept in a slow log or command log entry."
+    )
+    slowlog_entry_max_string_len = Option(
+        Integer(1, LONG_MAX), 128, "Maximum bytes kept of each argument in a slow log or command log entry."
+    )
     key_memory_histograms = Option(
         Flag(),
         False,
-        "Whether INFO keysizes has histograms of memory.",
+        "Whether INFO keysizes includes memory histograms.",
         mutable=IMMUTABLE,
         no_effect="INFO has no keysizes section; shardkv-admin bigkeys finds large keys",
     )
     commandlog_request_larger_than = Option(
-        Integer(-1, LONG_MAX), 2**20, "Bytes from which a request is large. -1: none is; 0: every one."
+        Integer(-1, LONG_MAX), 2**20, "Size threshold for the large-request log, in bytes. -1: log none; 0: log all."
     )
     commandlog_large_request_max_len = Option(
-        Integer(0, LONG_MAX), 128, "How many commands with a large request are remembered."
+        Integer(0, LONG_MAX), 128, "Maximum number of entries in the large-request log."
     )
     commandlog_reply_larger_than = Option(
-        Integer(-1, LONG_MAX), 2**20, "Bytes from which a reply is large. -1: none is; 0: every one."
+        Integer(-1, LONG_MAX), 2**20, "Size threshold for the large-reply log, in bytes. -1: log none; 0: log all."
     )
     commandlog_large_reply_max_len = Option(
-        Integer(0, LONG_MAX), 128, "How many commands with a large reply are remembered."
+        Integer(0, LONG_MAX), 128, "Maximum number of entries in the large-reply log."
     )
     latency_monitor_threshold = Option(
         Integer(0, LONG_MAX),
         0,
-        "Milliseconds from which an event is remembered. 0: none.",
+        "Record latency events of at least this many milliseconds. 0: disabled.",
     )
-    latency_tracking = Option(Flag(), True, "Whether the durations of each command are counted.")
+    latency_tracking = Option(Flag(), True, "Whether to keep a latency histogram for each command.")
     latency_tracking_info_percentiles = Option(
         Percentiles(),
         (50.0, 99.0, 99.9),
-        "The percentiles of them that INFO latencystats shows.",
+        "The percentiles that INFO latencystats shows.",
     )
     notify_keyspace_events = Option(
         EventClasses(),
         "",
-        "The classes of events that are published: K by key, E by event, S, T, I and V with the fields of hashes, "
-        "and the letters of the classes.",
+        "Which keyspace notifications to publish: K (keyspace), E (keyevent), S, T, I and V (with hash fields), plus "
+        "the event class letters.",
     )
     metrics_port = Option(
         PORT,
         0,
-        "The port of the HTTP endpoint: a dashboard for browsers (/), and metrics for Prometheus (/metrics). 0: none. "
-        "Where the default user needs a password, it asks for the name and password of a user who may say INFO.",
+        "The HTTP port for the dashboard (/) and Prometheus metrics (/metrics). 0: disabled. If the default user "
+        "needs a password, requests must authenticate as a user allowed to run INFO.",
     )
 
 
@@ -79,7 +83,7 @@ class Scripts(Table, title="scripts"):
     busy_reply_threshold = Option(
         Integer(0, LONG_MAX),
         5000,
-        "Milliseconds after which clients are told that a script is busy.",
+        "Milliseconds a script may run before other clients get BUSY errors.",
         aliases=("lua-time-limit",),
     )
     lua_enable_insecure_api = Option(
@@ -92,32 +96,34 @@ class Scripts(Table, title="scripts"):
     lua_memory_limit = Option(
         Memory(0, LONG_MAX),
         256 * 1024 * 1024,
-        "The most memory that scripts may take, and libraries of functions as much again. A script that needs more "
-        "fails. 0: no limit, and a script may take the node down.",
+        "Memory limit for scripts; function libraries have a separate limit of the same size. A script that exceeds "
+        "it fails. 0: no limit, so a script can exhaust the node's memory.",
     )
 
 
 class Access(Table, title="access control"):
     """Users."""
 
-    aclfile = Option(Text(kept=True), "", "A file with users.", mutable=IMMUTABLE)
-    acl_pubsub_default = Option(Choice("allchannels", "resetchannels"), "resetchannels", "The channels of a new user.")
-    acllog_max_len = Option(Integer(0, LONG_MAX), 128, "How many refusals are remembered.")
+    aclfile = Option(Text(kept=True), "", "The file that defines ACL users.", mutable=IMMUTABLE)
+    acl_pubsub_default = Option(
+        Choice("allchannels", "resetchannels"), "resetchannels", "Default channel permissions of new users."
+    )
+    acllog_max_len = Option(Integer(0, LONG_MAX), 128, "Maximum number of ACL LOG entries.")
 
 
 class Tls(Table, title="TLS"):
     """Encrypted links."""
 
-    tls_port = Option(PORT, 0, "The port for clients that speak TLS. 0: none.")
-    tls_cluster = Option(Flag(), False, "Whether the bus speaks TLS.")
-    tls_replication = Option(Flag(), False, "Whether a replica speaks TLS to its primary.")
-    tls_auth_clients = Option(Choice("no", "yes", "optional"), "yes", "Whether clients must show a certificate.")
+    tls_port = Option(PORT, 0, "The TLS port for clients. 0: disabled.")
+    tls_cluster = Option(Flag(), False, "Whether the cluster bus uses TLS.")
+    tls_replication = Option(Flag(), False, "Whether a replica connects to its primary over TLS.")
+    tls_auth_clients = Option(Choice("no", "yes", "optional"), "yes", "Whether clients must present a certificate.")
     tls_cert_file = Option(Text(), "", "This node's certificate.")
     tls_key_file = Option(Text(), "", "The private key of the certificate in tls-cert-file.")
-    tls_key_file_pass = Option(Text(), "", "The password of that key.", sensitive=True)
-    tls_client_cert_file = Option(Text(), "", "The certificate to show to other nodes. Empty: the same.")
+    tls_key_file_pass = Option(Text(), "", "The passphrase of the private key.", sensitive=True)
+    tls_client_cert_file = Option(Text(), "", "The certificate for outgoing connections. Empty: use tls-cert-file.")
     tls_client_key_file = Option(Text(), "", "The private key of the certificate in tls-client-cert-file.")
-    tls_client_key_file_pass = Option(Text(), "", "The password of that key.", sensitive=True)
+    tls_client_key_file_pass = Option(Text(), "", "The passphrase of the private key.", sensitive=True)
     tls_auth_clients_user = Option(
         Choice("CN", "URI", "off"),
         "off",
@@ -127,32 +133,32 @@ class Tls(Table, title="TLS"):
     tls_auto_reload_interval = Option(
         Integer(0),
         0,
-        "Seconds after which the files of certificates and keys are looked at, and taken if they are new ones. 0: only "
-        "CONFIG SET takes them.",
+        "Seconds between checks for changed certificates and keys, which are then reloaded. 0: reload only on CONFIG "
+        "SET.",
     )
-    tls_ca_cert_file = Option(Text(), "", "The certificates of the authorities to trust, in one file.")
-    tls_ca_cert_dir = Option(Text(), "", "The same as a folder.")
-    tls_dh_params_file = Option(Text(), "", "Parameters of the Diffie-Hellman exchange.")
+    tls_ca_cert_file = Option(Text(), "", "A file of trusted CA certificates.")
+    tls_ca_cert_dir = Option(Text(), "", "A directory of trusted CA certificates.")
+    tls_dh_params_file = Option(Text(), "", "A file of Diffie-Hellman parameters.")
     tls_protocols = Option(
-        Text(), "", 'The versions to allow, such as "TLSv1.2 TLSv1.3". Empty: the library\'s choice.'
+        Text(), "", 'Allowed TLS versions, such as "TLSv1.2 TLSv1.3". Empty: the library\'s default.'
     )
     tls_ciphers = Option(Text(), "", "The ciphers to allow up to TLS 1.2.")
     tls_ciphersuites = Option(
-        Text(), "", "The cipher suites to allow in TLS 1.3. Refused where Python lets nobody choose them (before 3.15)."
+        Text(), "", "The cipher suites to allow in TLS 1.3. Rejected before Python 3.15, which is needed to set them."
     )
-    tls_prefer_server_ciphers = Option(Flag(), False, "Whether the node's order of ciphers counts.")
-    tls_session_caching = Option(Flag(), True, "Whether sessions can be resumed.")
-    tls_session_cache_size = Option(Integer(0), 20_480, "How many sessions are remembered.", no_effect=_SESSIONS)
-    tls_session_cache_timeout = Option(Integer(0), 300, "For how many seconds.", no_effect=_SESSIONS)
+    tls_prefer_server_ciphers = Option(Flag(), False, "Whether the server's cipher order overrides the client's.")
+    tls_session_caching = Option(Flag(), True, "Whether TLS sessions can be resumed.")
+    tls_session_cache_size = Option(Integer(0), 20_480, "Maximum number of cached TLS sessions.", no_effect=_SESSIONS)
+    tls_session_cache_timeout = Option(Integer(0), 300, "Seconds a TLS session stays cached.", no_effect=_SESSIONS)
 
 
 class Directives(Table, title="directives"):
-    """Lines of a file or command line that CONFIG does not know."""
+    """Directives for config files and the command line; not available through CONFIG."""
 
     rename_command = Option(
         Renames(),
         (),
-        "Gives a command another name; an empty one takes the command away.",
+        "Renames a command; an empty new name disables it.",
         mutable=IMMUTABLE,
         file_only=True,
     )
@@ -167,14 +173,14 @@ class Directives(Table, title="directives"):
     loadmodule = Option(
         Lines(),
         (),
-        "A Python module to load (package.module, an entry point or a .py file), then pairs of its options and values.",
+        "A Python module to load (package.module, an entry point or a .py file), followed by option-value pairs.",
         mutable=IMMUTABLE,
         file_only=True,
     )
     sentinel = Option(
         Refused("sentinel directive while not in sentinel mode"),
         None,
-        "Sentinel's own options: refused, for there is no Sentinel mode.",
+        "Sentinel directives. Rejected, because there is no Sentinel mode.",
         mutable=IMMUTABLE,
         file_only=True,
     )
@@ -184,7 +190,7 @@ class Directives(Table, title="directives"):
         "Replaced by list-max-listpack-size.",
         mutable=IMMUTABLE,
         file_only=True,
-        no_effect="Redis 3.2 gave it up, and files still hold it",
+        no_effect="removed in Redis 3.2 but still found in config files",
     )
     list_max_ziplist_value = Option(
         Ignored(),
@@ -192,21 +198,21 @@ class Directives(Table, title="directives"):
         "Replaced by list-max-listpack-size.",
         mutable=IMMUTABLE,
         file_only=True,
-        no_effect="Redis 3.2 gave it up, and files still hold it",
+        no_effect="removed in Redis 3.2 but still found in config files",
     )
     events_per_io_thread = Option(
         Ignored(),
         None,
-        "Events for which a thread was begun.",
+        "Pending events per active I/O thread.",
         mutable=IMMUTABLE,
         file_only=True,
-        no_effect="Valkey 9 gave it up, and files still hold it",
+        no_effect="removed in Valkey 9 but still found in config files",
     )
     lua_replicate_commands = Option(
         Ignored(),
         None,
-        "Scripts replicate what they do.",
+        "Whether scripts are replicated by their effects.",
         mutable=IMMUTABLE,
         file_only=True,
-        no_effect="Redis 7.0 gave it up, and files still hold it",
+        no_effect="removed in Redis 7.0 but still found in config files",
     )

@@ -1,4 +1,4 @@
-"""Options of snapshots, of the append only file, and of the folder they lie in."""
+"""Options for snapshots, the AOF and the data directory."""
 
 from __future__ import annotations
 
@@ -31,88 +31,84 @@ class Snapshots(Table, title="snapshotting"):
     dir = Option(
         Folder(),
         "",
-        "The folder of all files of this node. Empty: the one it was started in.",
+        "The directory for all of the node's files. Empty: the working directory.",
         mutable=PROTECTED,
         awaits_data=True,
     )
     save = Option(
         SaveRules(),
         ((3600, 1), (300, 100), (60, 10_000)),
-        "Take a snapshot after so many seconds if at least so many changes were made. An empty text: never.",
+        "Pairs of SECONDS CHANGES: take a snapshot after SECONDS if there were at least CHANGES changes. Empty: never.",
     )
     dbfilename = Option(
         Text(kept=True),
         "dump.rdb",
-        "The snapshot's file.",
+        "The snapshot's file name.",
         mutable=PROTECTED,
         check=_name_only("dbfilename", "filename", empty=True),
     )
     stop_writes_on_bgsave_error = Option(Flag(), True, "Whether writes are refused after a snapshot failed.")
     rdbcompression = Option(Flag(), True, "Whether strings of more than 20 bytes are compressed (LZF) in a snapshot.")
     rdbchecksum = Option(Flag(), True, "Whether a snapshot ends with a checksum.", mutable=IMMUTABLE)
-    rdb_save_incremental_fsync = Option(
-        Flag(), True, "Whether a snapshot is brought to disk while it is being written."
-    )
+    rdb_save_incremental_fsync = Option(Flag(), True, "Whether a snapshot is fsynced incrementally as it is written.")
     rdb_del_sync_files = Option(Flag(), False, "Whether the snapshot files of replication are deleted after use.")
     sanitize_dump_payload = Option(
         Choice("no", "yes", "clients"),
         "no",
-        "Whether the inside of packed values is verified when they are loaded.",
-        no_effect="every packed value is verified whenever one is read",
+        "Whether compact encodings are fully validated on load.",
+        no_effect="they are always validated",
     )
-    shutdown_on_sigint = Option(ShutdownWords(), ("default",), "How SHUTDOWN behaves when SIGINT asks for it.")
-    shutdown_on_sigterm = Option(ShutdownWords(), ("default",), "How SHUTDOWN behaves when SIGTERM asks for it.")
+    shutdown_on_sigint = Option(ShutdownWords(), ("default",), "The SHUTDOWN options used on SIGINT.")
+    shutdown_on_sigterm = Option(ShutdownWords(), ("default",), "The SHUTDOWN options used on SIGTERM.")
     shutdown_timeout = Option(Integer(0), 10, "Seconds that a shutdown waits for replicas to catch up.")
 
 
 class Durability(Table, title="durability"):
-    """When clients are answered."""
+    """When writes are acknowledged."""
 
     durability = Option(
         Choice("local", "quorum"),
         "local",
-        "When a write is answered: once this node has it, or (in a cluster, on all nodes) once it can't be lost by the"
-        " death or isolation of a node.",
+        "When a write is acknowledged: once this node has it, or (quorum) once it would survive the failure or "
+        "isolation of a node. quorum needs cluster mode and must be set on all nodes.",
     )
 
 
 class AppendOnly(Table, title="append only file"):
-    """The log of writes."""
+    """The append only file (AOF)."""
 
-    appendonly = Option(Flag(), False, "Whether every write is logged to a file.", awaits_data=True)
+    appendonly = Option(Flag(), False, "Whether writes are logged to the append only file (AOF).", awaits_data=True)
     appendfilename = Option(
         Text(kept=True),
         "appendonly.aof",
-        "The first part of the files' names.",
+        "The prefix of AOF file names.",
         mutable=IMMUTABLE,
         check=_name_only("appendfilename", "filename"),
     )
     appenddirname = Option(
         Text(kept=True),
         "appendonlydir",
-        "The folder of these files, inside dir.",
+        "The directory for AOF files, inside dir.",
         mutable=IMMUTABLE,
         check=_name_only("appenddirname", "dirname"),
     )
     appendfsync = Option(
         Choice("everysec", "always", "no"),
         "everysec",
-        "When the log is synced to disk (fsync): each second, before each reply, or when the kernel likes.",
+        "When the AOF is fsynced: every second, before each reply, or when the kernel decides.",
     )
-    no_appendfsync_on_rewrite = Option(
-        Flag(), False, "Whether the log is not synced (fsync) while a child writes a snapshot or a rewrite."
-    )
+    no_appendfsync_on_rewrite = Option(Flag(), False, "Whether to skip AOF fsyncs during a background save or rewrite.")
     auto_aof_rewrite_percentage = Option(
         Integer(0, INT_MAX),
         100,
-        "Growth since the last rewrite, in percent, that starts the next. 0: none.",
+        "Rewrite the AOF when it has grown by this percentage since the last rewrite. 0: never.",
     )
-    auto_aof_rewrite_min_size = Option(
-        Memory(0, LONG_MAX), 64 * 2**20, "The size below which no rewrite starts by itself."
-    )
-    aof_load_truncated = Option(Flag(), True, "Whether a file that ends within a command is loaded up to there.")
+    auto_aof_rewrite_min_size = Option(Memory(0, LONG_MAX), 64 * 2**20, "Minimum AOF size for an automatic rewrite.")
+    aof_load_truncated = Option(Flag(), True, "Whether a truncated AOF is loaded up to its last complete command.")
     aof_load_corrupt_tail_max_size = Option(
-        Integer(0, LONG_MAX), 0, "A corrupt end of the last file is cut off at start if it has at most this many bytes."
+        Integer(0, LONG_MAX),
+        0,
+        "A corrupt tail of the last AOF file is truncated at start-up if it has at most this many bytes.",
     )
     backupdirname = Option(
         Text(kept=True),
@@ -125,19 +121,19 @@ class AppendOnly(Table, title="append only file"):
     preload_file = Option(
         Text(),
         "",
-        "What is loaded at start instead of the node's own data: aof:MANIFEST, aof:FILE or rdb:FILE. Remove it after "
-        "a restore, or the next start restores again.",
+        "A file to load at start-up instead of the node's own data: aof:MANIFEST, aof:FILE or rdb:FILE. Remove it "
+        "after a restore, or the next start restores again.",
         mutable=IMMUTABLE,
         check=_preload_format,
     )
-    aof_use_rdb_preamble = Option(Flag(), True, "Whether a rewrite begins with a snapshot.")
-    aof_timestamp_enabled = Option(Flag(), False, "Whether the file holds the time of its commands.")
+    aof_use_rdb_preamble = Option(Flag(), True, "Whether a rewritten AOF starts with an RDB snapshot.")
+    aof_timestamp_enabled = Option(Flag(), False, "Whether the AOF includes timestamps.")
     aof_rewrite_incremental_fsync = Option(
-        Flag(), True, "Whether a rewrite is brought to disk while it is being written."
+        Flag(), True, "Whether an AOF rewrite is fsynced incrementally as it is written."
     )
-    aof_disable_auto_gc = Option(Flag(), False, "Whether files that are no longer needed are left to lie.")
+    aof_disable_auto_gc = Option(Flag(), False, "Whether obsolete AOF files are kept.")
     loading_process_events_interval_bytes = Option(
-        Integer(1024), 2 * 2**20, "How many bytes are loaded between two looks at the clients.", hidden=True
+        Integer(1024), 2 * 2**20, "While loading, serve clients each time this many bytes have been read.", hidden=True
     )
     key_load_delay = Option(Integer(INT_MIN), 0, "Microseconds to wait after each loaded key, for tests.", hidden=True)
     rdb_key_save_delay = Option(

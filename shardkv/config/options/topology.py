@@ -1,4 +1,4 @@
-"""Options of replication and of the cluster."""
+"""Replication and cluster options."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ def _node_name(value: str) -> str | None:
     return None
 
 
-_TOLD_ALIKE: Final = "peers and clients are told the same: see cluster-announce-ip and its siblings"
+_SAME_ADDRESS: Final = "peers and clients get the same address: see cluster-announce-ip and related options"
 
 
-def _for_all(value: str | int) -> str | None:
-    return _TOLD_ALIKE if value else None
+def _default_only(value: str | int) -> str | None:
+    return _SAME_ADDRESS if value else None
 
 
 class Replication(Table, title="replication"):
@@ -41,16 +41,20 @@ class Replication(Table, title="replication"):
     replicaof = Option(
         PrimaryAddress(),
         None,
-        "The primary that this node copies. REPLICAOF changes it while the node runs.",
+        "The primary to replicate. Use REPLICAOF to change it at runtime.",
         mutable=IMMUTABLE,
         aliases=("slaveof",),
     )
-    masterauth = Option(Secret(), b"", "The password to give to the primary.", sensitive=True, aliases=("primaryauth",))
-    masteruser = Option(Text(), "", "The user to be on the primary.", sensitive=True, aliases=("primaryuser",))
+    masterauth = Option(
+        Secret(), b"", "The password for authenticating to the primary.", sensitive=True, aliases=("primaryauth",)
+    )
+    masteruser = Option(
+        Text(), "", "The user name for authenticating to the primary.", sensitive=True, aliases=("primaryuser",)
+    )
     replica_serve_stale_data = Option(
         Flag(),
         True,
-        "Whether a replica answers while it has lost its primary.",
+        "Whether a replica serves requests while its link to the primary is down.",
         aliases=("slave-serve-stale-data",),
     )
     replica_read_only = Option(Flag(), True, "Whether a replica refuses writes.", aliases=("slave-read-only",))
@@ -59,105 +63,110 @@ class Replication(Table, title="replication"):
         False,
         "Whether a replica frees its old keys in the background when it loads new ones.",
         aliases=("slave-lazy-flush",),
-        no_effect="it does in any case",
+        no_effect="it always does",
     )
     replica_priority = Option(
         Integer(0),
         100,
-        "Who is preferred for promotion by Sentinel: the least. 0: never this one.",
+        "Priority for promotion by Sentinel; the lowest wins. 0: never promote.",
         aliases=("slave-priority",),
     )
     replica_announced = Option(Flag(), True, "Whether Sentinel reports this replica.")
-    replica_announce_ip = Option(Text(), "", "The address a replica says it has.", aliases=("slave-announce-ip",))
-    replica_announce_port = Option(
-        PORT, 0, "The port a replica says it has. 0: its own.", aliases=("slave-announce-port",)
+    replica_announce_ip = Option(
+        Text(), "", "The address a replica announces to its primary.", aliases=("slave-announce-ip",)
     )
-    replica_ignore_disk_write_errors = Option(Flag(), False, "Whether a replica goes on when its disk fails.")
+    replica_announce_port = Option(
+        PORT, 0, "The port a replica announces to its primary. 0: the port in use.", aliases=("slave-announce-port",)
+    )
+    replica_ignore_disk_write_errors = Option(
+        Flag(), False, "Whether a replica keeps applying writes after a disk error."
+    )
     min_replicas_to_write = Option(
         Integer(0),
         0,
-        "How many replicas must be near for writes to be accepted.",
+        "Refuse writes when fewer than this many replicas are in sync (see min-replicas-max-lag).",
         aliases=("min-slaves-to-write",),
     )
     min_replicas_max_lag = Option(
         Integer(0),
         10,
-        "Seconds since a replica was heard of, up to which it is near.",
+        "A replica counts as in sync if it was heard from within this many seconds.",
         aliases=("min-slaves-max-lag",),
     )
     repl_backlog_size = Option(
         Memory(1, LONG_MAX),
         2**20,
-        "Bytes of the stream that are kept for replicas that come back.",
+        "Size of the replication backlog, used for partial resynchronization.",
     )
     repl_backlog_ttl = Option(
         Integer(0, LONG_MAX),
         3600,
-        "Seconds after the last replica left, when they are freed. 0: never.",
+        "Free the backlog this many seconds after the last replica disconnects. 0: never.",
     )
     repl_ping_replica_period = Option(
         Integer(1),
         10,
-        "Seconds between two pings to the replicas.",
+        "Seconds between pings to the replicas.",
         aliases=("repl-ping-slave-period",),
     )
-    repl_timeout = Option(Integer(1), 60, "Seconds of silence after which a link is given up.")
-    repl_disable_tcp_nodelay = Option(
-        Flag(), False, "Whether small packets to replicas are held back to save bandwidth."
+    repl_timeout = Option(Integer(1), 60, "Seconds without traffic after which a replication link is closed.")
+    repl_disable_tcp_nodelay = Option(Flag(), False, "Whether small packets to replicas are delayed to save bandwidth.")
+    repl_diskless_sync = Option(
+        Flag(), True, "Whether a full sync streams the snapshot to the replica without writing a file."
     )
-    repl_diskless_sync = Option(Flag(), True, "Whether a new replica's snapshot goes to it without a file.")
     repl_diskless_sync_delay = Option(
         Integer(0),
         5,
-        "Seconds to wait for more replicas that want the same snapshot. In a cluster the wait ends when all replicas "
-        "of the node are there.",
+        "Seconds to wait for more replicas before a diskless sync. In a cluster the wait ends once all of the node's "
+        "replicas are connected.",
     )
     repl_diskless_sync_max_replicas = Option(
-        Integer(0), 0, "How many of them end that wait. 0: it is always waited out."
+        Integer(0), 0, "Start a diskless sync early once this many replicas are waiting. 0: always wait the full delay."
     )
     repl_diskless_load = Option(
         Choice("disabled", "on-empty-db", "swapdb", "flush-before-load", "flushdb"),
         "disabled",
         "Whether a replica loads a snapshot as it arrives. With flushdb or flush-before-load it does not serve its "
-        "old data meanwhile, but keeps them until the new ones are whole.",
+        "old data meanwhile, but keeps it until the load is complete.",
         awaits_data=True,
     )
     dual_channel_replication_enabled = Option(
         Flag(),
         False,
-        "Whether the snapshot has a connection of its own, and the replica keeps the stream meanwhile.",
+        "Whether a full sync sends the snapshot on a separate connection while the replica buffers the replication "
+        "stream.",
         aliases=("repl-rdb-channel",),
-        no_effect="one connection carries both, and the primary keeps the stream",
+        no_effect="one connection carries both, and the primary buffers the stream",
     )
     cluster_compatibility_sample_ratio = Option(
         Integer(0, 100),
         0,
-        "The percentage of requests that a server alone looks at for what a cluster would refuse.",
-        no_effect="none is looked at",
+        "Percentage of requests that a standalone server checks for cluster compatibility.",
+        no_effect="requests are not sampled",
     )
     replica_full_sync_buffer_limit = Option(
         Memory(0, LONG_MAX),
         0,
-        "Bytes of the stream that the replica keeps meanwhile.",
-        no_effect="the primary keeps it",
+        "Bytes of the replication stream that a replica buffers during a full sync.",
+        no_effect="the primary buffers the stream",
     )
     repl_mptcp = Option(
         Flag(),
         False,
-        "Whether a replica goes to its primary by Multipath TCP.",
+        "Whether a replica connects to its primary over Multipath TCP.",
         mutable=IMMUTABLE,
-        no_effect="replicas go by TCP",
+        no_effect="replicas use plain TCP",
     )
     rdb_version_check = Option(
         Choice("strict", "relaxed"),
         "strict",
-        "Whether a snapshot of a version that nobody knows here is refused.",
-        no_effect="it always is, for what cannot be read would be lost",
+        "Whether a snapshot with an unknown RDB version is rejected.",
+        no_effect="it always is, because unreadable data would be lost",
     )
     propagation_error_behavior = Option(
         Choice("ignore", "panic", "panic-on-replicas"),
         "ignore",
-        "What follows when a replicated command fails.",
+        "What to do when a replicated command fails.",
     )
 
 
@@ -171,82 +180,89 @@ class Cluster(Table, title="cluster"):
     cluster_node_timeout = Option(
         Integer(0, LONG_MAX),
         15_000,
-        "Milliseconds that a node may be silent before its peers suspect it; fewer than 200 count as 200.",
+        "Milliseconds a node may be unreachable before its peers flag it as failing (PFAIL). Values below 200 count "
+        "as 200.",
     )
-    cluster_port = Option(PORT, 0, "The port of the bus. 0: 10000 above the port for clients.", mutable=IMMUTABLE)
+    cluster_port = Option(PORT, 0, "The cluster bus port. 0: the client port plus 10000.", mutable=IMMUTABLE)
     cluster_auth_secret = Option(
         Secret(),
         b"",
-        "The secret that nodes prove to each other before they talk. Empty: the bus is open to anyone who reaches it.",
+        "The shared secret that authenticates nodes on the cluster bus. Empty: the bus accepts any connection.",
         mutable=IMMUTABLE,
         sensitive=True,
     )
     cluster_announce_ip = Option(
-        Text(), "", "The address that peers and clients are told. Empty: the one that is seen."
+        Text(), "", "The address announced to peers and clients. Empty: detected from connections."
     )
-    cluster_announce_port = Option(PORT, 0, "The client port that they are told. 0: the real one.")
-    cluster_announce_tls_port = Option(PORT, 0, "The TLS port that they are told. 0: the real one.")
-    cluster_announce_bus_port = Option(PORT, 0, "The bus port that peers are told. 0: the real one.")
-    cluster_announce_hostname = Option(Text(), "", "The host's name that they are told.", check=_host_name)
+    cluster_announce_port = Option(PORT, 0, "The client port announced to peers and clients. 0: the port in use.")
+    cluster_announce_tls_port = Option(PORT, 0, "The TLS port announced to peers and clients. 0: the port in use.")
+    cluster_announce_bus_port = Option(PORT, 0, "The bus port announced to peers. 0: the port in use.")
+    cluster_announce_hostname = Option(Text(), "", "The hostname announced to peers and clients.", check=_host_name)
     cluster_announce_human_nodename = Option(
-        Text(), "", "A name of this node for people, shown in logs.", check=_node_name
+        Text(), "", "A readable name for this node, shown in logs.", check=_node_name
     )
     cluster_seeds = Option(
         Seeds(),
         (),
-        "Where nodes of the cluster may be found by one that does not reach all that it knows: names are resolved anew "
-        "each time. So they meet again though all have got new addresses; nobody joins by it.",
+        "Addresses to try when known nodes are unreachable. Names are resolved on every attempt, so nodes reconnect "
+        "even if all their addresses have changed. Seeds never add a node to the cluster.",
     )
     cluster_preferred_endpoint_type = Option(
-        Choice("ip", "hostname", "unknown-endpoint"), "ip", "What redirections name: address, host name, or nothing."
+        Choice("ip", "hostname", "unknown-endpoint"),
+        "ip",
+        "The endpoint given in redirections: IP address, hostname or none.",
     )
     cluster_require_full_coverage = Option(
-        Flag(), True, "Whether the cluster stops when a slot has no owner; otherwise the other slots go on."
+        Flag(),
+        True,
+        "Whether the whole cluster goes down when a slot has no owner. Otherwise the remaining slots are still served.",
     )
-    cluster_allow_reads_when_down = Option(Flag(), False, "Whether reads are answered while the cluster is down.")
+    cluster_allow_reads_when_down = Option(Flag(), False, "Whether reads are served while the cluster is down.")
     cluster_allow_pubsubshard_when_down = Option(
-        Flag(), True, "Whether sharded pub/sub goes on while the cluster is down."
+        Flag(), True, "Whether sharded pub/sub keeps working while the cluster is down."
     )
     cluster_link_sendbuf_limit = Option(
         Limit(),
         0,
-        "Bytes that may wait for a peer before its link is dropped. 0: no limit but the bus's own.",
+        "Drop a bus link when its send buffer exceeds this many bytes. 0: only the built-in limit applies.",
     )
-    cluster_blacklist_ttl = Option(Integer(0, LONG_MAX), 60, "Seconds that CLUSTER FORGET keeps a node away.")
+    cluster_blacklist_ttl = Option(
+        Integer(0, LONG_MAX), 60, "Seconds before a node removed by CLUSTER FORGET can be added again."
+    )
     cluster_manual_failover_timeout = Option(
-        Integer(1), 5000, "Milliseconds that CLUSTER FAILOVER may take, while writes wait."
+        Integer(1), 5000, "Timeout of CLUSTER FAILOVER, in milliseconds. Writes are paused during the failover."
     )
     cluster_config_save_behavior = Option(
         Choice("sync", "best-effort"),
         "sync",
-        "Whether a node goes on that cannot write its nodes.conf.",
-        no_effect="what a node has promised to others is on its disk before it goes on",
+        "Whether a node continues if it cannot write nodes.conf.",
+        no_effect="a node always saves the state that its peers rely on before it continues",
     )
     cluster_slot_migration_log_max_len = Option(
-        Integer(0, LONG_MAX), 1000, "How many slot migrations that have ended CLUSTER GETSLOTMIGRATIONS tells of."
+        Integer(0, LONG_MAX), 1000, "How many finished slot migrations CLUSTER GETSLOTMIGRATIONS reports."
     )
     slot_migration_max_failover_repl_bytes = Option(
         Memory(-1, LONG_MAX),
         0,
-        "Bytes that may be on their way when writes to slots that move are held back.",
-        no_effect="they are held back when few changes are left",
+        "Maximum bytes still in flight when writes to migrating slots are paused.",
+        no_effect="writes are paused when few changes are left",
     )
     cluster_announce_client_ipv4 = Option(
-        Text(), "", "The address that clients are told who come by IPv4.", check=_for_all, no_effect=_TOLD_ALIKE
+        Text(), "", "The address announced to IPv4 clients.", check=_default_only, no_effect=_SAME_ADDRESS
     )
     cluster_announce_client_ipv6 = Option(
-        Text(), "", "The address that clients are told who come by IPv6.", check=_for_all, no_effect=_TOLD_ALIKE
+        Text(), "", "The address announced to IPv6 clients.", check=_default_only, no_effect=_SAME_ADDRESS
     )
     cluster_announce_client_port = Option(
-        PORT, 0, "The port that clients are told, not peers.", check=_for_all, no_effect=_TOLD_ALIKE
+        PORT, 0, "The port announced to clients only.", check=_default_only, no_effect=_SAME_ADDRESS
     )
     cluster_announce_client_tls_port = Option(
-        PORT, 0, "The TLS port that clients are told, not peers.", check=_for_all, no_effect=_TOLD_ALIKE
+        PORT, 0, "The TLS port announced to clients only.", check=_default_only, no_effect=_SAME_ADDRESS
     )
     cluster_databases = Option(
         Integer(1, INT_MAX),
         1,
-        "How many databases a cluster has, numbered from 0, each with keys in all slots.",
+        "Number of databases in cluster mode, numbered from 0. Each spans all slots.",
         mutable=IMMUTABLE,
     )
     cluster_slot_migration_write_pause_timeout = Option(
@@ -270,24 +286,24 @@ class Cluster(Table, title="cluster"):
     cluster_replica_no_failover = Option(
         Flag(),
         False,
-        "Whether this replica never takes over by itself.",
+        "Whether automatic failover is disabled for this replica.",
         aliases=("cluster-slave-no-failover",),
     )
     cluster_replica_validity_factor = Option(
         Integer(0),
-        1,  # Redis's 10 lets a replica take over that lacks the last minutes of its primary
-        "How many node timeouts a replica may be behind its primary and still stand for election. 0: any number.",
+        1,  # Redis's default of 10 can promote a replica that is minutes behind
+        "How many node timeouts a replica may be behind its primary and still stand for election. 0: no limit.",
         aliases=("cluster-slave-validity-factor",),
     )
     cluster_replica_max_lag = Option(
         Integer(0),
         0,
-        "How old a replica's answers may be, in milliseconds: readers are sent to the primary while its copy is older. "
-        "0: any age.",
+        "Maximum staleness of replica reads, in milliseconds. A replica that lags more redirects reads to its "
+        "primary. 0: no limit.",
     )
     cluster_migration_barrier = Option(
         Integer(0),
         1,
-        "How many replicas a primary keeps when one of them could go to another primary.",
+        "How many replicas a primary must keep when one migrates to another primary.",
     )
-    cluster_allow_replica_migration = Option(Flag(), True, "Whether replicas go to primaries that have none.")
+    cluster_allow_replica_migration = Option(Flag(), True, "Whether replicas migrate to primaries that have none.")
