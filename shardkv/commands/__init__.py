@@ -1,4 +1,4 @@
-"""The commands. Importing the package fills ``declaration.spec.TABLE``; all that declare some are here."""
+"""The core commands. Importing this package imports every command module and fills ``declaration.spec.TABLE``."""
 
 from __future__ import annotations
 

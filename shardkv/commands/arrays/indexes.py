@@ -38,7 +38,7 @@ def parse_index(word: bytes, most: int = MAX_INDEX) -> int:
 
 
 def parse_limit(word: bytes) -> int:
-    """The number behind LIMIT. Raises ReplyError."""
+    """The number after LIMIT. Raises ReplyError."""
     limit = parse_int(word)
     if limit <= 0:
         raise ReplyError("ERR LIMIT must be positive")

@@ -69,7 +69,7 @@ def arinsert(ctx: Context, words: list[bytes]) -> int | BigNumber:
 
 @array_command("ARRING", _UPDATE, integer("size"), _VALUES, flags=_ADDS, complexity=f"{_EACH}, O(N) to resize")
 def arring(ctx: Context, words: list[bytes]) -> int:
-    """Writes values into an array used as a ring buffer of a size. Returns the index of the last value."""
+    """Writes values into an array used as a ring buffer of the given size. Returns the index of the last value."""
     size = parse_int_or(words[2], "ERR invalid size")
     if size <= 0:
         raise ReplyError("ERR size must be positive")

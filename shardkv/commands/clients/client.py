@@ -1,4 +1,4 @@
-"""CLIENT: what a connection says of itself, and how it wants to be treated; ``listing`` lists and kills."""
+"""CLIENT subcommands for a connection's attributes and modes. LIST and KILL are in ``listing``."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ container("CLIENT", group="connection", since="2.4.0", doc="A container for clie
 
 
 def _too_many(words: list[bytes], most: int) -> None:
-    """Refuse more words than a subcommand with optional ones takes, as CLIENT does."""
+    """Raise CLIENT's error for a subcommand with too many arguments."""
     if len(words) > most:
         shown = words[1][:128].decode("utf-8", "surrogateescape")
         raise ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try CLIENT HELP.")
@@ -31,7 +31,7 @@ def _too_many(words: list[bytes], most: int) -> None:
 
 @command("CLIENT ID", flags=_FLAGS, group="connection", since="5.0.0")
 def client_id(ctx: Context) -> int:
-    """Returns the connection's id: numbers only grow and are never used twice."""
+    """Returns the connection's ID. IDs always increase and are never reused."""
     return ctx.session.id
 
 
@@ -50,7 +50,7 @@ def client_getname(ctx: Context) -> bytes | None:
     tips=ALL_NODES_AGREE,
 )
 def client_setname(ctx: Context, name: bytes) -> Simple:
-    """Names the connection; an empty name takes the name away."""
+    """Sets the connection's name; an empty name removes it."""
     check_name(name)
     ctx.session.name = name
     return OK
@@ -63,10 +63,10 @@ def client_setname(ctx: Context, name: bytes) -> Simple:
     group="connection",
     since="7.2.0",
     tips=ALL_NODES_AGREE,
-    raw=True,  # an unknown attribute has a text of its own
+    raw=True,  # an unknown attribute has its own error
 )
 def client_setinfo(ctx: Context, words: list[bytes]) -> Simple:
-    """Notes the name or version of the client's library, for CLIENT LIST."""
+    """Sets the name or version of the client's library, for CLIENT LIST."""
     attribute, given = words[2], words[3]
     shown = attribute.decode("utf-8", "surrogateescape")
     name = attribute.lower()
@@ -88,7 +88,7 @@ def client_setinfo(ctx: Context, words: list[bytes]) -> Simple:
     since="3.2.0",
 )
 def client_reply(ctx: Context, on_off_skip: str) -> Reply:
-    """Switches replies on or off, or leaves out the next one."""
+    """Switches replies on or off, or skips the next one."""
     session = ctx.session
     if on_off_skip == "ON":
         session.reply_off = False
@@ -124,7 +124,7 @@ def client_no_touch(ctx: Context, enabled: str) -> Simple:
     group="connection",
     since="2.9.50",
     history={"6.2.0": "`CLIENT PAUSE WRITE` mode added along with the `mode` option."},
-    raw=True,  # each fault has a text of its own
+    raw=True,  # each invalid argument has its own error
 )
 def client_pause(ctx: Context, words: list[bytes]) -> Simple:
     """Suspends all commands, or those that may write, for a number of milliseconds."""
@@ -153,7 +153,7 @@ def client_pause(ctx: Context, words: list[bytes]) -> Simple:
     complexity="O(N) Where N is the number of paused clients",
 )
 def client_unpause(ctx: Context) -> Simple:
-    """Ends a pause: what was held back goes on."""
+    """Ends a CLIENT PAUSE and resumes the paused clients."""
     ctx.host.unpause()
     return OK
 
@@ -166,10 +166,10 @@ def client_unpause(ctx: Context) -> Simple:
     group="connection",
     since="5.0.0",
     complexity="O(log N) where N is the number of client connections",
-    raw=True,  # an unknown way to end has a text of its own
+    raw=True,  # an unknown reason has its own error
 )
 def client_unblock(ctx: Context, words: list[bytes]) -> int:
-    """Ends the wait of a blocked client as its timeout would, or with an error; returns whether it waited."""
+    """Unblocks a client as if it had timed out, or with an error. Returns whether it was blocked."""
     _too_many(words, 4)
     way = words[3].upper() if len(words) == 4 else b"TIMEOUT"
     if way not in (b"TIMEOUT", b"ERROR"):

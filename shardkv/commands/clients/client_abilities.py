@@ -1,4 +1,4 @@
-"""What clients of Valkey say of themselves: that they can be redirected, and that they bring data in."""
+"""Valkey's CLIENT CAPA and CLIENT IMPORT-SOURCE."""
 
 from __future__ import annotations
 
@@ -20,10 +20,10 @@ _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
     since="8.0.0",
 )
 def client_capa(ctx: Context, *capabilities: bytes) -> Simple:
-    """Notes what the client is capable of. One that says `redirect` is told by a replica where its primary is, for all
-    that touches keys; after READONLY for writes only. One that says `cluster` asks each node for what that has: it is
-    not served by `cluster-proxy`, and CLUSTERSCAN stops in front of a slot that moves key by key, for both sides to be
-    asked. Other words are ignored."""
+    """Declares client capabilities; unknown ones are ignored. With `redirect`, a replica redirects key commands to its
+    primary (only writes after READONLY). With `cluster`, the client routes its own requests: `cluster-proxy` does not
+    apply, and CLUSTERSCAN stops before a slot in key-by-key migration so that the client can scan both nodes.
+    """
     words = set(map(bytes.lower, capabilities))
     ctx.session.redirects |= b"redirect" in words
     ctx.session.knows_cluster |= b"cluster" in words
@@ -36,10 +36,10 @@ def client_capa(ctx: Context, *capabilities: bytes) -> Simple:
     flags=_FLAGS,
     group="connection",
     since="8.1.0",
-    raw=True,  # that the node takes nothing in comes before faults of syntax
+    raw=True,  # import mode is checked before the syntax
 )
 def client_import_source(ctx: Context, words: list[bytes]) -> Simple:
-    """Marks the connection as one that brings data in while `import-mode` is on: for it nothing has expired."""
+    """Marks the connection as an import source, which can see expired keys while `import-mode` is on."""
     enabled = words[2].upper()
     if enabled != b"OFF" and not ctx.host.config.import_mode:
         raise ReplyError("ERR Server is not in import mode")

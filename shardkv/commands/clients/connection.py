@@ -1,4 +1,4 @@
-"""Connection commands: who the client is, which protocol it speaks, which database it uses."""
+"""Connection commands: authentication, protocol version and database selection."""
 
 from __future__ import annotations
 
@@ -31,17 +31,17 @@ _HELLO_NEEDS_AUTH: Final = (
 )
 
 
-# ---- what others of this family use as well
+# ---- shared with other command modules
 
 
 def check_name(name: bytes, what: str = "Client names") -> None:
-    """Raise ReplyError unless every byte is printable and no blank: the name has to stay one word of CLIENT LIST."""
+    """Raise ReplyError if the name has spaces or unprintable bytes, which would break CLIENT LIST."""
     if any(not 33 <= byte <= 126 for byte in name):
         raise ReplyError(f"ERR {what} cannot contain spaces, newlines or special characters.")
 
 
 def database_index(word: bytes) -> int:
-    """A database's number. Raises ReplyError for what does not fit a C int."""
+    """Parse a database number. Raises ReplyError if it does not fit a C int."""
     index = parse_int(word)
     if not -_INT_MAX - 1 <= index <= _INT_MAX:
         raise OutOfRange("ERR value is out of range, value must between -2147483648 and 2147483647")
@@ -54,13 +54,14 @@ def mode_of(host: Host) -> str:
 
 
 def has_one_database(host: Host) -> bool:
-    """Whether this is a node of a cluster as Redis's are: with more databases (``cluster-databases``) a node speaks of
-    those that it has not as a server alone does."""
+    """Whether this is a cluster node with a single database, as in Redis. With more (``cluster-databases``), an invalid
+    index gets the same error as in standalone mode.
+    """
     return host.cluster is not None and host.config.cluster_databases == 1
 
 
 def _authenticate(ctx: Context, name: bytes, password: bytes) -> None:
-    """Let the client in as ``name``. Raises ReplyError."""
+    """Authenticate the client as ``name``. Raises ReplyError."""
     if not ctx.host.access.log_in(ctx.session, name, password):
         raise ReplyError(WRONG_PASSWORD)
 
@@ -77,7 +78,7 @@ def _authenticate(ctx: Context, name: bytes, password: bytes) -> None:
     tips=("request_policy:all_shards", "response_policy:all_succeeded"),
 )
 def ping(ctx: Context, *message: bytes) -> Reply:
-    """Answers PONG, or the message: shows that the connection and the node are alive."""
+    """Returns PONG, or the given message."""
     if len(message) > 1:
         raise ReplyError("ERR wrong number of arguments for 'ping' command")
     if ctx.session.subscribed and not ctx.session.resp3:
@@ -87,7 +88,7 @@ def ping(ctx: Context, *message: bytes) -> Reply:
 
 @command("ECHO", value("message"), flags=Flags.LOADING | Flags.STALE | Flags.FAST, group="connection", since="1.0.0")
 def echo(ctx: Context, message: bytes) -> bytes:
-    """Answers the message."""
+    """Returns the given message."""
     return message
 
 
@@ -128,10 +129,10 @@ def auth(ctx: Context, *words: bytes) -> Simple:
         "6.2.0": "`protover` made optional; when called without arguments the command reports the current "
         "connection's context."
     },
-    raw=True,  # each fault has a text of its own
+    raw=True,  # each invalid argument has its own error
 )
 def hello(ctx: Context, words: list[bytes]) -> dict[bytes, Any]:
-    """Chooses the protocol and says who the server is. Changes nothing if it fails."""
+    """Selects the protocol version and returns server information. Changes nothing if it fails."""
     session = ctx.session
     resp3 = session.resp3 if len(words) < 2 else _protocol(words[1])
     credentials: tuple[bytes, bytes] | None = None
@@ -191,7 +192,7 @@ def select(ctx: Context, word: bytes) -> Simple:
     return OK
 
 
-@command("QUIT", flags=_OPEN, group="connection", since="1.0.0", arity=-1)  # further words were always ignored
+@command("QUIT", flags=_OPEN, group="connection", since="1.0.0", arity=-1)  # extra arguments are ignored, as in Redis
 def quit_(ctx: Context, *words: bytes) -> Simple:
     """Closes the connection after a last reply."""
     ctx.session.close_after_reply = True
@@ -201,7 +202,7 @@ def quit_(ctx: Context, *words: bytes) -> Simple:
 
 @command("RESET", flags=_OPEN, group="connection", since="6.2.0")
 def reset(ctx: Context) -> Simple:
-    """Puts the connection back into the state of a new one."""
+    """Resets the connection to its initial state."""
     session = ctx.session
     if session.is_replica or session.is_primary:
         raise ReplyError("ERR can only reset normal client connections")
@@ -216,7 +217,7 @@ def reset(ctx: Context) -> Simple:
 
 
 def _forget(session: Session) -> None:
-    """Everything that a client has switched on, but for its library's name, which stays true."""
+    """Clear all connection state except the client library's name."""
     session.resp3 = False
     session.name = b""
     session.asking = session.readonly = False

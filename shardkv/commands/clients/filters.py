@@ -1,8 +1,7 @@
-"""The filters of CLIENT LIST and CLIENT KILL: which clients are meant.
+"""The filters of CLIENT LIST and CLIENT KILL.
 
-Redis knows a type or ids for LIST, and pairs of an option and a word for KILL; Valkey 8.1 and 9 joined the two and
-added filters, and the same with NOT- in front. Both are understood, and where they differ in the text of an error
-Redis's is given for what Redis knows.
+Redis accepts a type or IDs for LIST, and option-value pairs for KILL. Valkey 8.1 and 9 unified the two and added more
+filters and NOT- variants. Both forms are supported. Filters that Redis has use Redis's error texts.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from ..context.session import Session
 
 Filter: TypeAlias = Callable[[Session], bool]
 
-#: Types by the words for them, with the older one and Valkey's for the same.
+#: Client types by name, including the legacy and Valkey aliases.
 _TYPES: Final = {
     b"NORMAL": "normal",
     b"MASTER": "master",
@@ -30,7 +29,7 @@ _TYPES: Final = {
 }
 #: The letters that ``flags=`` may have, in Redis or Valkey.
 _LETTERS: Final = frozenset("bcdeirtuxABEIMNOPRSTU")
-#: What clients can claim to be capable of: redirection.
+#: Capability letters: r is redirect.
 _CAPABILITIES: Final = frozenset("r")
 _NOT: Final = b"NOT-"
 
@@ -38,7 +37,7 @@ _NOT: Final = b"NOT-"
 def flags_of(session: Session) -> str:
     """The letters of ``flags=``, in Redis's order."""
     tracking = session.tracking
-    letters = [  # monitoring asks for them of thousands of clients
+    letters = [  # kept cheap: monitoring tools list thousands of clients
         "O" if session.is_replica and session.monitoring else "",
         "S" if session.is_replica and not session.monitoring else "",
         "M" if session.is_primary else "",
@@ -70,14 +69,14 @@ def client_type(word: bytes) -> str:
 
 @dataclass(slots=True)
 class Choice:
-    """What was asked for: all ``filters`` have to pass, of which a later one takes the place of an earlier one."""
+    """Parsed filters. A client must match all of them; a repeated filter replaces the earlier one."""
 
     filters: dict[bytes, Filter] = field(default_factory=dict)
-    ids: dict[bytes, set[int]] = field(default_factory=dict)  #: of ID and NOT-ID, which may come again
-    skip_me: bool | None = None  #: None: not said
+    ids: dict[bytes, set[int]] = field(default_factory=dict)  #: for ID and NOT-ID, which may repeat
+    skip_me: bool | None = None  #: None: not given
 
     def passes(self, session: Session) -> bool:
-        """Whether a client is meant."""
+        """Whether a client matches."""
         for name, ids in self.ids.items():
             if (session.id in ids) == name.startswith(_NOT):
                 return False
@@ -85,7 +84,7 @@ class Choice:
 
 
 def chosen(ctx: Context, words: Sequence[bytes]) -> Choice:
-    """The filters that these words ask for. Raises ReplyError."""
+    """Parse the filters. Raises ReplyError."""
     choice = Choice()
     at = 0
     while at < len(words):

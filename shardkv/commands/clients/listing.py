@@ -1,4 +1,4 @@
-"""CLIENT LIST, INFO and KILL: the connections of the node, shown and chosen."""
+"""CLIENT LIST, CLIENT INFO and CLIENT KILL."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from .filters import chosen, flags_of, is_option
 _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _ADMIN = _FLAGS | Flags.ADMIN
 _YES_NO: Final = (flag("YES"), flag("NO"))
-#: Filters that Valkey 8.1 and 9 have added to both, and the same with NOT- in front.
+#: Filters that Valkey 8.1 and 9 added to both commands, with their NOT- variants.
 _LATER: Final = (
     maybe(integer("idle", token="IDLE")),
     maybe(value("flags", token="FLAGS")),
@@ -46,7 +46,7 @@ def client_line(ctx: Context, session: Session) -> bytes:
     waiting = _size(session.out)
     tracking = session.tracking
     held = SESSION_BYTES + session.query_pending + session.waiting_bytes + session.names_bytes
-    # One text and no list of fields: monitoring asks for this line of thousands of clients.
+    # A single f-string for speed: monitoring tools list thousands of clients.
     line = (
         f"id={session.id} addr={session.address} laddr={session.local_address} fd={session.fd} "
         f"name={session.name.decode()} age={(ctx.now - session.created) // 1000} "
@@ -56,7 +56,7 @@ def client_line(ctx: Context, session: Session) -> bytes:
         f"qbuf={session.query_pending + (request_size(ctx.words) if asks else 0)} "
         "qbuf-free=0 "  # the parser grows its buffer as it needs
         f"argv-mem={running} multi-mem={queued} rbs={waiting} rbp={max(session.unsent_peak, waiting)} obl={waiting} "
-        f"oll={int(session.unsent > 0)} "  # what is not taken waits as one piece
+        f"oll={int(session.unsent > 0)} "  # unsent output is a single buffer
         f"omem={session.unsent} tot-mem={held + running + queued + waiting + session.unsent} "
         f"events={'rw' if session.unsent else 'r'} cmd={session.last_command} "
         f"user={'(superuser)' if session.user is None else to_text(session.user.name)} "
@@ -72,7 +72,7 @@ def _lines(ctx: Context, sessions: Iterable[Session]) -> Verbatim:
 
 @command("CLIENT INFO", flags=_FLAGS, group="connection", since="6.2.0", tips=("nondeterministic_output",))
 def client_info(ctx: Context) -> Verbatim:
-    """Returns what is known of this connection, as a line of CLIENT LIST."""
+    """Returns this connection's line of CLIENT LIST."""
     return _lines(ctx, [ctx.session])
 
 
@@ -101,11 +101,12 @@ def client_info(ctx: Context) -> Verbatim:
         "7.4.0": "Added `watch` field.",
     },
     tips=("nondeterministic_output",),
-    raw=True,  # filters in any order, each with a text of its own for its faults
+    raw=True,  # filters come in any order and have their own errors
 )
 def client_list(ctx: Context, words: list[bytes]) -> Verbatim:
-    """Returns the connections, one a line, oldest first; or those that pass all filters. Most filters may have NOT- in
-    front."""
+    """Lists the connections that match all filters, one per line, oldest first. Most filters can be negated with
+    NOT-.
+    """
     sessions = ctx.host.sessions
     filters = words[2:]
     if not filters:
@@ -119,7 +120,7 @@ def client_list(ctx: Context, words: list[bytes]) -> Verbatim:
 
 
 def _ids_alone(filters: list[bytes]) -> list[int] | None:
-    """The ids of a list that asks for nothing else, as Redis has it. Raises ReplyError for what is none."""
+    """Parse Redis's form of CLIENT LIST ID, without other filters. Raises ReplyError for an invalid ID."""
     if filters[0].upper() != b"ID" or len(filters) < 2:
         return None
     try:
@@ -169,11 +170,11 @@ def _ids_alone(filters: list[bytes]) -> list[int] | None:
         "6.2.0": "`LADDR` option.",
         "7.4.0": "`MAXAGE` option.",
     },
-    arity=-3,  # every filter may be left out, but not all of them
-    raw=True,  # an address, or pairs of filters, each with a text of its own for its faults
+    arity=-3,  # at least one filter is required
+    raw=True,  # takes an address or filters, which have their own errors
 )
 def client_kill(ctx: Context, words: list[bytes]) -> Reply:
-    """Closes connections: the one from an address, or those that pass all filters, and then returns how many."""
+    """Closes the connection from an address, or closes all that match the filters and returns their number."""
     if len(words) == 3:
         for session in list(ctx.host.sessions.values()):
             if session.address.encode() == words[2]:

@@ -1,4 +1,4 @@
-"""MONITOR: every request, as it is carried out."""
+"""MONITOR: streams requests as they are executed."""
 
 from __future__ import annotations
 

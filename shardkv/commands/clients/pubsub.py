@@ -1,5 +1,4 @@
-"""Messages: to whoever listens to a channel, by its name or by a pattern; and shard channels, which belong to a hash
-slot."""
+"""Pub/Sub commands for channels, patterns and shard channels (which belong to a hash slot)."""
 
 from __future__ import annotations
 
@@ -22,23 +21,23 @@ _LISTEN: Final = Flags.PUBSUB | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _PUBLISH: Final = Flags.PUBSUB | Flags.LOADING | Flags.STALE | Flags.FAST | Flags.MAY_REPLICATE
 _ASK: Final = Flags.PUBSUB | Flags.LOADING | Flags.STALE
 
-# A shard channel is no key, but it has a slot, and requests find their node by it.
+# A shard channel is not a key, but requests are routed by its slot.
 _SHARD_CHANNEL: Final = (KeySpec(KeyUse.NOT_KEY, AtIndex(1), Range(0)),)
 _SHARD_CHANNELS: Final = (KeySpec(KeyUse.NOT_KEY, AtIndex(1), Range(-1)),)
 
 
-# ---- listening
+# ---- subscribing
 
 
 def _left(session: Session, way: Way) -> int:
-    """The count in a confirmation: shard channels are counted by themselves."""
+    """The subscription count in a confirmation. Shard channels are counted separately."""
     if way is Way.SHARD:
         return len(session.shard_channels)
     return len(session.channels) + len(session.patterns)
 
 
 def _confirm(ctx: Context, frames: Iterable[bytes]) -> Reply:
-    """One frame for each name is the whole reply; like every push it goes out even if replies are off."""
+    """Reply with one frame per name. Like all pushes, these are sent even if replies are off."""
     session = ctx.session
     session.refresh()
     ctx.host.limits.weigh(session)
@@ -60,7 +59,7 @@ def _subscribe(ctx: Context, names: Iterable[bytes], way: Way) -> Reply:
 
 
 def _unsubscribe(ctx: Context, names: Iterable[bytes], way: Way) -> Reply:
-    """Without names all subscriptions of this way end; a client that has none is told of nil."""
+    """Without names, remove all subscriptions of this kind. A client that has none gets a nil name."""
     session = ctx.session
     verb = b"%bunsubscribe" % way.value.encode()
     frames = []
@@ -109,7 +108,7 @@ def psubscribe(ctx: Context, *patterns: bytes) -> Reply:
 def ssubscribe(ctx: Context, *channels: bytes) -> Reply:
     """Subscribes to shard channels."""
     if ctx.inside:
-        # Unlike the others: within a transaction the slot of the channel may be gone by the time it runs.
+        # Unlike SUBSCRIBE: the channel's slot may have moved by the time the transaction runs.
         raise ReplyError("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")
     return _subscribe(ctx, channels, Way.SHARD)
 
@@ -173,8 +172,7 @@ def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> 
     flags=_PUBLISH,
     group="pubsub",
     since="2.0.0",
-    complexity="O(N+M) where N is the number of subscribers of the channel and M is the number of patterns that "
-    "anybody has subscribed to",
+    complexity="O(N+M) where N is the number of subscribers of the channel and M is the number of subscribed patterns",
 )
 def publish(ctx: Context, channel: bytes, message: bytes) -> int:
     """Posts a message to a channel; returns how many subscribers of this node received it."""
@@ -196,13 +194,13 @@ def spublish(ctx: Context, channel: bytes, message: bytes) -> int:
     return _publish(ctx, channel, message, sharded=True)
 
 
-# ---- asking
+# ---- introspection
 
 container(
     "PUBSUB",
     group="pubsub",
     since="2.8.0",
-    doc="A container for the commands that tell of channels and their subscribers.",
+    doc="A container for Pub/Sub introspection commands.",
 )
 
 
@@ -229,7 +227,7 @@ def _counts(ctx: Context, names: Iterable[bytes], way: Way) -> list[bytes | int]
     group="pubsub",
     since="2.8.0",
     complexity="O(N) where N is the number of channels with subscribers",
-    raw=True,  # too many words have a text of their own
+    raw=True,  # extra arguments have their own error
 )
 def pubsub_channels(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the channels that have subscribers, all or those that match a pattern."""
@@ -259,7 +257,7 @@ def pubsub_shardchannels(ctx: Context, words: list[bytes]) -> list[bytes]:
     complexity="O(N) where N is the number of channels asked for",
 )
 def pubsub_numsub(ctx: Context, *channels: bytes) -> list[bytes | int]:
-    """Returns for each channel how many have subscribed to it by name."""
+    """Returns the number of subscribers of each channel, not counting patterns."""
     return _counts(ctx, channels, Way.EXACT)
 
 
@@ -272,7 +270,7 @@ def pubsub_numsub(ctx: Context, *channels: bytes) -> list[bytes | int]:
     complexity="O(N) where N is the number of shard channels asked for",
 )
 def pubsub_shardnumsub(ctx: Context, *channels: bytes) -> list[bytes | int]:
-    """Returns for each shard channel how many have subscribed to it."""
+    """Returns the number of subscribers of each shard channel."""
     return _counts(ctx, channels, Way.SHARD)
 
 

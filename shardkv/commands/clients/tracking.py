@@ -1,4 +1,4 @@
-"""CLIENT TRACKING and its siblings: a client that caches what it reads is told when that has changed."""
+"""CLIENT TRACKING and related commands, for client-side caching."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
     group="connection",
     since="6.0.0",
     complexity="O(1). Some options may introduce additional complexity.",
-    raw=True,  # the options are read, and refused, before ON or OFF is
+    raw=True,  # the options are validated before ON or OFF
 )
 def client_tracking(ctx: Context, words: list[bytes]) -> Simple:
     """Enables or disables server-assisted client-side caching for the connection: invalidation messages for the keys
@@ -51,7 +51,7 @@ def client_tracking(ctx: Context, words: list[bytes]) -> Simple:
 
 
 def _wish(ctx: Context, words: list[bytes]) -> tuple[Tracking, list[bytes]]:
-    """The options behind ON or OFF. Raises ReplyError."""
+    """Parse the options after ON or OFF. Raises ReplyError."""
     wish = Tracking()
     prefixes: list[bytes] = []
     options = iter(words[3:])
@@ -110,14 +110,14 @@ def client_caching(ctx: Context, words: list[bytes]) -> Simple:
 
 @command("CLIENT GETREDIR", flags=_FLAGS, group="connection", since="6.0.0")
 def client_getredir(ctx: Context) -> int:
-    """Returns which connection gets the messages about cached keys: 0 for this one, -1 when there is no tracking."""
+    """Returns the ID of the connection that receives invalidation messages: 0 for this one, -1 if tracking is off."""
     tracking = ctx.session.tracking
     return -1 if tracking is None else tracking.redirect
 
 
 @command("CLIENT TRACKINGINFO", flags=_FLAGS, group="connection", since="6.2.0")
 def client_trackinginfo(ctx: Context) -> Reply:
-    """Returns how this connection is tracked."""
+    """Returns this connection's tracking settings."""
     tracking = ctx.session.tracking
     return {
         b"flags": SetReply([b"off"] if tracking is None else tracking.flags),

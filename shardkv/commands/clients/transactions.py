@@ -1,4 +1,4 @@
-"""Transactions: commands that are queued and then run as one, unless a watched key has changed."""
+"""Transactions: commands that are queued and then run atomically, unless a watched key has changed."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _OPEN = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE | Flags.FAST | Flags.ALLOW_
 
 @command("MULTI", flags=_OPEN, group="transactions", since="1.2.0")
 def multi(ctx: Context) -> Simple:
-    """Starts a transaction: what follows is queued until EXEC."""
+    """Starts a transaction: later commands are queued until EXEC."""
     session = ctx.session
     if session.queue is not None:
         raise ReplyError("ERR MULTI calls can not be nested")

@@ -1,7 +1,7 @@
-"""CLUSTER, and the three words with which a client tells how it wants to be routed.
+"""CLUSTER, ASKING, READONLY and READWRITE.
 
-Commands that ask render the machine's view; commands that change something hand the machine an order and answer what it
-says. On a node without cluster support all of them refuse alike.
+Queries render the cluster state machine's view. Changes are passed to it as orders, and it supplies the reply. Outside
+cluster mode they all return the same error.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ container("CLUSTER", group="cluster", since="3.0.0", doc="A container for Redis 
 
 
 def cluster_port(ctx: Context) -> ClusterPort:
-    """The cluster side of the node. Raises ReplyError where there is none."""
+    """The node's cluster interface. Raises ReplyError outside cluster mode."""
     port = ctx.host.cluster
     if port is None:
         raise ReplyError("ERR This instance has cluster support disabled")
@@ -41,7 +41,7 @@ def _order(ctx: Context, order: Any) -> Reply:
 
 
 def lasting(ctx: Context, reply: Reply) -> Reply:
-    """The reply, as soon as what it says is on disk; others are served meanwhile."""
+    """Defer the reply until the cluster state is on disk. Other clients are served meanwhile."""
     port = cluster_port(ctx)
     if port.lasting or isinstance(reply, ReplyError):
         return reply
@@ -69,7 +69,7 @@ def _text(word: bytes) -> str:
 
 
 def _surplus(words: list[bytes]) -> ReplyError:
-    """Too many words where fewer would do: Redis has no arity for that, and blames the subcommand as it was written."""
+    """The error for extra arguments. Like Redis, it quotes the subcommand as typed."""
     return ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{_text(words[1])}'. Try CLUSTER HELP.")
 
 
@@ -80,7 +80,7 @@ def _number(word: bytes, fault: str) -> int:
     return number
 
 
-# ---- what it is
+# ---- introspection
 
 
 @command("CLUSTER INFO", flags=_LOADING, group="cluster", since="3.0.0", tips=("nondeterministic_output",))
@@ -266,7 +266,7 @@ def count_in_slot(host: Host, slot: int) -> int:
     return sum(database.count_in_slot(slot) for database in host.databases if database is not None)
 
 
-# ---- changes of slots
+# ---- slot assignment
 
 
 @command(
@@ -308,7 +308,7 @@ def cluster_addslotsrange(ctx: Context, *words: bytes) -> Reply:
     raw=True,
 )
 def cluster_delslots(ctx: Context, words: list[bytes]) -> Reply:
-    """Makes this node forget who owns hash slots."""
+    """Marks hash slots as unassigned on this node."""
     cluster_port(ctx)
     return _order(ctx, orders.DelSlots(orders.slot_words(tuple(words[2:]))))
 
@@ -322,14 +322,14 @@ def cluster_delslots(ctx: Context, words: list[bytes]) -> Reply:
     complexity="O(N) for N slots",
 )
 def cluster_delslotsrange(ctx: Context, *words: bytes) -> Reply:
-    """Makes this node forget who owns ranges of hash slots."""
+    """Marks ranges of hash slots as unassigned on this node."""
     cluster_port(ctx)
     return _order(ctx, orders.DelSlots(orders.range_words(words, "delslotsrange")))
 
 
 @command("CLUSTER FLUSHSLOTS", flags=_ADMIN, group="cluster", since="3.0.0")
 def cluster_flushslots(ctx: Context) -> Reply:
-    """Makes this node forget all of its hash slots."""
+    """Marks all of this node's hash slots as unassigned."""
     cluster_port(ctx)
     return _order(ctx, orders.FlushSlots(_empty(ctx)))
 
@@ -350,18 +350,19 @@ def cluster_flushslots(ctx: Context) -> Reply:
     raw=True,
 )
 def cluster_setslot(ctx: Context, words: list[bytes]) -> Reply:
-    """Binds a hash slot to a node, or opens and closes it for a migration."""
+    """Assigns a hash slot to a node, or sets or clears its migrating or importing state."""
     port = cluster_port(ctx)
     slot = orders.slot_number(words[2])
     action = words[3].upper()
     if action != b"STABLE" and any(job.slots >> slot & 1 and not job.over for job in port.slot_migrations()):
-        raise ReplyError(f"ERR slot {slot} is on its way as a whole. CLUSTER CANCELSLOTMIGRATIONS ends that")
+        raise ReplyError(f"ERR slot {slot} is being migrated; CLUSTER CANCELSLOTMIGRATIONS cancels it")
     if len(words) == 5 and action in (b"IMPORTING", b"MIGRATING", b"NODE"):
         node = _text(words[4])
         if action == b"IMPORTING":
             return _order(ctx, orders.SetSlotImporting(slot, node))
         if action == b"MIGRATING":
-            # MIGRATE waits for the disk before it deletes a key; a mark that is lost sooner is a move not begun.
+            # No need to wait for the disk: MIGRATE does before it deletes a key, and until then losing the state is
+            # harmless.
             return port.order(orders.SetSlotMigrating(slot, node))
         return _order(ctx, orders.SetSlotNode(slot, node, count_in_slot(ctx.host, slot)))
     if len(words) == 4 and action == b"STABLE":
@@ -369,7 +370,7 @@ def cluster_setslot(ctx: Context, words: list[bytes]) -> Reply:
     raise ReplyError("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
 
 
-# ---- changes of nodes
+# ---- membership
 
 
 @command(
@@ -405,7 +406,7 @@ def cluster_meet(ctx: Context, words: list[bytes]) -> Reply:
 
 @command("CLUSTER FORGET", value("node-id"), flags=_ADMIN, group="cluster", since="3.0.0")
 def cluster_forget(ctx: Context, node: bytes) -> Reply:
-    """Removes a node from the table of nodes, and keeps it away for a while."""
+    """Removes a node from the node table and bans it for cluster-blacklist-ttl seconds."""
     return _order(ctx, orders.ForgetNode(_text(node)))
 
 
@@ -425,7 +426,7 @@ def cluster_replicate(ctx: Context, node: bytes) -> Reply:
     raw=True,
 )
 def cluster_failover(ctx: Context, words: list[bytes]) -> Reply:
-    """Makes this replica take the place of its primary."""
+    """Starts a manual failover that promotes this replica."""
     cluster_port(ctx)
     if len(words) > 3:
         raise _surplus(words)
@@ -477,13 +478,13 @@ def cluster_saveconfig(ctx: Context) -> Reply:
     return _order(ctx, orders.SaveConfig())
 
 
-# ---- how a client wants to be routed
+# ---- client routing modes
 
 
 # Redis counts these three with the connection commands for ACL.
 @command("ASKING", flags=Flags.FAST, group="cluster", since="3.0.0", acl=("connection",))
 def asking(ctx: Context) -> Reply:
-    """Lets the next command pass to a slot that is being imported."""
+    """Allows the next command to access a slot that is being imported."""
     cluster_port(ctx)
     ctx.session.asking = True
     ctx.session.refresh()
@@ -491,7 +492,7 @@ def asking(ctx: Context) -> Reply:
 
 
 def _refuse_alone(ctx: Context) -> None:
-    """Outside of clusters only who would be redirected has something to say."""
+    """Outside cluster mode, only clients with the redirect capability may use this command."""
     if not ctx.session.redirects:
         cluster_port(ctx)
 
@@ -507,7 +508,7 @@ def readonly(ctx: Context) -> Reply:
 
 @command("READWRITE", flags=Flags.FAST | _LOADING, group="cluster", since="3.0.0", acl=("connection",))
 def readwrite(ctx: Context) -> Reply:
-    """Takes READONLY back."""
+    """Turns off READONLY for this connection."""
     _refuse_alone(ctx)
     ctx.session.readonly = False
     ctx.session.refresh()

@@ -1,8 +1,8 @@
-"""CLUSTERSCAN: one walk over the keys of all nodes.
+"""CLUSTERSCAN: iterates over the keys of all nodes.
 
-Its cursor is ``fingerprint-{tag}-place``: clients route it like a key, by the tag of the slot that comes next. A place
-counts only behind the fingerprint of who gave it, else the slot is walked anew; in front of a whole slot the
-fingerprint is 0.
+The cursor is ``fingerprint-{tag}-position``. Clients route it like a key, by the hash tag of the next slot. If the
+fingerprint is not this server's, the position is ignored and the slot is scanned from its start. At the start of a slot
+the fingerprint is 0.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from ..keys.scan import DEFAULT_COUNT, shown
 from ..keys.sort import pattern_slot
 from .cluster import cluster_port
 
-#: Places in a slot mean the same on every node.
+#: Positions within a slot are the same on every node.
 _FINGERPRINT: Final = b"shardkv"
 _CURSOR: Final = re.compile(rb"([^-]*)-[^-]*-[ \t\n\v\f\r]*\+?([0-9]{1,20})")
 _PLACES: Final = 1 << 64
@@ -51,9 +51,9 @@ class _Options:
     since="9.1.0",
     complexity="O(N) for N keys returned",
     acl=("keyspace",),
-    keys=[KeySpec(KeyUse.NOT_KEY, AtIndex(1), Range(0))],  # it is only routed as one
+    keys=[KeySpec(KeyUse.NOT_KEY, AtIndex(1), Range(0))],  # routed like a key
     tips=("nondeterministic_output", "request_policy:special", "response_policy:special"),
-    raw=True,  # each option is judged in its turn, and the cursor last
+    raw=True,  # options are validated in order, the cursor last
 )
 def clusterscan(ctx: Context, words: list[bytes]) -> list[Any]:
     """Iterates over the keys of the cluster, from node to node, with a cursor."""
@@ -84,17 +84,17 @@ def clusterscan(ctx: Context, words: list[bytes]) -> list[Any]:
 
 
 def _apart(one: int | None, other: int | None) -> bool:
-    """Whether two slots are asked for, and not the same."""
+    """Whether both slots are given and differ."""
     return one is not None and other is not None and one != other
 
 
 def _before(slot: int) -> bytes:
-    """The cursor in front of a slot."""
+    """The cursor at the start of a slot."""
     return b"0-{%b}-0" % tag_of_slot(slot)
 
 
 def _end_of_range(ctx: Context, slot: int) -> int:
-    """The slot behind those that this node serves from ``slot`` on without a gap."""
+    """The first slot after this node's contiguous range that starts at ``slot``."""
     view = cluster_port(ctx).view
     owner = view.owner_of(slot)
     if owner is None or owner.id != view.my_shard_primary.id:

@@ -1,10 +1,11 @@
-"""Atomic slot migration, as Valkey 9 has it: CLUSTER MIGRATESLOTS at the source, and what it says to the target.
+"""Atomic slot migration as in Valkey 9: CLUSTER MIGRATESLOTS, and the commands that the source sends to the target.
 
-The work is the node's (``shardkv_node.cluster.slot_migration``); here are the words. SYNCSLOTS is for nodes among
-themselves:
-``BEGIN name source slots...`` empties the slots and takes keys for them, ``RESTORE key ttl payload ...`` and ``DEL key
-...`` bring what they hold, ``TAKE`` makes the sender's slots this node's, under a new epoch.
-``EXPORT name target slots`` goes the other way: it asks the source to begin (CLUSTER MIGRATION IMPORT).
+This module parses the commands; ``shardkv_node.cluster.slot_migration`` does the work. SYNCSLOTS is internal:
+
+- ``BEGIN name source slots...`` empties the slots and starts accepting their keys.
+- ``RESTORE key ttl payload ...`` and ``DEL key ...`` transfer the data.
+- ``TAKE`` makes this node the owner, with a new epoch.
+- ``EXPORT name target slots`` is sent to the source to start a migration (CLUSTER MIGRATION IMPORT).
 """
 
 from __future__ import annotations
@@ -40,11 +41,11 @@ _ADMIN: Final = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
     group="cluster",
     since="9.0.0",
     complexity="O(N) for N slots",
-    arity=-4,  # Valkey finds the missing words itself
+    arity=-4,  # as in Valkey, the parser reports missing arguments
     raw=True,
 )
 def cluster_migrateslots(ctx: Context, words: list[bytes]) -> Reply:
-    """Moves slots of this node to others as a whole, while they are served."""
+    """Migrates slots atomically from this node to others, and keeps serving them meanwhile."""
     port = cluster_port(ctx)
     groups: list[tuple[int, str]] = []
     claimed = at = 0
@@ -95,10 +96,10 @@ def _is_number(word: bytes) -> bool:
     flags=_ADMIN,
     group="cluster",
     since="9.0.0",
-    complexity="O(N) for N migrations that are remembered",
+    complexity="O(N) for N recorded migrations",
 )
 def cluster_getslotmigrations(ctx: Context) -> Reply:
-    """Lists the migrations of slots that go on, and those that ended lately."""
+    """Lists running and recently finished slot migrations."""
     return [
         {
             b"name": job.name.encode(),
@@ -123,10 +124,10 @@ def cluster_getslotmigrations(ctx: Context) -> Reply:
     flags=_ADMIN,
     group="cluster",
     since="9.0.0",
-    complexity="O(N) for N migrations that go on",
+    complexity="O(N) for N running migrations",
 )
 def cluster_cancelslotmigrations(ctx: Context) -> Reply:
-    """Cancels the migrations that go on: their slots stay where they are."""
+    """Cancels all running slot migrations. The slots stay on the source."""
     if not cluster_port(ctx).cancel_slot_migrations():
         raise ReplyError("ERR No migrations ongoing")
     return OK
@@ -143,7 +144,7 @@ def cluster_cancelslotmigrations(ctx: Context) -> Reply:
     raw=True,
 )
 def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
-    """What a node that gives slots away says to the one that takes them. For nodes only."""
+    """An internal command that nodes use for atomic slot migration."""
     port = cluster_port(ctx)
     word, rest = words[2].upper(), words[3:]
     if word == b"BEGIN" and len(rest) == 3:
@@ -157,7 +158,7 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
         for at in range(0, len(rest), 4):
             number, name, ttl, payload = rest[at : at + 4]
             if not job.slots >> key_slot(name) & 1:
-                raise ReplyError("ERR a key of a slot that is not being imported")
+                raise ReplyError("ERR the key's slot is not being imported")
             _inside(ctx, number, [b"RESTORE", name, ttl, payload, b"REPLACE", b"ABSTTL"])
     elif word == b"DEL" and len(rest) % 2 == 0:
         for at in range(0, len(rest), 2):

@@ -1,4 +1,4 @@
-"""CLUSTER SLOT-STATS: what the slots of a node hold and cost, as Valkey 8 and Redis 8.2 have it."""
+"""CLUSTER SLOT-STATS: usage statistics per slot, as in Valkey 8 and Redis 8.2."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from .cluster import cluster_port, count_in_slot
 
 Metrics: TypeAlias = dict[bytes, Callable[[int], float]]
 
-#: Keys of a slot, and elements of each, from which its memory is estimated.
+#: Keys sampled per slot, and elements per key, to estimate memory.
 _SAMPLES: Final = 8
 
 
@@ -43,11 +43,11 @@ _SAMPLES: Final = 8
     since="8.2.0",
     complexity="O(N) for N slots, O(N*log(N)) with ORDERBY",
     tips=("nondeterministic_output", "request_policy:all_shards"),
-    arity=-4,  # as Redis says; the wrong words are blamed on the subcommand
+    arity=-4,  # as in Redis; invalid arguments get the subcommand error
     raw=True,
 )
 def cluster_slot_stats(ctx: Context, words: list[bytes]) -> Reply:
-    """Returns what the slots of this node hold, and what they have cost."""
+    """Returns key counts and resource usage for this node's slots."""
     view = cluster_port(ctx).machine.view
     mine = view.my_shard_primary.slots
     mode = words[2].upper()
@@ -89,7 +89,7 @@ def _memory(ctx: Context, slot: int) -> float:
 
 
 def _order(metrics: Metrics, words: list[bytes]) -> tuple[Callable[[int], float], int, bool]:
-    """What to order by, LIMIT, and whether the most come first. Raises ReplyError."""
+    """Parse the ORDERBY metric, LIMIT and whether the order is descending. Raises ReplyError."""
     metric = metrics.get(words[3].lower())
     if metric is None:
         raise ReplyError("ERR Unrecognized sort metric for ORDERBY.")

@@ -1,7 +1,7 @@
-"""The vocabulary of a command's declaration: what it may do, where its keys stand, what it tells tools.
+"""Types used in command declarations: flags, key specs and documentation flags.
 
-The members are ``enum.Flag`` because they read well and print well. Asking them costs twenty times an ``int &``, so
-``spec.Command`` resolves each question once, at import, to a plain boolean.
+``enum.Flag`` is readable, but testing one is twenty times slower than ``int &``. ``spec.Command`` therefore converts
+the flags to plain booleans at import.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ class Flags(Flag):
     WRITE = auto()  #: may change a key
     READONLY = auto()  #: reads keys and never changes one
     DENYOOM = auto()  #: refused when memory is over its limit and nothing can be evicted
-    MODULE = auto()  #: comes with a module of Redis
+    MODULE = auto()  #: provided by a module in Redis
     ADMIN = auto()  #: for operators
     PUBSUB = auto()
     NOSCRIPT = auto()  #: refused inside a script
-    BLOCKING = auto()  #: may wait
+    BLOCKING = auto()  #: may block
     LOADING = auto()  #: allowed while the data set is loading
     STALE = auto()  #: allowed on a replica with stale data
     SKIP_MONITOR = auto()
@@ -35,10 +35,10 @@ class Flags(Flag):
     NO_ASYNC_LOADING = auto()
     NO_MULTI = auto()  #: refused inside MULTI
     ALLOW_BUSY = auto()  #: allowed while a script runs too long
-    MOVABLEKEYS = auto()  #: first/last/step do not tell all keys
+    MOVABLEKEYS = auto()  #: first/last/step do not cover all keys
     SCRIPT_RUNNER = auto()  #: runs a script or a function
     PROTECTED = auto()  #: ours, not shown: needs an ``enable-*-command`` option
-    ROAMING = auto()  #: not shown: comes to keys that nobody has named
+    ROAMING = auto()  #: not shown: accesses keys that are not arguments
 
 
 #: Flags that COMMAND INFO shows, in declaration order.
@@ -62,7 +62,7 @@ class KeyUse(Flag):
     VARIABLE_FLAGS = auto()
 
 
-#: Tips for what a client of a cluster asks of all nodes, and takes for done once all have said so.
+#: Tips for commands that a cluster client sends to all nodes and that must succeed on all.
 ALL_NODES_AGREE: Final = ("request_policy:all_nodes", "response_policy:all_succeeded")
 
 READ = KeyUse.RO | KeyUse.ACCESS
@@ -86,7 +86,7 @@ class AtKeyword:
 
 @dataclass(frozen=True, slots=True)
 class Unknown:
-    """Where the keys are cannot be said in general."""
+    """The key positions cannot be described statically."""
 
 
 @dataclass(frozen=True, slots=True)

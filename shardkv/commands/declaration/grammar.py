@@ -1,7 +1,7 @@
-"""The words that a command takes, as a small tree.
+"""The grammar of a command's arguments, as a tree.
 
-From one tree come the arity, the key specs, the syntax line, COMMAND DOCS' arguments, and (``parsing.py``) the parser
-of the options. The constructors at the end of this file are the vocabulary; ``SET`` for example is::
+The arity, key specs, syntax line, COMMAND DOCS arguments and option parser (``parsing.py``) are all derived from it.
+Trees are built with the constructors at the end of this file. For example, ``SET`` is::
 
     key("key", RW | ACCESS | UPDATE), value("value"),
     maybe(one_of("condition", flag("NX"), flag("XX"))), maybe(flag("GET")),
@@ -47,7 +47,7 @@ class Arg:
     convert: Callable[[bytes], object] | None = None  #: replaces the conversion that ``kind`` implies
 
     def minimum(self) -> int:
-        """The least number of words this takes."""
+        """The minimum number of words this takes."""
         if self.optional:
             return 0
         words = 1 if self.token is not None else 0
@@ -68,7 +68,7 @@ class Arg:
         return all(part.fixed() for part in self.parts)
 
     def syntax(self) -> str:
-        """Its part of the syntax line, in the way of redis.io."""
+        """Its part of the syntax line, in the style of redis.io."""
         body = self._body()
         if self.many:
             if self.token is not None and self.each_token:
@@ -129,12 +129,12 @@ def pattern(name: str = "pattern", *, many: bool = False, token: str | None = No
 
 
 def flag(token: str, name: str | None = None) -> Arg:
-    """A word that stands for itself."""
+    """A literal token."""
     return Arg(name or token.lower(), Kind.TOKEN, token=token)
 
 
 def one_of(name: str, *choices: Arg, many: bool = False, token: str | None = None) -> Arg:
-    """Exactly one of the choices, behind ``token`` if there is one."""
+    """Exactly one of the choices, after ``token`` if there is one."""
     return Arg(name, Kind.ONE_OF, parts=choices, many=many, token=token)
 
 
@@ -144,12 +144,12 @@ def block(name: str, *parts: Arg, many: bool = False, token: str | None = None, 
 
 
 def maybe(arg: Arg) -> Arg:
-    """The same, but it may be left out."""
+    """Make an argument optional."""
     return replace(arg, optional=True)
 
 
 def arity_of(grammar: Sequence[Arg], name_words: int) -> int:
-    """COMMAND INFO's arity: words including the name, negative when that is only the least."""
+    """COMMAND INFO's arity: words including the name, negative when it is a minimum."""
     least = name_words + sum(arg.minimum() for arg in grammar)
     return least if all(arg.fixed() for arg in grammar) else -least
 
@@ -163,7 +163,7 @@ def key_specs_of(grammar: Sequence[Arg], name_words: int) -> tuple[KeySpec, ...]
     """Key specs for keys at fixed places, ranges to the end, ``numkeys key [key ...]`` and ``key value [key value
     ...]``.
 
-    Keys behind optional words are ``Unknown``; a command whose keys stand behind a keyword says ``keys=`` itself.
+    Keys after optional arguments are ``Unknown``. A command whose keys follow a keyword must pass ``keys=``.
     """
     specs: list[KeySpec] = []
     index: int | None = name_words

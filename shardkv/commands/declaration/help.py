@@ -1,6 +1,6 @@
-"""HELP of every container, read off the table.
+"""Generates the HELP subcommand of every container from the command table.
 
-This module is imported after all others of the package: it gives a HELP to whatever containers it finds.
+This module is imported last, so that all containers are already declared.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from .flags import Flags
 from .help_syntax import subcommand_lines
 from .spec import TABLE, Command, register
 
-#: When Redis gave each container its HELP; for those of our own, or later ones, the container's own date counts.
+#: The Redis version that added each HELP. Other containers use their own version.
 _SINCE: Final = {
     "acl": "6.0.0",
     "client": "5.0.0",
@@ -34,7 +34,7 @@ _SINCE: Final = {
 
 
 def help_lines(container: Command) -> list[str]:
-    """The lines of a container's HELP: a header, then each subcommand with its words and, below it, what it does."""
+    """The lines of a container's HELP: a header, then each subcommand with its syntax and summary."""
     name = container.name.upper()
     lines = [f"{name} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"]
     if container.arity == -1:
@@ -54,7 +54,7 @@ def _body_for(container: Command) -> Callable[[Any], list[Simple]]:
 
 
 def declare() -> None:
-    """Give every container of the table that has none its HELP."""
+    """Add HELP to every container that lacks it."""
     for container in [command for command in TABLE.values() if command.subcommands]:
         if b"help" not in container.subcommands:
             register(

@@ -1,6 +1,6 @@
 """How a request uses its keys, where that depends on its options.
 
-A key spec with ``VARIABLE_FLAGS`` says all that could be; here it is narrowed to what the words at hand ask for.
+A key spec with ``VARIABLE_FLAGS`` lists every possible use. This module narrows that down for a given request.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Secrets among the words of a request, which no log and no onlooker is shown."""
+"""Redacts secrets in requests before they reach logs or MONITOR."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ SECRET_OPTIONS: Final = frozenset(
 
 
 def redacted(name: str, words: Sequence[bytes]) -> Sequence[bytes]:
-    """The words of the command ``name`` (lower case, ``config|set``) with what is secret hidden."""
+    """The arguments of the command ``name`` (lower case, ``config|set``) with secrets redacted."""
     find = _SECRETS.get(name)
     if find is None:
         return words

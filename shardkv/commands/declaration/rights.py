@@ -1,4 +1,4 @@
-"""What a request would do to which keys and channels, as access control asks: positions of its words with a need."""
+"""The keys and channels of a request, with the ACL permissions that each needs."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _NEEDS: Final = (
     (KeyUse.UPDATE, WRITE),
     (KeyUse.DELETE, WRITE),
 )
-#: Commands on channels: where these begin and end among the words, and whether they are patterns.
+#: Pub/Sub commands: the range of their channel arguments, and whether these are patterns.
 _CHANNELS: Final[dict[str, tuple[int, int | None, int]]] = {
     "publish": (1, 2, 0),
     "spublish": (1, 2, 0),
@@ -29,7 +29,7 @@ _CHANNELS: Final[dict[str, tuple[int, int | None, int]]] = {
 
 @cache
 def _need(use: KeyUse) -> int | None:
-    """What a pattern must allow for such a use; None for what is no key."""
+    """The permission that this use requires; None if the argument is not a key."""
     if KeyUse.NOT_KEY in use:
         return None
     return sum({right for flag, right in _NEEDS if flag in use})
@@ -45,7 +45,7 @@ def _fixed_specs(command: Command) -> tuple[tuple[KeySpec, int], ...] | None:
 
 
 def keys_of(command: Command, words: list[bytes]) -> list[Use]:
-    """The keys of a request, each with what is done to it."""
+    """The keys of a request, each with the permission it needs."""
     fixed = _fixed_specs(command)
     if fixed is None:
         found = [(position, _need(use)) for position, use in keys_with_use(command, words)]
@@ -54,7 +54,7 @@ def keys_of(command: Command, words: list[bytes]) -> list[Use]:
 
 
 def channels_of(command: Command, words: list[bytes]) -> list[Use]:
-    """The channels of a request that need a right: whoever leaves one needs none."""
+    """The channels of a request that need permission. Unsubscribing needs none."""
     if command.name not in _CHANNELS:
         return []
     first, end, is_pattern = _CHANNELS[command.name]
@@ -62,7 +62,7 @@ def channels_of(command: Command, words: list[bytes]) -> list[Use]:
 
 
 def refusal_text(user: bytes, command: Command, words: list[bytes], reason: int, at: int, *, verbose: bool) -> str:
-    """Why a user may not, in Redis's words; ``verbose`` names the key or channel."""
+    """Redis's text for an ACL denial. ``verbose`` includes the key or channel."""
     name = to_text(user)
     if reason == Reason.COMMAND:
         return f"User {name} has no permissions to run the '{command.name}' command"

@@ -1,4 +1,4 @@
-"""``@command``: a command is one small function under one declaration, and the rest derives from the two.
+"""The ``@command`` decorator. All metadata of a command is derived from its declaration and its function.
 
 ``TABLE`` maps the lower-case name of each core command (``get``, ``client|list``) to its ``Command``; an engine's
 ``CommandTable`` adds those of its modules. A container (``CLIENT``) is declared by ``container``.
@@ -111,7 +111,7 @@ class Command:
     guard: Callable[[Body], Body] = lambda run: run  #: wraps a module's code so that its faults are contained
     # ---- derived once
     run: Body = field(init=False)  #: takes (ctx, words): the body, with whatever parsing the grammar asks for
-    fewest: int = 0  #: words, the name included; beyond every request for a container
+    fewest: int = 0  #: minimum word count, including the name; unreachable for a container
     most: int = 1 << 62
     first: int = 0
     last: int = 0
@@ -122,7 +122,7 @@ class Command:
     asks: bool = False
     loads_stale: bool = False
     runs_script: bool = False
-    roams: bool = False  #: what it finds expired goes out key by key, for a walk is no transaction
+    roams: bool = False  #: keys it expires are propagated one by one, not in a transaction
     queueable: bool = False  #: in MULTI no gate can object to queueing it, for a plain client on a calm node
 
     def __post_init__(self) -> None:
@@ -132,7 +132,7 @@ class Command:
         if self.arity > 0:
             self.most = self.arity
         self.is_write = Flags.WRITE in self.flags
-        self.runs_script = Flags.SKIP_MONITOR in self.flags  # onlookers see the script before what it calls
+        self.runs_script = Flags.SKIP_MONITOR in self.flags  # MONITOR shows it before its calls
         self.roams = Flags.ROAMING in self.flags
         self.denies_oom = Flags.DENYOOM in self.flags
         self.asks = Flags.ASKING in self.flags
@@ -177,7 +177,7 @@ class Command:
         return [(flag.name or "").lower() for flag in SHOWN_FLAGS if self.flags & flag]
 
     def miscounted(self) -> ReplyError:
-        """The error for a number of words that does not fit."""
+        """The error for a wrong number of arguments."""
         return ReplyError(f"ERR wrong number of arguments for '{self.name}' command")
 
     def key_positions(self, words: list[bytes]) -> Sequence[int]:
@@ -221,7 +221,7 @@ def command(name: str, *grammar: Arg, **details: Any) -> Callable[[F], F]:
     ``name`` is as a user types it (``"CLIENT LIST"`` is a subcommand of an earlier ``container``). The decorated
     function takes ``(ctx, *words)``, or the parsed arguments when the grammar has numbers or options, or ``(ctx,
     words)`` with the request as it is when ``raw``. ``arity``, ``keys``, ``acl`` and ``drop_acl`` override what would
-    be derived, each with a line of why.
+    be derived, and need a comment with the reason.
     """
 
     def declare(body: F) -> F:
@@ -252,7 +252,7 @@ def make_command(
     raw: bool = False,
     find_keys: Callable[[list[bytes]], list[int]] | None = None,
 ) -> Command:
-    """A command that is in no table yet."""
+    """Create a command without registering it."""
     words = name.lower().split(" ")
     full = "|".join(words)
     specs = tuple(keys) if keys is not None else key_specs_of(grammar, len(words))
@@ -280,7 +280,7 @@ def make_command(
 
 
 def register(name: str, body: Body, grammar: tuple[Arg, ...] = (), **details: Any) -> Command:
-    """What ``command`` does, as a call."""
+    """The non-decorator form of ``command``."""
     made = make_command(name, body, grammar, **details)
     assert made.name not in TABLE, f"{made.name} is declared twice"
     TABLE[made.name] = made
@@ -288,7 +288,7 @@ def register(name: str, body: Body, grammar: tuple[Arg, ...] = (), **details: An
         above = TABLE[made.parent]
         above.subcommands[made.name.partition("|")[2].encode()] = made
         if above.arity == -1:
-            above.most = 1  # COMMAND alone is a command of its own
+            above.most = 1  # COMMAND also works without a subcommand
         else:
             above.fewest = _NEVER
     return made
@@ -315,7 +315,7 @@ def container(name: str, *, group: str, since: str, doc: str, flags: Flags = Fla
 
 @cache
 def _categories(group: str, flags: Flags, more: tuple[str, ...], without: tuple[str, ...]) -> frozenset[str]:
-    """ACL categories that follow from the group and the flags, as Redis's setImplicitACLCategories has it."""
+    """ACL categories that follow from the group and the flags, as in Redis's setImplicitACLCategories."""
     found: set[str] = set(more)
     if group == "module":
         return frozenset(found)  # as in Redis, where modules name their categories themselves

@@ -1,1 +1,1 @@
-"""Commands of hashes, and the expiry of their fields."""
+"""Hash commands, including field expiration."""

@@ -1,8 +1,7 @@
-"""Fields that have expired: they go when a command meets them, and in bounded steps when none does.
+"""Deletes expired hash fields: lazily on access, and actively in bounded steps.
 
-A command that asks for some fields takes those out that have expired; one that asks for all of a hash takes out every
-one. Either way the deletion is propagated as HDEL before whatever the command itself does. What should cost the same
-however large the hash is takes out a step's worth at most, and passes over the others.
+A command deletes the expired fields among those it accesses, or all of them if it reads the whole hash. The deletion is
+propagated as HDEL before the command's own effects. Constant-time commands delete at most one batch and skip the rest.
 """
 
 from __future__ import annotations
@@ -19,12 +18,12 @@ if TYPE_CHECKING:
 
 #: Fields named in one HDEL.
 BATCH: Final = 1024
-#: Hashes that INFO looks at; of more it tells how many are noted, be some of them gone.
+#: INFO checks at most this many hashes. Above that it reports the registered count, which may include deleted ones.
 _COUNTED: Final = 1000
 
 
 def read_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) -> HashValue | None:
-    """The hash for a reading command that wants ``fields`` (None: everything), without what has expired.
+    """The hash for a reading command that wants ``fields`` (None: everything), without expired fields.
 
     Raises WrongType.
     """
@@ -35,7 +34,7 @@ def read_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) 
 
 
 def find_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) -> HashValue | None:
-    """The same for a writing command that makes no key."""
+    """Like ``read_hash``, for a write command that does not create the key."""
     held = ctx.find(name, HashValue)
     if held is not None and held.times is not None:
         return without_expired(ctx, name, held, fields)
@@ -43,8 +42,9 @@ def find_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) 
 
 
 def peek_hash(ctx: Context, name: bytes) -> HashValue | None:
-    """The hash for a reading command that looks at a few fields of its own choice, or only at how many there are. Of
-    very many some that have expired may still be in it (``is_due``). Raises WrongType."""
+    """The hash for a read command that only samples or counts fields. If many fields have expired, some may remain (see
+    ``is_due``). Raises WrongType.
+    """
     held = ctx.read(name, HashValue)
     if held is None or held.times is None:
         return held
@@ -58,19 +58,19 @@ def peek_hash(ctx: Context, name: bytes) -> HashValue | None:
 
 
 def is_due(ctx: Context, held: HashValue, field: bytes | None = None) -> bool:
-    """Whether the time of a field, or of any, has passed."""
+    """Whether the given field, or any field, has expired."""
     at = held.next_expiry if field is None else held.expiry(field)
     return at is not None and at < ctx.db.now
 
 
 def without_expired(ctx: Context, name: bytes, held: HashValue, fields: Sequence[bytes] | None) -> HashValue | None:
-    """The hash with those of ``fields`` (None: all) taken out that have expired; None if that was the last of it."""
+    """The hash without the expired ones among ``fields`` (None: all); None if no field is left."""
     now = ctx.db.now
     first = held.next_expiry
     if first is None or first >= now:
         return held
     if ctx.host.expiring.suspended and not ctx.command.is_write:
-        # As nothing is deleted, the reader gets a hash of its own.
+        # Nothing may be deleted here, so return a filtered copy.
         if fields is not None:
             return held.among(now, fields)
         held = held.copy()
@@ -88,7 +88,7 @@ def without_expired(ctx: Context, name: bytes, held: HashValue, fields: Sequence
 
 
 def announce(host: Host, db: Database, name: bytes, held: HashValue, gone: Sequence[bytes]) -> None:
-    """Bring about what follows from expired fields being gone. The key goes with its last field."""
+    """Propagate and notify the deletion of expired fields. The key is deleted with its last field."""
     emptied = not len(held)
     if emptied:
         db.remove(name)
@@ -103,16 +103,16 @@ def announce(host: Host, db: Database, name: bytes, held: HashValue, gone: Seque
 
 
 def note_expiry(db: Database, name: bytes, held: HashValue) -> None:
-    """Let the active step know of a hash with fields that expire: whenever one is stored or given a time."""
+    """Register a hash for active field expiration. Call this when it is stored or a field gets a TTL."""
     first = held.next_expiry
     if first is not None:
         db.note_fields(name, first)
 
 
 def expire_fields(host: Host, db: Database, now: int, limit: int) -> bool:
-    """Take out up to ``limit`` fields of the database whose time is before ``now``. True if more are due.
+    """Delete up to ``limit`` fields of the database that expired before ``now``. True if more are due.
 
-    A hash that was noted may be gone or have lost its fields' times: it is passed over, and counts as one field.
+    A registered hash that was deleted or has no TTLs left is skipped and counts as one field.
     """
     left = limit
     while left > 0:
@@ -142,7 +142,7 @@ def hashes_that_expire(db: Database) -> int:
 
 
 def forget_if_empty(ctx: Context, name: bytes, held: HashValue) -> None:
-    """Take a hash that lost its last field out of the keyspace."""
+    """Delete the key if the hash has no fields left."""
     if not len(held):
         ctx.db.remove(name)
         ctx.touch(name, "del", 0)

@@ -1,7 +1,6 @@
-"""Expiry times of the fields of a hash: setting, clearing and asking for them.
+"""Commands that set, remove and query the expiration of hash fields.
 
-What travels to replicas is absolute: HPEXPIREAT for the fields that got a time, HDEL for those whose time had come
-already.
+They are replicated with absolute times: HPEXPIREAT, or HDEL if the time is already past.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from ..declaration.spec import command
 from .expired_fields import find_hash, forget_if_empty, note_expiry, touch_fields, without_expired
 from .field_options import read_fields
 
-#: The latest time a field can have, in Unix milliseconds.
+#: The maximum expiration time of a field, in Unix milliseconds.
 LATEST: Final = (1 << 46) - 1
 
 _NO_FIELD: Final = -2
@@ -44,7 +43,7 @@ _EXPIRE_NOT_POSITIVE: Final = "ERR Parameter `numFields` should be greater than 
 
 
 def field_time(ctx: Context, word: bytes, *, seconds: bool, relative: bool) -> int:
-    """The point in time, in Unix milliseconds, that a word means. Raises ReplyError."""
+    """Parse an expiration argument into Unix milliseconds. Raises ReplyError."""
     number = parse_int(word)
     if number < 0:
         raise ReplyError("ERR invalid expire time, must be >= 0")
@@ -145,7 +144,7 @@ def hpexpireat(ctx: Context, words: list[bytes]) -> list[int]:
 
 def _expire(ctx: Context, words: list[bytes], *, seconds: bool, relative: bool) -> list[int]:
     name = words[1]
-    # The type is judged first; whether a field has expired, when all words are known to be right.
+    # Check the type first. Expired fields are deleted only after all arguments are validated.
     ctx.find(name, HashValue)
     at = field_time(ctx, words[2], seconds=seconds, relative=relative)
     conditions: set[bytes] = set()
@@ -170,10 +169,9 @@ def _no_field() -> ReplyError:
 def set_times(
     ctx: Context, name: bytes, held: HashValue, fields: Sequence[bytes], at: int, condition: bytes = b""
 ) -> list[int]:
-    """Give fields a time, with all that follows from it.
+    """Set the expiration time of fields, and propagate and notify the change.
 
-    What became of each: -2 no such field, 0 the condition (NX, XX, GT, LT or nothing) does not hold, 1 set, 2 deleted,
-    since the time has come already.
+    Result per field: -2 no such field, 0 condition (NX, XX, GT, LT) not met, 1 set, 2 deleted because the time is past.
     """
     held.make_room_for_times()  # as in Redis, whether a field gets one or not
     past = ctx.passed(at)
@@ -208,7 +206,7 @@ def _allowed(condition: bytes, old: int | None, new: int) -> bool:
     if condition == b"XX":
         return old is not None
     if condition == b"GT":
-        return old is not None and new > old  # a field without a time lives for ever
+        return old is not None and new > old  # no TTL counts as infinite
     if condition == b"LT":
         return old is None or new < old
     return True
@@ -235,7 +233,7 @@ def hpersist(ctx: Context, words: list[bytes]) -> list[int]:
     return answers
 
 
-# ---- asking
+# ---- introspection
 
 
 @command("HTTL", _READ_KEY, FIELDS, flags=_READS, group="hash", since="7.4.0", complexity=_N, tips=_MOVING, raw=True)

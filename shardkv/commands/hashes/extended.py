@@ -90,7 +90,7 @@ def hgetdel(ctx: Context, words: list[bytes]) -> list[bytes | None]:
     for field in fields:
         text = held.get(field)
         if text is not None:
-            held.delete(field)  # named twice, it is found once
+            held.delete(field)  # a repeated field is returned only once
             deleted.append(field)
         answers.append(text)
     if deleted:
@@ -122,7 +122,7 @@ def hgetex(ctx: Context, words: list[bytes]) -> list[bytes | None]:
         return [None] * len(fields)
     answers = held.get_many(fields)
     if at is not None:
-        if ctx.passed(at):  # a field is gone once it was named
+        if ctx.passed(at):  # a repeated field is already deleted
             places = {field: place for place, field in reversed(list(enumerate(fields)))}
             answers = [
                 answer if places[field] == place else None
@@ -153,7 +153,7 @@ def hgetex(ctx: Context, words: list[bytes]) -> list[bytes | None]:
 def hsetex(ctx: Context, words: list[bytes]) -> int:
     """Sets fields of a hash and their expiry times, all or none: 1 if they were set.
 
-    Beside the conditions on the fields, NX and XX on the key are taken, as valkey has them.
+    Valkey's NX and XX conditions on the key are accepted in addition to the field conditions.
     """
     name = words[1]
     options = _Options(ctx, words, sets=True)
@@ -188,7 +188,7 @@ def _may_set(options: _Options, held: HashValue | None, fields: list[bytes]) -> 
 
 
 def _repeat_times(ctx: Context, name: bytes, held: HashValue, fields: list[bytes]) -> None:
-    """Say the times that were kept again, behind the HSET that clears them on a replica."""
+    """Replicate the kept TTLs after the HSET, which clears them on a replica."""
     for field in fields:
         at = held.expiry(field)
         if at is not None:

@@ -1,4 +1,4 @@
-"""Requests in which ``FIELDS numfields ...`` stands anywhere among the options: HEXPIRE and its kin, HGETEX, HSETEX."""
+"""Parses ``FIELDS numfields ...`` at any position among the options: the HEXPIRE family, HGETEX and HSETEX."""
 
 from __future__ import annotations
 

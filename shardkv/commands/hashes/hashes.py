@@ -1,4 +1,4 @@
-"""Hash commands. What has to do with the expiry of fields lies in ``expiry`` and ``extended``."""
+"""Hash commands. Field expiration is in ``expiry`` and ``extended``."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _READ_KEY: Final = key("key", READ)
 _PAIRS: Final = block("data", value("field"), value("value"), many=True)
 _ANY_ORDER: Final = ("nondeterministic_output_order",)
 _HALF: Final = INT64_MAX // 2
-#: So often a random field is drawn for each that is wanted, before all that have expired are taken out.
+#: Random draws per requested field before falling back to deleting all expired fields.
 _DRAWS: Final = 16
 
 
@@ -93,7 +93,7 @@ def hmset(ctx: Context, name: bytes, *pairs: bytes) -> Simple:
     since="2.0.0",
 )
 def hsetnx(ctx: Context, name: bytes, field: bytes, text: bytes) -> int:
-    """Sets a field of a hash if it is not there yet."""
+    """Sets a hash field only if it does not exist."""
     held = find_hash(ctx, name, (field,))
     if held is None:
         ctx.create(name, HashValue.of((field, text), ctx.host.config))
@@ -128,7 +128,7 @@ def hdel(ctx: Context, name: bytes, *fields: bytes) -> int:
 
 
 def _put(ctx: Context, name: bytes, held: HashValue | None, field: bytes, text: bytes) -> None:
-    """Set one field; it keeps its time if it has one."""
+    """Set one field, keeping its TTL."""
     if held is None:
         ctx.create(name, HashValue.of((field, text), ctx.host.config))
     else:
@@ -187,8 +187,8 @@ def hincrbyfloat(ctx: Context, words: list[bytes]) -> bytes:
         raise ReplyError("ERR hash value is not a float") from None
     _put(ctx, name, held, field, total)
     touch_fields(ctx, name, "hincrbyfloat", (field,))
-    # What the sum is depends on the arithmetic, so the result is what travels; HSET clears the field's time, so that
-    # follows.
+    # Replicate the result, since float arithmetic may differ on a replica. HSET clears the field's TTL, so that is
+    # replicated next.
     ctx.replicate(b"HSET", name, field, total)
     at = None if held is None else held.expiry(field)
     if at is not None:
@@ -196,7 +196,7 @@ def hincrbyfloat(ctx: Context, words: list[bytes]) -> bytes:
     return total
 
 
-# ---- asking for fields
+# ---- reading fields
 
 
 @command("HGET", _READ_KEY, value("field"), flags=_READS, group="hash", since="2.0.0")
@@ -240,12 +240,12 @@ def hstrlen(ctx: Context, name: bytes, field: bytes) -> int:
 
 @command("HLEN", key("key", KeyUse.RO), flags=_READS, group="hash", since="2.0.0")
 def hlen(ctx: Context, name: bytes) -> int:
-    """Tells how many fields a hash has. Of very many that expire together some are counted until they are gone."""
+    """Returns the number of fields in a hash. When many expire at once, they are counted until they are deleted."""
     held = peek_hash(ctx, name)
     return 0 if held is None else len(held)
 
 
-# ---- asking for all of it
+# ---- reading the whole hash
 
 
 @command(
@@ -302,10 +302,10 @@ def hvals(ctx: Context, name: bytes) -> list[bytes]:
     since="6.2.0",
     complexity="O(N) for N fields that are returned",
     tips=("nondeterministic_output",),
-    raw=True,  # the count is judged before the number of words
+    raw=True,  # the count is validated before the number of arguments
 )
 def hrandfield(ctx: Context, words: list[bytes]) -> Any:
-    """Returns random fields of a hash: different ones, or just as many as are asked for if the count is negative."""
+    """Returns distinct random fields of a hash. A negative count allows repeats and returns exactly that many."""
     if len(words) == 2:
         held = peek_hash(ctx, words[1])
         if held is not None and is_due(ctx, held):
@@ -317,7 +317,7 @@ def hrandfield(ctx: Context, words: list[bytes]) -> Any:
     if len(words) > 3 and not with_values:
         raise ReplyError("ERR syntax error")
     if with_values and abs(count) > _HALF:
-        raise ReplyError("ERR value is out of range")  # the reply would have more elements than can be counted
+        raise ReplyError("ERR value is out of range")  # the reply length would overflow
     held = peek_hash(ctx, words[1])
     if held is not None and count < 0 and not ctx.admits(-count):
         return NO_REPLY
@@ -337,7 +337,7 @@ def hrandfield(ctx: Context, words: list[bytes]) -> Any:
 
 
 def _drawn(ctx: Context, name: bytes, held: HashValue, count: int, *, different: bool) -> list[bytes]:
-    """Random fields of a large hash of which some have expired: such are drawn again, as long as that is cheap."""
+    """Sample a large hash that has expired fields, redrawing those a limited number of times."""
     rng = ctx.host.rng
     wanted = min(count, len(held)) if different else count
     if not different or wanted * _DRAWS < len(held):
@@ -376,10 +376,10 @@ def _signed_count(word: bytes) -> int:
     flags=Flags.READONLY,
     group="hash",
     since="2.8.0",
-    complexity="O(1) for every call, O(N) for a whole walk over N fields",
+    complexity="O(1) for every call, O(N) for a full iteration over N fields",
     history={"7.4.0": "Added the `NOVALUES` option."},
     tips=("nondeterministic_output",),
-    raw=True,  # the cursor is judged before the key, the options after it
+    raw=True,  # the cursor is validated before the key, the options after it
 )
 def hscan(ctx: Context, words: list[bytes]) -> list[Any]:
     """Iterates over the fields of a hash with a cursor."""

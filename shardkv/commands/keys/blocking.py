@@ -1,4 +1,4 @@
-"""What the blocking commands share: their timeout, and the pop that is tried now and again when a key was touched."""
+"""Shared by blocking commands: timeout parsing, and retrying when a key changes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _OUT_OF_RANGE: Final = "ERR timeout is out of range"
 
 
 def deadline_of(ctx: Context, word: bytes) -> int | None:
-    """When a wait with this timeout (seconds, perhaps a fraction) ends, in Unix milliseconds; None for 0: never.
+    """The deadline in Unix milliseconds for a timeout in (fractional) seconds; None for 0, which never times out.
 
     Raises ReplyError.
     """
@@ -24,7 +24,7 @@ def deadline_of(ctx: Context, word: bytes) -> int | None:
     except NotAFloat:
         if DECIMAL.fullmatch(word) is None:
             raise ReplyError("ERR timeout is not a float or out of range") from None
-        # Redis reads a long double, in which what is too large or too small for a double is a number all the same.
+        # Redis parses a long double, so it accepts values outside the range of a double.
         seconds = float(word) or 1e-9
     if seconds * 1000 > INT64_MAX:
         raise ReplyError(_OUT_OF_RANGE)
@@ -42,12 +42,12 @@ def deadline_of(ctx: Context, word: bytes) -> int | None:
 def now_or_later(
     ctx: Context, keys: Sequence[bytes], kind: type, deadline: int | None, attempt: Callable[[Context], Any]
 ) -> Any:
-    """The reply of ``attempt``, or if that is None a wait for one of ``keys`` to hold a ``kind``.
+    """Return the result of ``attempt``. If it is None, block until one of ``keys`` holds a ``kind``.
 
-    A null array when time is up.
+    The reply on timeout is a null array.
 
-    Later attempts run the whole command anew, so that the keys are tried in the order given, as in Redis since 7.2. But
-    a key that comes to hold another type wakes nobody.
+    Each retry runs the whole command, so keys are tried in the given order, as in Redis 7.2 and later. A key that gets
+    a value of another type does not wake the client.
     """
     reply = attempt(ctx)
     if reply is not None:

@@ -1,4 +1,4 @@
-"""DUMP and RESTORE: a value as bytes that any server of the family understands, and back."""
+"""DUMP and RESTORE, in the serialization format of Redis and Valkey."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ _INT64: Final = 1 << 64
     tips=("nondeterministic_output",),
 )
 def dump_(ctx: Context, name: bytes) -> bytes | None:
-    """Returns the value at a key serialized for RESTORE, null without a key."""
+    """Returns the value at a key serialized for RESTORE, or null if the key does not exist."""
     held = ctx.look(name)
     return None if held is None else dump(held, ctx.host.config, name)
 
@@ -62,7 +62,7 @@ def dump_(ctx: Context, name: bytes) -> bytes | None:
     complexity=_COMPLEXITY,
     history=_HISTORY,
     acl=("dangerous",),
-    raw=True,  # the options are judged before the key, the key before the time, the time before the bytes
+    raw=True,  # validation order: options, key, TTL, payload
 )
 def restore(ctx: Context, words: list[bytes]) -> Simple:
     """Creates a key from the serialized value that DUMP returned."""
@@ -77,17 +77,17 @@ def restore(ctx: Context, words: list[bytes]) -> Simple:
     since="3.0.0",
     complexity=_COMPLEXITY,
     history=_HISTORY,
-    acl=("dangerous", "keyspace"),  # as RESTORE, though it is the server's own
+    acl=("dangerous", "keyspace"),  # as RESTORE, although it is in the server group
     doc_flags=Doc.SYSCMD,
     raw=True,  # as RESTORE
 )
 def restore_asking(ctx: Context, words: list[bytes]) -> Simple:
-    """Makes a key in a slot that is being imported, as MIGRATE asks for."""
+    """Restores a key into a slot that is being imported. Used by MIGRATE."""
     return _restore(ctx, words)
 
 
 def _restore(ctx: Context, words: list[bytes]) -> Simple:
-    """Everything is judged before anything is changed."""
+    """Validate everything, then store the key."""
     name, ttl, payload = words[1:4]
     replace, absolute, idle, freq = _options(words)
     there = ctx.peek(name) is not None
@@ -112,7 +112,7 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
     if expires_at and not absolute:
         expires_at += ctx.now
         if expires_at > INT64_MAX:
-            expires_at -= _INT64  # where Redis's sum ends up: long ago
+            expires_at -= _INT64  # wraps into the past, as in Redis
     old = ctx.db.get(name) if there else None
     if there:
         ctx.delete(name, None)

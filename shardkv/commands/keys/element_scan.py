@@ -15,7 +15,7 @@ _PAGE: Final = 10
 
 @dataclass(frozen=True, slots=True)
 class ScanOptions:
-    """What the words behind the cursor said. ``matches`` is None where every element does."""
+    """The options after the cursor. ``matches`` is None if all elements match."""
 
     count: int
     matches: Callable[[bytes], bool] | None
@@ -36,7 +36,7 @@ def scan_options(words: list[bytes], *, of_hash: bool = False) -> ScanOptions:
                 raise SyntaxFault
             at += 2
         elif token == b"MATCH" and at + 1 < end:
-            # A lone star takes even the empty text, which no other pattern of stars does.
+            # Only a single star matches the empty string.
             matches = None if words[at + 1] == b"*" else glob(words[at + 1])
             at += 2
         elif token == b"NOVALUES":

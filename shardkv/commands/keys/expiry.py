@@ -1,4 +1,4 @@
-"""Expiry times: setting, clearing and asking for them."""
+"""Commands that set, remove and query key expiration."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _READS = Flags.READONLY | Flags.FAST
     group="generic",
     since="1.0.0",
     history=_HISTORY,
-    raw=True,  # the conditions are judged before the number, and can be combined
+    raw=True,  # the conditions are validated before the number, and can be combined
 )
 def expire(ctx: Context, words: list[bytes]) -> int:
     """Sets the expiration time (TTL) of a key in seconds."""
@@ -83,7 +83,7 @@ def pexpireat(ctx: Context, words: list[bytes]) -> int:
 
 
 def _expire(ctx: Context, words: list[bytes], *, scale: int, base: int) -> int:
-    """Set an expiry of ``scale`` milliseconds a unit, counted from ``base``.
+    """Set an expiry in units of ``scale`` milliseconds, counted from ``base``.
 
     1 if it was set, or the key was deleted since the time has passed; else 0.
     """
@@ -160,7 +160,7 @@ def _expiry(ctx: Context, name: bytes) -> int:
     tips=("nondeterministic_output",),
 )
 def ttl(ctx: Context, name: bytes) -> int:
-    """Returns the remaining time to live (TTL) of a key in seconds: -1 without an expiration, -2 without a key."""
+    """Returns the remaining time to live (TTL) of a key in seconds: -1 no expiration, -2 no such key."""
     at = _expiry(ctx, name)
     return at if at < 0 else (max(0, at - ctx.now) + 500) // 1000
 
@@ -175,19 +175,19 @@ def ttl(ctx: Context, name: bytes) -> int:
     tips=("nondeterministic_output",),
 )
 def pttl(ctx: Context, name: bytes) -> int:
-    """Returns the remaining time to live of a key in milliseconds: -1 without an expiration, -2 without a key."""
+    """Returns the remaining time to live of a key in milliseconds: -1 no expiration, -2 no such key."""
     at = _expiry(ctx, name)
     return at if at < 0 else max(0, at - ctx.now)
 
 
 @command("EXPIRETIME", key("key", READ), flags=_READS, group="generic", since="7.0.0")
 def expiretime(ctx: Context, name: bytes) -> int:
-    """Returns the expiration time of a key as a Unix timestamp in seconds: -1 without one, -2 without a key."""
+    """Returns the expiration time of a key as a Unix timestamp in seconds: -1 none, -2 no such key."""
     at = _expiry(ctx, name)
     return at if at < 0 else (at + 500) // 1000
 
 
 @command("PEXPIRETIME", key("key", READ), flags=_READS, group="generic", since="7.0.0")
 def pexpiretime(ctx: Context, name: bytes) -> int:
-    """Returns the expiration time of a key as a Unix timestamp in milliseconds: -1 without one, -2 without a key."""
+    """Returns the expiration time of a key as a Unix timestamp in milliseconds: -1 none, -2 no such key."""
     return _expiry(ctx, name)

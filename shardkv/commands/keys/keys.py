@@ -1,6 +1,6 @@
-"""Generic key commands: what a key is, where it lies, and that it goes.
+"""Generic key commands: EXISTS, TYPE, DEL, RENAME, COPY, MOVE and others.
 
-Expiry times are in ``expiry``, walks over the keys in ``scan``.
+Expiration is in ``expiry``; KEYS and SCAN are in ``scan``.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ if TYPE_CHECKING:
 
 _SUM = ("request_policy:multi_shard", "response_policy:agg_sum")
 _INT32 = 2**31
-#: On a replica RANDOMKEY gives up looking for a key that has not expired after so many.
+#: How many times RANDOMKEY tries to find an unexpired key on a replica.
 _RANDOM_TRIES = 100
 
 
 def glance(ctx: Context, name: bytes) -> Any:
-    """The live value of any type, without counting as a use of the key."""
+    """The unexpired value of any type, without updating the key's access time."""
     access, usage = ctx.db.access, ctx.db.usage
     slot = key_slot(name)
     kept = access[slot]
@@ -41,7 +41,7 @@ def glance(ctx: Context, name: bytes) -> Any:
 
 
 class Elsewhere:
-    """Lets the context's verbs work on another database for a while."""
+    """Temporarily switches the context to another database."""
 
     __slots__ = ("_ctx", "_database")
 
@@ -63,7 +63,7 @@ def _int32(word: bytes) -> int:
     return number
 
 
-# ---- there or not
+# ---- existence and deletion
 
 
 @command(
@@ -83,7 +83,7 @@ def exists(ctx: Context, *names: bytes) -> int:
 
 @command("TYPE", key("key", KeyUse.RO), flags=Flags.READONLY | Flags.FAST, group="generic", since="1.0.0")
 def type_(ctx: Context, name: bytes) -> Simple:
-    """Returns the type of the value at a key, none without a key."""
+    """Returns the type of the value at a key, or none if the key does not exist."""
     held = glance(ctx, name)
     return Simple("none" if held is None else type_name(held))
 
@@ -102,7 +102,7 @@ def touch(ctx: Context, *names: bytes) -> int:
     count = 0
     for name in names:
         if ctx.look(name) is not None:
-            # Also for a client that said NO-TOUCH: it asks for it here.
+            # TOUCH applies even with CLIENT NO-TOUCH.
             slot = key_slot(name)
             ctx.db.access[slot] = ctx.now // 1000
             if ctx.session.no_touch and ctx.db.usage is not None and ctx.db.usage.counts_reads:
@@ -152,13 +152,11 @@ def randomkey(ctx: Context) -> bytes | None:
     while (name := ctx.db.choose(ctx.host.rng)) is not None:
         tries -= 1
         if ctx.peek(name) is not None or tries == 0:
-            return (
-                name  # what has expired is gone after the look, if that is not suspended: then it may be all there is
-            )
+            return name  # the lookup deletes expired keys; if expiration is suspended, all keys may be expired
     return None
 
 
-# ---- other names and places
+# ---- renaming, copying and moving
 
 
 @command(
@@ -191,7 +189,7 @@ def renamenx(ctx: Context, name: bytes, new: bytes) -> int:
 
 
 def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
-    """Whether the key has moved. Raises ReplyError without a key."""
+    """Return whether the key was renamed. Raises ReplyError if it does not exist."""
     held = ctx.peek(name)
     if held is None:
         raise ReplyError("ERR no such key")
@@ -212,7 +210,7 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
 
 
 def _settle(ctx: Context, name: bytes, held: Any, expires_at: int | None) -> None:
-    """Store a value from somewhere else under a key that does not exist."""
+    """Store a moved or copied value under a new key."""
     ctx.create(name, held)
     if expires_at is not None:
         ctx.expire_at(name, expires_at)
@@ -228,7 +226,7 @@ def _settle(ctx: Context, name: bytes, held: Any, expires_at: int | None) -> Non
     group="generic",
     since="6.2.0",
     complexity="O(N) for a collection of N elements",
-    raw=True,  # a wrong number is told before a wrong word behind it
+    raw=True,  # an invalid number is reported before a later syntax error
 )
 def copy(ctx: Context, words: list[bytes]) -> int:
     """Copies the value at a key, with its expiry, to another key."""
@@ -276,10 +274,10 @@ def _copy_options(ctx: Context, words: list[bytes]) -> tuple[Database, bool]:
     flags=Flags.WRITE | Flags.FAST,
     group="generic",
     since="1.0.0",
-    raw=True,  # a cluster of one database refuses it whatever the number is
+    raw=True,  # a single-database cluster rejects it before parsing the number
 )
 def move(ctx: Context, words: list[bytes]) -> int:
-    """Moves a key to another database, unless it has such a key already."""
+    """Moves a key to another database, unless the key exists there."""
     _, name, number = words
     if has_one_database(ctx.host):
         raise ReplyError("ERR MOVE is not allowed in cluster mode")

@@ -1,8 +1,8 @@
-"""MIGRATE: keys go to another node, in one piece each, and are gone here once they are there.
+"""MIGRATE: transfers keys to another node and deletes them once the target has confirmed.
 
-The command reads the values and hands a ``Shipment`` to the world; the client waits (inside a transaction or script the
-node does). Until the target has answered, writes to these keys wait as well (``engine.migrating_keys``). What comes
-back is ``Outcome``, one answer for each key.
+The command serializes the values and passes a ``Shipment`` to the world. The client blocks; inside a transaction or
+script the whole node does. Writes to these keys also wait until the target replies (``engine.migrating_keys``). The
+result is an ``Outcome`` with one reply per key.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _REPLIED: Final = "ERR Target instance replied with error: "
 
 @dataclass(frozen=True, slots=True)
 class Shipment:
-    """What is to be sent where. ``timeout`` in seconds, for each step; ``login``: the words of AUTH, or none.
+    """The data to send and its target. ``timeout`` is in seconds per step; ``login`` has the AUTH arguments, if any.
 
     ``requests`` are RESTORE commands, one for each of ``keys``, for database ``database`` of the target.
     """
@@ -44,9 +44,9 @@ class Shipment:
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """How it went: ``fault`` says why nothing more can be known of the target (None: all is known); ``errors`` holds
-    an answer for each key that was answered, in order: None for OK, or the target's error. ``refused``: what it said
-    to AUTH or SELECT."""
+    """The result of a transfer. ``fault``: the I/O error that ended it, or None. ``errors``: the replies received, in
+    key order (None for OK). ``refused``: the target's error for AUTH or SELECT.
+    """
 
     fault: str | None = None
     refused: str | None = None
@@ -91,7 +91,7 @@ def _wish(words: list[bytes]) -> _Wish:
 
 
 def _key_positions(words: list[bytes]) -> list[int]:
-    """The keys behind KEYS if the one in its usual place is empty, as Redis finds them; else that one."""
+    """The single key argument or, if that is empty, the keys after KEYS, as in Redis."""
     if not words[3]:
         at = 6
         while at < len(words):
@@ -122,7 +122,7 @@ def _key_positions(words: list[bytes]) -> list[int]:
     flags=Flags.WRITE,
     group="generic",
     since="2.6.0",
-    complexity="O(N) for the N keys and what they hold",
+    complexity="O(N) for N keys and their elements",
     acl=("dangerous",),
     tips=("nondeterministic_output",),
     history={
@@ -131,7 +131,7 @@ def _key_positions(words: list[bytes]) -> list[int]:
         "4.0.7": "Added the `AUTH` option.",
         "6.0.0": "Added the `AUTH2` option.",
     },
-    # the keys stand in the third word, or behind KEYS
+    # the key is the third argument, or the keys follow KEYS
     keys=(
         KeySpec(_USE, AtIndex(3), Range(0)),
         KeySpec(_USE | KeyUse.INCOMPLETE, AtKeyword("KEYS", -2), Range(-1)),
@@ -175,9 +175,11 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
 
 
 def _carry_now(ctx: Context, shipment: Shipment, wish: _Wish) -> Reply:
-    """Inside a transaction or script nobody may see the middle: the whole node stands still, as Redis always does."""
+    """Transfer synchronously, to keep a transaction or script atomic. This blocks the node, as MIGRATE does in
+    Redis.
+    """
     if ctx.host.cluster is not None:
-        ctx.host.cluster.settle()  # that the slot is open must be on disk before a key goes
+        ctx.host.cluster.settle()  # the migrating state must be on disk before a key is deleted
     reply = _settle(ctx, shipment, wish, ctx.host.world.ship_now(shipment))
     if isinstance(reply, ReplyError):
         raise reply
@@ -185,7 +187,7 @@ def _carry_now(ctx: Context, shipment: Shipment, wish: _Wish) -> Reply:
 
 
 def _send_off(ctx: Context, shipment: Shipment, wish: _Wish) -> Reply:
-    """Let the client wait for the shipment to arrive."""
+    """Start the transfer and block the client until it ends."""
     db, session, words = ctx.db, ctx.session, ctx.words
     reply = ctx.block((), None, lambda ctx: None, ReplyError("IOERR error or timeout reading from target instance"))
     blocked: Blocked | None = session.blocked
@@ -193,7 +195,7 @@ def _send_off(ctx: Context, shipment: Shipment, wish: _Wish) -> Reply:
     def landed(outcome: Outcome) -> None:
         port = ctx.host.cluster
         if port is not None and not port.lasting:
-            # That the slot is open must be on disk, for without the mark the keys would seem never to have been.
+            # The migrating state must be on disk first. Without it the moved keys would appear lost after a restart.
             port.when_lasting(lambda: landed(outcome))
             return
         ctx.host.migrating_keys.end(db, shipment.keys)
@@ -209,7 +211,7 @@ def _send_off(ctx: Context, shipment: Shipment, wish: _Wish) -> Reply:
 
 
 def _settle(ctx: Context, shipment: Shipment, wish: _Wish, outcome: Outcome) -> Any:
-    """Delete what has arrived; the client's reply."""
+    """Delete the keys that the target accepted, and return the client's reply."""
     arrived = [name for name, error in zip(shipment.keys, outcome.errors, strict=False) if error is None]
     gone: list[bytes] = []
     if not wish.copy and outcome.refused is None:

@@ -1,4 +1,4 @@
-"""OBJECT: how a key is held."""
+"""OBJECT: inspects the internals of a key."""
 
 from __future__ import annotations
 
@@ -23,18 +23,18 @@ _LFU: Final = (
 _HELP: Final = (
     "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "ENCODING <key>",
-    "    How the value is held in memory.",
+    "    The internal encoding of the value.",
     "FREQ <key>",
     "    How often the key is used, on a logarithmic scale (LFU policies only).",
     "IDLETIME <key>",
-    "    For how many seconds the key has not been used (not under LFU policies).",
+    "    Seconds since the key was last accessed (not under LFU policies).",
     "REFCOUNT <key>",
     "    How many references the value has.",
     "HELP",
     "    This text.",
 )
 
-container("OBJECT", group="generic", since="2.2.3", doc="Tells how a key is held.")
+container("OBJECT", group="generic", since="2.2.3", doc="A container for commands that inspect the internals of a key.")
 
 _KEY = key("key", KeyUse.RO)
 _TIPS = ("nondeterministic_output",)
@@ -53,14 +53,15 @@ def object_encoding(ctx: Context, name: bytes) -> bytes | None:
 
 @command("OBJECT REFCOUNT", _KEY, flags=Flags.READONLY, group="generic", since="2.2.3", tips=_TIPS)
 def object_refcount(ctx: Context, name: bytes) -> int | None:
-    """Returns the reference count of the value at a key: one, for keys share none."""
+    """Returns the reference count of the value at a key: always 1, because values are not shared."""
     return None if ctx.peek(name) is None else 1
 
 
 @command("OBJECT IDLETIME", _KEY, flags=Flags.READONLY, group="generic", since="2.2.3", tips=_TIPS)
 def object_idletime(ctx: Context, name: bytes) -> int | None:
-    """Tells for how many seconds a key has not been used. Unless memory is limited and keys are given up by their last
-    use, the keys of a hash slot share their clock."""
+    """Returns the seconds since a key was last accessed. The keys of a hash slot share one access time unless maxmemory
+    is set with an LRU policy.
+    """
     if ctx.peek(name) is None:
         return None
     if _policy(ctx).endswith("lfu"):
@@ -80,5 +81,5 @@ def object_freq(ctx: Context, name: bytes) -> int | None:
 
 @command("OBJECT HELP", flags=Flags.LOADING | Flags.STALE, group="generic", since="6.2.0")
 def object_help(ctx: Context) -> list[Simple]:
-    """Tells what OBJECT can do."""
+    """Returns helpful text about the subcommands."""
     return [Simple(line) for line in _HELP]

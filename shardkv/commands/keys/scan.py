@@ -1,4 +1,4 @@
-"""Walks over the keys: KEYS all at once, SCAN in steps."""
+"""KEYS and SCAN."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from ..declaration.spec import command
 DEFAULT_COUNT: Final = 10
 _CURSOR: Final = re.compile(rb"\s*[+-]?[0-9]+")
 _CURSOR_LIMIT: Final = 2**64
-_CURSOR_LENGTH: Final = 100  #: of what is worth reading
+_CURSOR_LENGTH: Final = 100  #: longer cursors are not parsed
 
 
 def pattern_slot(text: bytes) -> int | None:
-    """The only slot in which a key can match: that of a hash tag that stands before any wildcard. None: all of them."""
+    """The only slot that can match, if the pattern has a hash tag before any wildcard; otherwise None."""
     start = text.find(b"{")
     end = text.find(b"}", start + 1)
     if start < 0 or end <= start + 1 or is_glob(text[:end]):
@@ -33,7 +33,7 @@ def pattern_slot(text: bytes) -> int | None:
 
 
 def _filter(text: bytes) -> Callable[[bytes], bool] | None:
-    """The predicate of a pattern; None for a lone star, which takes even the empty key."""
+    """The predicate of a pattern; None for a single star, which matches even the empty key."""
     return None if text == b"*" else glob(text)
 
 
@@ -44,7 +44,7 @@ def _filter(text: bytes) -> Callable[[bytes], bool] | None:
     group="generic",
     since="1.0.0",
     complexity="O(N) for N keys in the database",
-    acl=("dangerous",),  # it holds everybody else up
+    acl=("dangerous",),  # it blocks all other clients
     tips=("request_policy:all_shards", "nondeterministic_output_order"),
 )
 def keys(ctx: Context, text: bytes) -> list[bytes]:
@@ -71,10 +71,10 @@ def _any(name: bytes) -> bool:
     flags=Flags.READONLY | Flags.ROAMING,
     group="generic",
     since="2.8.0",
-    complexity="O(1) for every call, O(N) for a whole walk over N keys",
+    complexity="O(1) for every call, O(N) for a full iteration over N keys",
     history={"6.0.0": "Added the `TYPE` option."},
     tips=("nondeterministic_output", "request_policy:special", "response_policy:special"),
-    raw=True,  # the cursor is judged first, then each option in its turn
+    raw=True,  # the cursor is validated first, then the options in order
 )
 def scan(ctx: Context, words: list[bytes]) -> list[Any]:
     """Iterates over the keys of the database with a cursor."""
@@ -89,16 +89,16 @@ def scan(ctx: Context, words: list[bytes]) -> list[Any]:
 
 
 def _scan_slot(db: Database, slot: int, cursor: int, count: int) -> tuple[int, list[bytes]]:
-    """The walk over one slot; cursors are those of the whole walk."""
+    """Scan a single slot, using the same cursors as a full scan."""
     if cursor & SLOT_MASK > slot:
         return 0, []
     return db.scan(cursor if cursor & SLOT_MASK == slot else slot, count, slot + 1)
 
 
 def shown(ctx: Context, found: list[bytes], text: bytes | None, kind: str | None) -> list[bytes]:
-    """Those of the keys found that match a pattern and are of a type, each if there is one."""
+    """Filter keys by an optional pattern and an optional type."""
     matches = None if text is None else _filter(text)
-    if ctx.db.expiring:  # those that have expired are deleted on the way, whatever their names and types
+    if ctx.db.expiring:  # expired keys are deleted even if they do not match
         found = [name for name in found if ctx.peek(name) is not None]
     if matches is not None:
         found = [name for name in found if matches(name)]
@@ -108,7 +108,7 @@ def shown(ctx: Context, found: list[bytes], text: bytes | None, kind: str | None
 
 
 def parse_cursor(word: bytes) -> int:
-    """A cursor as C's strtoull reads it, but for the negative numbers that fit into 64 bits. Raises ReplyError."""
+    """Parse a cursor like C's strtoull, but reject negative numbers that fit in 64 bits. Raises ReplyError."""
     if _CURSOR.fullmatch(word) is None or len(word) > _CURSOR_LENGTH:
         raise ReplyError("ERR invalid cursor")
     cursor = int(word)

@@ -1,4 +1,4 @@
-"""SORT: the elements of a list, a set or a sorted set in the order of numbers, of texts, or of what other keys hold."""
+"""SORT: orders a list, set or sorted set numerically, alphabetically or by the values of other keys."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from ..hashes.expired_fields import without_expired
 from ..lists.lists import fill_of
 
 Sortable: TypeAlias = ListValue | SetValue | ZSetValue
-#: From an element to the value that a pattern leads to, or None.
+#: Maps an element to the value that a pattern refers to, or None.
 Lookup: TypeAlias = Callable[[bytes], bytes | None]
 
 _PLAIN: Final = re.compile(rb"[-+.,0-9]+")
@@ -34,7 +34,7 @@ _SKIPPED: Final = {b"LIMIT": 2, b"GET": 1, b"BY": 1}
 
 @dataclass(slots=True)
 class _Options:
-    """What the options said."""
+    """The parsed options."""
 
     by: bytes | None = None
     gets: list[bytes] = field(default_factory=list)
@@ -43,11 +43,11 @@ class _Options:
     descending: bool = False
     alpha: bool = False
     target: bytes | None = None
-    as_it_is: bool = False  #: a BY named one and the same key for all elements: they stay in the order they are held in
+    as_it_is: bool = False  #: BY without a wildcard: do not sort
 
 
 def _options(ctx: Context, words: list[bytes], *, may_store: bool) -> _Options:
-    """The options behind the key. Raises ReplyError."""
+    """Parse the options after the key. Raises ReplyError."""
     options = _Options()
     at, end = 2, len(words)
     while at < end:
@@ -67,7 +67,7 @@ def _options(ctx: Context, words: list[bytes], *, may_store: bool) -> _Options:
             at += 1
             options.by = words[at]
             if b"*" not in words[at]:
-                options.as_it_is = True  # and stays so, whatever another BY says
+                options.as_it_is = True  # a later BY does not undo this
             else:
                 _refuse_other_slots(ctx, "BY", words[at])
                 _refuse_other_keys(ctx, "BY")
@@ -84,7 +84,7 @@ def _options(ctx: Context, words: list[bytes], *, may_store: bool) -> _Options:
 
 
 def _refuse_other_slots(ctx: Context, option: str, template: bytes) -> None:
-    """In a cluster a pattern must lead to the slot of the key that is sorted, whatever it is filled with."""
+    """In cluster mode, every key that a pattern can form must be in the sorted key's slot."""
     if ctx.host.cluster is not None and pattern_slot(template) != key_slot(ctx.words[1]):
         raise ReplyError(
             f"ERR {option} option of SORT denied in Cluster mode "
@@ -93,7 +93,7 @@ def _refuse_other_slots(ctx: Context, option: str, template: bytes) -> None:
 
 
 def _refuse_other_keys(ctx: Context, option: str) -> None:
-    """A pattern may lead to any key, so only a user who may read all of them may give one."""
+    """A pattern can refer to any key, so it requires read access to all keys."""
     if not ctx.host.access.reads_every_key(ctx.session, ctx.command, ctx.words):
         raise ReplyError(f"ERR {option} option of SORT denied due to insufficient ACL permissions.")
 
@@ -109,15 +109,15 @@ def pattern_slot(template: bytes) -> int | None:
         elif byte == 0x7D and opened >= 0:
             if place > opened + 1:
                 break
-            opened = len(template)  # an empty tag is none, and there is no other after it
+            opened = len(template)  # an empty tag disables hash tags for the key
     return key_slot(template)
 
 
-# ---- what patterns lead to
+# ---- pattern lookups
 
 
 def _lookup(ctx: Context, template: bytes) -> Lookup:
-    """How to come from an element to what ``template`` names: its ``*`` filled in, behind ``->`` a field of a hash."""
+    """Build the lookup for ``template``: the element replaces ``*``, and ``->`` selects a hash field."""
     if template == b"#":
         return lambda element: element
     before, star, behind = template.partition(b"*")
@@ -142,31 +142,31 @@ def _field_at(ctx: Context, name: bytes, wanted: bytes) -> bytes | None:
     return None if live is None else live.get(wanted)
 
 
-# ---- the order
+# ---- sorting
 
 
 def _weights(texts: Sequence[bytes | None]) -> list[float]:
-    """The numbers of all texts. Raises NotAFloat."""
+    """Parse all strings as numbers. Raises NotAFloat."""
     if None not in texts and _PLAIN.fullmatch(b",".join(texts)):  # type: ignore[arg-type]  # no None is among them
-        # All of them look like numbers as Python reads them as well, and in C.
+        # Fast path: Python and C parse these strings identically.
         with suppress(ValueError):
             return list(map(float, texts))  # type: ignore[arg-type]  # no None is among them
     return [parse_prefix_float(text or b"") for text in texts]
 
 
 def _collated(text: bytes) -> bytes:
-    """A text as it is compared when nothing is stored: as a C string, which ends at a zero byte."""
+    """The sort key without STORE: the C string, which ends at the first zero byte."""
     return text.partition(b"\0")[0]
 
 
 def _sorted(ctx: Context, elements: list[bytes], options: _Options) -> list[bytes]:
-    """The elements in the order that the options ask for. Raises ReplyError if one has no number."""
+    """The elements in the order that the options ask for. Raises ReplyError if one is not a number."""
     texts: Sequence[bytes | None] = elements
     if options.by is not None:
         texts = list(map(_lookup(ctx, options.by), elements))
     keys: list[Any]
     if options.alpha:
-        # What is stored must not depend on how texts are collated here.
+        # A stored result must not depend on the locale.
         collate = (ctx.host.collation or _collated) if options.target is None else bytes
         keys = [(False, b"") if text is None else (True, collate(text)) for text in texts]
         ranked = list(zip(keys, elements, strict=True))
@@ -181,7 +181,7 @@ def _sorted(ctx: Context, elements: list[bytes], options: _Options) -> list[byte
 
 
 def _window(options: _Options, size: int) -> tuple[int, int]:
-    """From which element to before which one LIMIT asks for, out of ``size``."""
+    """The half-open range that LIMIT selects out of ``size`` elements."""
     start = max(options.start, 0)
     return start, size if options.count < 0 else min(start + options.count, size)
 
@@ -198,7 +198,7 @@ def _chosen(ctx: Context, held: Sortable, options: _Options) -> list[bytes]:
         return found[::-1] if options.descending else found
     elements = _slice(held, 0, size) if not isinstance(held, SetValue) else list(held)
     if options.as_it_is and (options.target is not None or ctx.host.scripts.running is not None):
-        # A set has no order of its own that a replica would share, or that a script could rely on.
+        # Set order is not deterministic, so sort for replicas and scripts.
         options = _Options(alpha=True, descending=options.descending, target=options.target)
         elements = _sorted(ctx, elements, options)
     elif not options.as_it_is:
@@ -220,7 +220,7 @@ def _sort(ctx: Context, words: list[bytes], *, may_store: bool) -> Any:
     elif not isinstance(held, Sortable):
         raise WrongType
     if isinstance(held, ZSetValue):
-        held.expect(INT64_MAX, 0, ctx.host.config)  # as Redis, which sorts no listpack: OBJECT ENCODING tells
+        held.expect(INT64_MAX, 0, ctx.host.config)  # Redis converts a listpack here; OBJECT ENCODING shows it
     found: list[bytes | None] = list(_chosen(ctx, held, options))
     if options.gets:
         lookups = [_lookup(ctx, template) for template in options.gets]
@@ -236,7 +236,7 @@ def _sort(ctx: Context, words: list[bytes], *, may_store: bool) -> Any:
 
 
 def _sort_keys(words: list[bytes]) -> list[int]:
-    """The key that is sorted, and the last one behind STORE. Those that patterns lead to cannot be told."""
+    """The source key and the last STORE key. Keys formed by patterns are not known in advance."""
     stored: list[int] = []
     at = 2
     while at < len(words):
@@ -256,7 +256,7 @@ _BY_AND_GET: Final[tuple[Arg, ...]] = (
 )
 _READ_KEYS: Final = (KeySpec(READ, AtIndex(1), Range()), KeySpec(READ, Unknown(), Unknown()))
 _ACL: Final = ("set", "sortedset", "list", "dangerous")
-_COST: Final = "O(N+M*log(M)) for N elements, of which M are asked for"
+_COST: Final = "O(N+M*log(M)) for N elements, of which M are returned"
 
 
 @command(
