@@ -1,4 +1,4 @@
-"""Where nodes live: how a node learns its own address, and that another has moved."""
+"""Node addresses: how a node learns its own, and detects that a peer's has changed."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from .events import Received
 from .messages import Header
 from .nodes import NOADDR
 from .peers import Peer
-from .validation import sound_address
+from .validation import valid_address
 
 
 def learn_own_address(core: Core, local_ip: str) -> None:
-    """Whoever reaches us knows an address of ours: the one the connection came in on."""
+    """Take this node's IP address from the local end of an incoming connection."""
     core.address_confirmed = True
     if core.settings.announce_ip or not local_ip or core.view.me.ip == local_ip:
         return
@@ -21,17 +21,17 @@ def learn_own_address(core: Core, local_ip: str) -> None:
 
 
 def update_address(core: Core, peer: Peer, event: Received, header: Header) -> None:
-    """A peer speaks on a connection that shows where it lives now."""
+    """Update a peer's address from the connection that its message arrived on."""
     ip = header.ip or event.peer_ip
     node = core.view.nodes[peer.id]
     there = (ip, header.port, header.tls_port, header.bus_port)
-    if not ip or there == (node.ip, node.port, node.tls_port, node.bus_port) or not sound_address(*there):
+    if not ip or there == (node.ip, node.port, node.tls_port, node.bus_port) or not valid_address(*there):
         return
     relocate(core, peer, *there)
 
 
 def relocate(core: Core, peer: Peer, ip: str, port: int, tls_port: int, bus_port: int) -> None:
-    """Note that a known node has this address, and dial it anew."""
+    """Record a known node's new address and reconnect to it."""
     old = core.view.nodes[peer.id]
     core.view = core.view.amend(
         peer.id, ip=ip, port=port or old.port, tls_port=tls_port, bus_port=bus_port, flags=old.flags & ~NOADDR
@@ -42,7 +42,7 @@ def relocate(core: Core, peer: Peer, ip: str, port: int, tls_port: int, bus_port
     if peer.link is not None:
         core.cut(peer.link)
     peer.redial_at = core.now
-    core.look_after(peer, core.now)
+    core.schedule_check(peer, core.now)
     core.log("notice", f"Address updated for node {peer.id} ({new.human_nodename}), now {new.ip}:{new.port}")
     if core.view.me.primary == peer.id:
         core.out.append(Follow(peer.id))

@@ -1,4 +1,4 @@
-"""CLUSTER commands that change something: each order a function that changes the core and returns the reply.
+"""CLUSTER commands that change state. Each is a function that updates the core and returns the reply.
 
 A refusal is a ``ReplyError`` raised before anything has changed.
 """
@@ -41,24 +41,24 @@ from .orders import (
     TakeSlots,
 )
 from .publishing import send_publish
-from .slot_claims import announce, announce_soon, bump_alone
+from .slot_claims import announce, announce_soon, bump_without_consensus
 from .view import ClusterView
 
 
 def perform(core: Core, order: Order) -> Reply:
-    """Do what the operator says. Raises ``ReplyError`` with Redis's text if it can't be done."""
+    """Execute an order. Raises ``ReplyError`` with Redis's text if it is refused."""
     return _PERFORMERS[type(order)](core, order)
 
 
 def known(core: Core, node: NodeId, complaint: str) -> Node:
-    """The node with this id. Raises ``ReplyError(complaint)`` for one that is not known (strangers included)."""
+    """The node with this id. Raises ``ReplyError(complaint)`` if it is unknown or still in handshake."""
     found = core.view.nodes.get(node)
     if found is None or found.flags & HANDSHAKE:
         raise ReplyError(complaint)
     return found
 
 
-# Who belongs --------------------------------------------------------------------------------------------------------
+# Membership ---------------------------------------------------------------------------------------------------------
 
 
 def _meet(core: Core, order: MeetNode) -> Reply:
@@ -78,14 +78,14 @@ def _meet(core: Core, order: MeetNode) -> Reply:
 def _forget(core: Core, order: ForgetNode) -> Reply:
     node = order.node
     if node not in core.view.nodes and core.forgotten.get(node, 0.0) > core.now:
-        return OK  # others have spread the word before the operator came here
+        return OK  # already forgotten through gossip
     known(core, node, f"ERR Unknown node {node}")
     if node == core.view.myself:
         raise ReplyError("ERR I tried hard but I can't forget myself...")
     if node == core.view.me.primary:
         raise ReplyError("ERR Can't forget my master!")
     core.forgotten[node] = core.now + core.settings.forget_ttl
-    core.expel([node])
+    core.remove_nodes([node])
     return OK
 
 
@@ -108,11 +108,11 @@ def _reset(core: Core, order: ResetNode) -> Reply:
         raise ReplyError("ERR CLUSTER RESET can't be called with master nodes containing keys")
     if me.is_replica:
         core.follow(None)
-    # It has nothing in common with its former shard any more: what that shard has is not what it will have.
+    # Its data will diverge from its former shard's, so it needs a new shard id.
     core.view = core.view.amend(me.id, shard_id=core.new_id())
     core.heir = None
     core.lost.clear()
-    core.expel(list(core.peers))
+    core.remove_nodes(list(core.peers))
     core.forgotten.clear()
     core.view = core.view.unassign(ALL_SLOTS).but(migrating={}, importing={}, offered={})
     if order.hard:
@@ -122,7 +122,7 @@ def _reset(core: Core, order: ResetNode) -> Reply:
     return OK
 
 
-# Who owns what ------------------------------------------------------------------------------------------------------
+# Slot ownership -----------------------------------------------------------------------------------------------------
 
 
 def _collect(core: Core, ranges: tuple[tuple[int, int], ...], adding: bool) -> int:
@@ -132,7 +132,7 @@ def _collect(core: Core, ranges: tuple[tuple[int, int], ...], adding: bool) -> i
     for start, end in ranges:
         run = bitmap_of_range(start, end)
         wrong = run & taken if adding else run & ~taken
-        # Redis goes slot by slot: the first slot that is wrong in either way is the one it names.
+        # Redis checks slot by slot and reports the first that fails either check.
         twice = run & asked
         if wrong or twice:
             slot = next(ranges_of(wrong | twice))[0]
@@ -180,7 +180,7 @@ def _set_slot_migrating(core: Core, order: SetSlotMigrating) -> Reply:
     target = known(core, order.target, f"ERR I don't know about node {order.target}")
     if target.is_replica:
         raise ReplyError("ERR Target node is not a master")
-    # From now on it may be the target's, also where that is the node it was taken from.
+    # From now on the target may claim the slot, even if this node took it from that same target.
     core.view = core.view.for_good(1 << order.slot).but(migrating={**core.view.migrating, order.slot: target.id})
     return OK
 
@@ -220,14 +220,14 @@ def _set_slot_node(core: Core, order: SetSlotNode) -> Reply:
 
 
 def _take_slot(core: Core, view: ClusterView, slot: int) -> None:
-    """The slot is this node's, which imported it, or was about to: a crash may have made it forget that."""
+    """Assign the slot to this node, which was importing it (a crash may have lost the importing state)."""
     others = [node for node in (view.holder(slot), view.importing.get(slot)) if node not in (None, view.myself)]
     if not others:
         core.view = view.assign(view.myself, 1 << slot)
         return
     core.view = view.take(1 << slot, others).but(importing=_less(view.importing, slot))
-    # The new owner must win against the old one's claim everywhere, and nobody is asked: the operator has decided.
-    if bump_alone(core):
+    # The new owner's claim must beat the old one's on every node, so bump the epoch without consensus.
+    if bump_without_consensus(core):
         core.log("warning", f"configEpoch updated after importing slot {slot}")
     announce_soon(core)
 
@@ -238,10 +238,10 @@ def _take_slots(core: Core, order: TakeSlots) -> Reply:
     if view.me.is_replica:
         raise ReplyError("ERR Target node is not a master")
     if order.slots & ~source.slots:
-        raise ReplyError("ERR the slots are not the sender's, as far as this node knows")
+        raise ReplyError("ERR the slots are not owned by the source node, according to this node")
     core.view = view.take(order.slots, [source.id])
-    bump_alone(core)
-    core.log("notice", f"Atomic migration: {order.slots.bit_count()} slot(s) of {order.source} are mine now")
+    bump_without_consensus(core)
+    core.log("notice", f"Atomic migration: took over {order.slots.bit_count()} slot(s) from {order.source}")
     announce(core)
     return OK
 
@@ -266,7 +266,7 @@ def _give_slots(core: Core, order: GiveSlots) -> Reply:
 
 
 def _lost_last(core: Core, owner: NodeId) -> None:
-    """Follow the new owner if that was this node's last slot, as soon as it is empty."""
+    """If this node lost its last slot, replicate the new owner once no keys are left."""
     if not core.view.me.slots and core.settings.allow_replica_migration:
         core.heir = owner
         core.out.append(CountKeys(0))
@@ -281,7 +281,7 @@ def _less(moves: Mapping[int, NodeId], slot: int) -> dict[int, NodeId]:
     return {other: node for other, node in moves.items() if other != slot}
 
 
-# Epochs and the rest ------------------------------------------------------------------------------------------------
+# Epochs and other commands ------------------------------------------------------------------------------------------
 
 
 def _set_config_epoch(core: Core, order: SetConfigEpoch) -> Reply:
@@ -298,9 +298,9 @@ def _set_config_epoch(core: Core, order: SetConfigEpoch) -> Reply:
 
 
 def _bump_epoch(core: Core, order: BumpEpoch) -> Reply:
-    bumped = bump_alone(core)
+    bumped = bump_without_consensus(core)
     if bumped:
-        announce(core)  # until others have heard of it they may hold their own for the greatest
+        announce(core)  # otherwise peers may assume that their own epoch is the greatest
     return Simple(f"{'BUMPED' if bumped else 'STILL'} {core.view.me.config_epoch}")
 
 

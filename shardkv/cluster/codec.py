@@ -1,12 +1,11 @@
-"""Records to plain msgpack values and back, with every check derived from the type hints.
+"""Converts records to plain msgpack values and back, with validation derived from the type hints.
 
 A record is a frozen dataclass or a NamedTuple. Its plain form is a tuple of its fields in the order of declaration. A
-field may be int (64 bits, signed), float (finite), str, bytes, bool, None, an enum, another record, ``tuple[T,
-...]``, ``tuple[A, B]`` or one of these or None. Sizes of text, bytes and arrays are bounded where msgpack is read
-(``wire``), before memory is taken for them.
+field may be int (64 bits, signed), float (finite), str, bytes, bool, None, an enum, another record, ``tuple[T, ...]``,
+``tuple[A, B]`` or one of these or None. Sizes of text, bytes and arrays are bounded where msgpack is read (``wire``),
+before memory is allocated.
 
-The two rules of a rolling upgrade live here: fields beyond those that we know are ignored, missing ones take their
-default.
+Two rules allow rolling upgrades: unknown trailing fields are ignored, and missing fields take their default.
 """
 
 from __future__ import annotations
@@ -19,43 +18,43 @@ from math import isfinite
 from operator import attrgetter
 from typing import Any, NewType, TypeAlias, Union, get_args, get_origin, get_type_hints
 
-ITEMS_MAX = 4096  # of one array: more nodes than a gossip section can name, and 32 KB a header at most
+ITEMS_MAX = 4096  # per array: more than any gossip section needs; an array header allocates at most 32 KB
 INT_MIN, INT_MAX = -(2**63), 2**63 - 1
 
 Check: TypeAlias = Callable[[Any], Any]
 
 
 class Malformed(ValueError):
-    """Plain values that don't fit the schema. It stays inside the bus: a reader turns it into a ``fault``."""
+    """Values that do not match the schema. Internal to the bus: readers report it as a ``fault``."""
 
 
 def _int(value: Any) -> int:
     if type(value) is int and INT_MIN <= value <= INT_MAX:
         return value
-    raise Malformed("an integer of 64 bits is missing")
+    raise Malformed("expected a 64-bit integer")
 
 
 def _float(value: Any) -> float:
-    # Not-a-number would make every comparison of times false, for good.
+    # A NaN would make every later comparison of times false.
     if type(value) is float and isfinite(value):
         return value
     if type(value) is int:
         return float(value)
-    raise Malformed("a finite number is missing")
+    raise Malformed("expected a finite number")
 
 
 def _exactly(kind: type) -> Check:
     def check(value: Any) -> Any:
         if type(value) is kind:
             return value
-        raise Malformed(f"{kind.__name__} is missing")
+        raise Malformed(f"expected {kind.__name__}")
 
     return check
 
 
 def _none(value: Any) -> None:
     if value is not None:
-        raise Malformed("nil is missing")
+        raise Malformed("expected nil")
 
 
 def _same(value: Any) -> Any:
@@ -78,7 +77,7 @@ class Compiler:
         self._records: dict[type, tuple[Check, Check]] = {}
 
     def hint(self, hint: Any) -> tuple[Check, Check]:
-        """The reader and the writer of one hint. ``TypeError`` if it is none that can be checked."""
+        """The reader and writer for a type hint. Raises ``TypeError`` if it is unsupported."""
         while isinstance(hint, NewType):
             hint = hint.__supertype__
         if hint in self.SCALARS:
@@ -109,7 +108,7 @@ class Compiler:
         def read(value: Any) -> Any:
             if type(value) is not tuple or len(value) < required:
                 raise Malformed(f"{cls.__name__} is too short")
-            # zip stops at the shorter: that is both rules of the rolling upgrade
+            # zip stops at the shorter sequence, which implements both rolling-upgrade rules
             return cls(*[check(field) for check, field in zip(checks, value, strict=False)])
 
         return _quick(cls, [hints[name] for name in names], checks, read), _writer(names, [write for _, write in pairs])
@@ -117,7 +116,7 @@ class Compiler:
     def _optional(self, hint: Any, args: tuple[Any, ...]) -> tuple[Check, Check]:
         others = [arg for arg in args if arg is not type(None)]
         if len(others) != 1 or len(args) != 2:
-            raise TypeError(f"a bus message can't carry {hint!r}: a union is of one type and None")
+            raise TypeError(f"a bus message can't carry {hint!r}: only unions of one type and None are supported")
         read, write = self.hint(others[0])
         return (
             lambda value: None if value is None else read(value),
@@ -128,7 +127,7 @@ class Compiler:
     def _many(read: Check, write: Check) -> tuple[Check, Check]:
         def read_all(value: Any) -> tuple[Any, ...]:
             if type(value) is not tuple:
-                raise Malformed("an array is missing")
+                raise Malformed("expected an array")
             return tuple(map(read, value))
 
         def write_all(value: tuple[Any, ...]) -> tuple[Any, ...]:
@@ -142,7 +141,7 @@ class Compiler:
     def _row(pairs: list[tuple[Check, Check]]) -> tuple[Check, Check]:
         def read_row(value: Any) -> tuple[Any, ...]:
             if type(value) is not tuple or len(value) != len(pairs):
-                raise Malformed(f"a row of {len(pairs)} is missing")
+                raise Malformed(f"expected an array of {len(pairs)} items")
             return tuple(read(item) for (read, _), item in zip(pairs, value, strict=True))
 
         def write_row(value: tuple[Any, ...]) -> tuple[Any, ...]:
@@ -155,7 +154,7 @@ class Compiler:
         def read(value: Any) -> Any:
             # the types must agree too: True == 1 would let a bool pass for a member
             if type(value) not in (int, str) or (type(value) is int and not INT_MIN <= value <= INT_MAX):
-                raise Malformed(f"a value of {kind.__name__} is missing")
+                raise Malformed(f"expected a value of {kind.__name__}")
             try:
                 return kind(value)
             except ValueError:
@@ -176,7 +175,7 @@ def _fields(cls: type) -> tuple[list[str], int]:
     )
 
 
-# What a scalar must satisfy, as source. A hint that is not here keeps its check.
+# The check for each scalar type, as source code. Other hints use their check function.
 _CONDITIONS: Mapping[Any, str] = {
     int: f"type({{0}}) is int and {INT_MIN} <= {{0}} <= {INT_MAX}",
     float: "type({0}) is float and isfinite({0})",
@@ -187,9 +186,9 @@ _CONDITIONS: Mapping[Any, str] = {
 
 
 def _quick(cls: type, hints: list[Any], checks: tuple[Check, ...], slow: Check) -> Check:
-    """The reader of a record, with its scalars checked in one expression; ``slow`` does whatever that does not accept.
+    """A record reader that checks all scalars in one expression, and falls back to ``slow`` if that fails.
 
-    Written out as source like a dataclass's own ``__init__``: a gossip entry takes 0.6 us instead of 1.9, and a ping of
+    Generated as source, like a dataclass's own ``__init__``: a gossip entry takes 0.6 us instead of 1.9, and a ping of
     a large cluster has a hundred. Only class-independent names of this module go into the source.
     """
     if not hints:
@@ -217,7 +216,7 @@ def _quick(cls: type, hints: list[Any], checks: tuple[Check, ...], slow: Check) 
 
 
 def _writer(names: list[str], writes: list[Check]) -> Check:
-    """A record to the tuple of its plain fields."""
+    """A function that converts a record to a tuple of plain fields."""
     if not names:
         return lambda record: ()
     pick = attrgetter(*names)

@@ -1,7 +1,7 @@
-"""The working state of one node's cluster machine, shared by the modules that make it up, and its few verbs.
+"""The cluster machine's mutable state, shared by its modules, and basic operations on it.
 
-The rules live elsewhere (``links``, ``gossip``, ``message_handling``, ``failure_detection``, ``slot_claims``,
-``administration``); here is what they all need: the present view, the peers beside it, the effects gathered so far, the
+The rules are in other modules (``links``, ``gossip``, ``message_handling``, ``failure_detection``, ``slot_claims``,
+``administration``). This one holds what they share: the current view, the peers, the effects collected so far and the
 header that every message carries.
 """
 
@@ -28,11 +28,11 @@ if TYPE_CHECKING:
 
 _LONGEST_REDIAL = 1.0
 _OPEN_SLOTS_TOLD = 256
-"""A header must stay small; nobody moves more slots at once by hand."""
+"""Keeps headers small; manual resharding does not open more slots at once."""
 
 
 class Core:
-    """Everything the machine knows. ``now`` is the time of the event in hand; ``out`` its effects so far."""
+    """The machine's whole state. ``now`` is the time of the current event, ``out`` its effects so far."""
 
     def __init__(self, view: ClusterView, settings: Settings, rng: Random, now: float) -> None:
         self.view = view
@@ -57,7 +57,7 @@ class Core:
         self.pausing_for: NodeId | None = None
         self.hesitating = bool(view.me.slots and view.replicas_of(view.myself))
         self.newborn = False
-        """The cluster has served nobody yet, so nothing can have happened to it that this node must hear of first."""
+        """The cluster has never served a client, so this node cannot have missed any change."""
         self.aside_for: NodeId | None = None
         self.insist_at = now
         self.watch_due = now
@@ -66,11 +66,11 @@ class Core:
         self.partners: dict[NodeId, None] = {}
         self.partners_of: ClusterView | None = None
         self.lost: dict[NodeId, int] = {}
-        """The slots that others have taken from this node's shard and have not spoken of themselves."""
+        """Slots taken from this node's shard whose new owners have not yet claimed them directly."""
         self.heir: NodeId | None = None
-        """Who took the last of them: to be followed when no key is left here."""
+        """The node that took the last slot. This node replicates it once it has no keys left."""
         self.parted = False
-        """A node of this one's shard has become a primary beside it."""
+        """Another node of this shard has also become a primary."""
         self.offered_before = bool(view.offered)
         self.voted = view.me.votes
         self.granted_until = float("-inf")
@@ -101,24 +101,24 @@ class Core:
             if node.id != view.myself:
                 self._attend(node)
 
-    # The table of nodes ---------------------------------------------------------------------------------------------
+    # The node table -------------------------------------------------------------------------------------------------
 
     def admit(self, nodes: list[Node]) -> None:
-        """Take nodes into the view and attend to them at once."""
+        """Add nodes to the view and schedule an immediate check of each."""
         self.view = self.view.with_nodes(nodes)
         for node in nodes:
             self._attend(node)
 
     def _attend(self, node: Node) -> None:
-        # pong_received starts at now: a node is not suspected for what it was before we knew it.
+        # pong_received starts at now, so the time before a node was known does not count as silence.
         peer = self.peers[node.id] = Peer(node.id, born=self.now, pong_received=self.now, fail_time=self.now)
         self.ids.append(node.id)
         if node.flags & PFAIL:
             self.suspects[node.id] = None
-        self.look_after(peer, self.now)
+        self.schedule_check(peer, self.now)
 
-    def expel(self, gone: list[NodeId]) -> None:
-        """Drop nodes from the view with their links and all that they said of others."""
+    def remove_nodes(self, gone: list[NodeId]) -> None:
+        """Remove nodes from the view, with their links and the failure reports they made."""
         for node in gone:
             peer = self.peers.pop(node)
             for link in (peer.link, peer.inbound):
@@ -132,22 +132,21 @@ class Core:
                 peer.reports.pop(node, None)
         self.view = self.view.without(gone)
 
-    def recognise(self, makeshift: NodeId, node: Node) -> Peer:
-        """Give a node that was met under a makeshift id its true one."""
-        peer = self.peers.pop(makeshift)
+    def recognise(self, temporary_id: NodeId, node: Node) -> Peer:
+        """Replace a handshake node's temporary id with its real one."""
+        peer = self.peers.pop(temporary_id)
         peer.id = node.id
         self.peers[node.id] = peer
         self.ids = list(self.peers)
         self._deck.clear()
         if peer.link is not None:
             self.links[peer.link] = node.id
-        self.view = self.view.rename(makeshift, node)
-        self.look_after(peer, self.now)
+        self.view = self.view.rename(temporary_id, node)
+        self.schedule_check(peer, self.now)
         return peer
 
     def deal(self, count: int) -> list[NodeId]:
-        """The next ``count`` nodes of a shuffled deck: random as a draw is, but all nodes get their turn, and
-        cheaper."""
+        """The next ``count`` nodes of a shuffled list. Cheaper than sampling, and every node is picked in turn."""
         if len(self._deck) < count:
             random = self.rng.random
             # Sorting by random keys shuffles at a third of the cost of Random.shuffle.
@@ -157,50 +156,50 @@ class Core:
         return dealt
 
     def handshake_at(self, ip: str, bus_port: int) -> NodeId | None:
-        """The node with a makeshift id that is being met at this address, if any."""
+        """The node in handshake at this address, if any."""
         for node in self.view.nodes.values():
             if node.flags & HANDSHAKE and node.ip == ip and node.bus_port == bus_port:
                 return node.id
         return None
 
     def new_id(self) -> NodeId:
-        """Forty fresh hexadecimal digits."""
+        """A new random id of 40 hexadecimal digits."""
         return f"{self.rng.getrandbits(160):040x}"
 
     # Links ----------------------------------------------------------------------------------------------------------
 
-    def look_after(self, peer: Peer, when: float) -> None:
-        """Have ``links.tend`` look after a peer at this time."""
+    def schedule_check(self, peer: Peer, when: float) -> None:
+        """Schedule a check of the peer by ``links.tend`` at this time."""
         peer.due = when
         self._entries_made += 1
         heappush(self.agenda, (when, self._entries_made, peer.id))
 
     def dial(self, peer: Peer) -> None:
-        """Ask for a link to a peer that has none."""
+        """Request a link to a peer that has none."""
         node = self.view.nodes[peer.id]
         peer.link, peer.link_up, peer.link_since = self.dial_at(node.ip, node.bus_port, peer.id), False, self.now
         self.links[peer.link] = peer.id
 
     def dial_at(self, ip: str, bus_port: int, node: NodeId = "") -> int:
-        """Ask for a link to whoever listens there; its number."""
+        """Request a link to an address and return the link's number."""
         self._links_made += 1
         self.out.append(Connect(self._links_made, node, ip, bus_port))
         return self._links_made
 
     def adopt(self, peer: Peer, link: int) -> None:
-        """A link that was dialled here, and is up, turns out to lead to this peer."""
+        """Assign an established outbound link to the peer that answered on it."""
         if peer.link is not None:
             self.cut(peer.link)
         peer.link, peer.link_up, peer.link_since = link, True, self.now
         self.links[link] = peer.id
 
     def cut(self, link: int) -> None:
-        """Close a link by our own will; a dialled one is dialled again when its peer is looked after."""
+        """Close a link. An outbound link is reconnected at the peer's next check."""
         self.out.append(Disconnect(link))
         self.lose(link)
 
     def lose(self, link: int) -> None:
-        """Note that a link is gone."""
+        """Record that a link has closed."""
         if link < 0:
             speaker = self.peers.get(self.inbound.pop(link, ""))
             if speaker is not None and speaker.inbound == link:
@@ -214,8 +213,8 @@ class Core:
         peer.redials = 0 if was_up else peer.redials + 1
         peer.redial_at = self.now + min(0.1 * 2 ** min(peer.redials, 10), _LONGEST_REDIAL)
         if not self.now < peer.due < peer.redial_at:
-            # Else it is looked after before: a dial that fails must not put off the suspicion.
-            self.look_after(peer, peer.redial_at)
+            # Keep an earlier check if there is one: a failed connect must not delay PFAIL.
+            self.schedule_check(peer, peer.redial_at)
 
     def send(self, link: int, message: Message) -> None:
         """Queue a message on a link and count it."""
@@ -223,16 +222,16 @@ class Core:
         self.out.append(Send(link, message))
 
     def broadcast(self, message: Message) -> None:
-        """Send to every node there is a link to, strangers excepted."""
+        """Send to every connected node that is not in handshake."""
         nodes = self.view.nodes
         for peer in self.peers.values():
             if peer.link is not None and peer.link_up and not nodes[peer.id].flags & HANDSHAKE:
                 self.send(peer.link, message)
 
-    # Words ----------------------------------------------------------------------------------------------------------
+    # Logging, role and header ---------------------------------------------------------------------------------------
 
     def log(self, level: Level, text: str) -> None:
-        """Say a line."""
+        """Log a line."""
         self.out.append(Log(level, text))
 
     def follow(self, primary: NodeId | None) -> None:
@@ -244,12 +243,12 @@ class Core:
         self.replica_staleness.forget()
         self.replica_lag.forget()
         self.out.append(Follow(primary))
-        # In a large cluster most nodes would hear of it only much later: gossip does not tell who follows whom.
+        # Gossip does not carry a replica's primary, so in a large cluster the change would spread slowly.
         self.broadcast(Pong(self.header))
 
     @property
     def header(self) -> Header:
-        """What this node says of itself in every message; the same object while nothing in it changes."""
+        """The header of this node's messages. The object is reused until a field changes."""
         view, me, speaks_for = self.view, self.view.me, self.view.my_shard_primary
         key = (
             me,

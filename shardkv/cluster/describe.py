@@ -1,7 +1,7 @@
-"""The cluster as CLUSTER NODES, INFO, SLOTS, SHARDS and REPLICAS tell it, in Redis's shapes.
+"""The replies of CLUSTER NODES, INFO, SLOTS, SHARDS and REPLICAS, in Redis's formats.
 
-All are pure functions of a view, of ``machine.liveness()`` (who was heard when) and of the settings. ``tls`` says that
-the asking client came by TLS and is told TLS ports.
+All are pure functions of a view, ``machine.liveness()`` and the settings. ``tls``: the client is connected over TLS and
+gets TLS ports.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ Seen = Mapping[NodeId, Liveness]
 
 
 def nodes_text(view: ClusterView, seen: Seen, tls: bool = False) -> str:
-    """CLUSTER NODES: a line a node, each ended by a newline."""
+    """CLUSTER NODES: one newline-terminated line per node."""
     return "".join(f"{_line(view, node, seen, tls)}\n" for node in view.nodes.values())
 
 
@@ -72,7 +72,7 @@ def info_text(
 def slots_reply(view: ClusterView, seen: Seen, settings: Settings, tls: bool = False) -> list[Reply]:
     """CLUSTER SLOTS: ``[first, last, primary, replica ...]`` for every run of slots, ascending.
 
-    Replicas that fail, or have no data yet, are left out: clients would send reads there.
+    Failed replicas and those without data are left out: clients would send reads there.
     """
     runs = [(start, end, node) for node in view.nodes.values() for start, end in ranges_of(node.slots)]
     runs.sort(key=lambda run: run[0])
@@ -92,7 +92,7 @@ def slots_reply(view: ClusterView, seen: Seen, settings: Settings, tls: bool = F
 
 
 def _endpoint(node: Node, settings: Settings) -> str | None:
-    """How clients are to call a node; None: by the address they already have."""
+    """A node's endpoint for clients; None: use the address of the current connection."""
     if settings.preferred_endpoint is Endpoint.UNKNOWN:
         return None
     if settings.preferred_endpoint is Endpoint.HOSTNAME:

@@ -4,47 +4,47 @@ How the bus performs each
 -------------------------
 A *link* is one TCP connection. Positive numbers are links that the machine asked for with ``Connect``; negative numbers
 are connections that others opened to this node, and the bus numbers them itself (-1, -2, ...). No number is used twice,
-so an event about a link that is gone harms nothing. Both kinds carry messages both ways: an answer travels on the link
-on which the question came, and only the node that dialled a link sends questions on it.
+so a late event for a closed link is harmless. Both kinds carry messages both ways: only the node that opened a link
+sends requests on it, and replies return on the same link.
 
 ``Connect``
-    Start dialling and return at once. When messages can be sent: event ``LinkUp(link)``; when the dial fails, or the
-    link ends later by itself: event ``LinkLost(link)``, once. Never redial: the machine does, at its own pace.
+    Start connecting and return at once. Report ``LinkUp(link)`` when messages can be sent, and ``LinkLost(link)``,
+    once, if the connect fails or the link breaks later. Never reconnect: the machine schedules that.
 ``Disconnect``
-    Close the link, or give up its dial. What was queued before still goes out if it can; no ``LinkLost`` need follow.
+    Close the link, or cancel its connect. Queued messages are still sent if possible. ``LinkLost`` is optional.
 ``Send``
-    Queue the message on the link and never wait for it. A link that is gone drops it; one whose queue is full is closed
-    and reported by ``LinkLost``. The same message object may go to many links in a row (a broadcast): encode it once.
+    Queue the message without blocking. A closed link drops it; a link whose queue is full is closed and reported by
+    ``LinkLost``. A broadcast sends the same object to many links in a row: encode it once.
 ``Persist``
-    Write nodes.conf (``nodesconf.dump(view)``) atomically, with fsync. If ``awaited``, what follows relies on it: it is
-    on disk before anything else leaves this node, be it by a later event; routes that take nothing over, logs, pauses
-    and deletions alone may go before. Otherwise it is hearsay, which a crash may make us forget: soon is enough.
-    ``opens``: it opens a slot for MIGRATE, and has to be on disk before a key of that is deleted.
+    Write nodes.conf (``nodesconf.dump(view)``) atomically, with fsync. If ``awaited``, it must be on disk before this
+    node sends anything else, even for a later event; only logs, pauses, deletions and routes that add no slots may come
+    first. Otherwise the change is safe to lose in a crash and may be written shortly after. ``opens``: it marks a slot
+    as migrating, and must be on disk before MIGRATE deletes a key of that slot.
 ``Route``
-    Serve clients by this view from now on.
+    Route client requests by this view from now on.
 ``Follow``
     Become a replica of this node (its address: ``machine.view.nodes[primary]``); None: become a primary. Repeated when
-    the primary's address changes (reconnect then), and when it has answered there on a new link: as long as
-    ``machine.primary_found`` is false, somebody else may live at its address.
+    the primary's address changes (reconnect then), and when it has answered there on a new link. While
+    ``machine.primary_found`` is false, the address may belong to another node.
 ``PauseWrites``
-    Hold clients' writes back (reads go on) for at most ``seconds``, then say at once by ``Progress`` what the offset
-    is: nothing may be written after it. 0: the pause is over.
+    Pause client writes (reads continue) for at most ``seconds``, and report the final offset at once with ``Progress``.
+    0 ends the pause.
 ``DropSlots``
-    These slots belong to others now, who have received their keys: delete them here, if there are any.
+    Delete any local keys of these slots. Their new owners have received them.
 ``CountKeys``
-    Others have taken these slots, and may lack the keys that are here: say by ``KeysLeft`` of which slots there are
-    any, and by ``Progress`` how many keys there are at all.
+    Other nodes have taken these slots and may lack the local keys. Report the non-empty slots with ``KeysLeft``, and
+    the total number of keys with ``Progress``.
 ``Resolve``
-    Ask for the addresses of these hosts without waiting for them, and say by ``Resolved`` what comes of it, host by
-    host. One that is unknown, or is still being asked for, is passed by: the machine comes again.
+    Resolve these hosts in the background and report each with ``Resolved``. Skip hosts that are unknown or already
+    being resolved: the machine retries.
 ``AwaitCopies``
-    From now on clients are answered only what these copies have acknowledged (``engine.replication.answers``).
+    From now on, hold replies until these copies have acknowledged the writes (``engine.replication.answers``).
 ``Answer``
     The reply to an ``Ordered``.
 ``Deliver``
-    PUBLISH or SPUBLISH from another node: hand it to the local subscribers.
+    Deliver another node's PUBLISH or SPUBLISH to local subscribers.
 ``Log``
-    One line, at this level.
+    Log one line at this level.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ Level: TypeAlias = Literal["debug", "verbose", "notice", "warning"]
 
 @dataclass(frozen=True, slots=True)
 class Persist:
-    """To disk; before any effect that follows if ``awaited``."""
+    """Write the view to disk; if ``awaited``, before any later effect."""
 
     view: ClusterView
     awaited: bool = True
@@ -84,14 +84,14 @@ class Connect:
 
 @dataclass(frozen=True, slots=True)
 class Disconnect:
-    """Close this link, dialled or accepted."""
+    """Close this link, outbound or inbound."""
 
     link: LinkId
 
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """May be lost; the machine never minds."""
+    """Send a message. The machine tolerates its loss."""
 
     link: LinkId
     message: Message
@@ -99,7 +99,7 @@ class Send:
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """Serve clients by this view from now on."""
+    """Route client requests by this view from now on."""
 
     view: ClusterView
 
@@ -113,7 +113,7 @@ class Follow:
 
 @dataclass(frozen=True, slots=True)
 class PauseWrites:
-    """Hold writes back for at most so long, for a replica that is about to take over; 0: go on."""
+    """Pause writes for at most ``seconds`` while a replica takes over; 0: resume."""
 
     seconds: float
 
@@ -127,24 +127,24 @@ class DropSlots:
 
 @dataclass(frozen=True, slots=True)
 class CountKeys:
-    """Look which of these slots (a set of bits) hold keys."""
+    """Report which of these slots (a bitmap) hold keys."""
 
     slots: int
 
 
 @dataclass(frozen=True, slots=True)
 class Resolve:
-    """Find out the addresses of these hosts; each stands with the port of the bus there."""
+    """Resolve these hosts, each given with its bus port."""
 
     hosts: tuple[tuple[str, int], ...]
 
 
 @dataclass(frozen=True, slots=True)
 class AwaitCopies:
-    """Release a reply when these copies have what was written before it was made, and if it was made before ``until``.
-    ``copies`` None: release nothing for now. ``refusal``: why keys are refused until further notice, if they are.
-    ``serial`` counts the changes of ``copies``. ``abandon``: replies that still wait never leave, for another node
-    leads the shard now, and may know better."""
+    """Release a reply once these copies have all writes that preceded it, provided it was produced before ``until``.
+    ``copies`` None: release nothing for now. ``refusal``: if set, the reason to refuse key commands until further
+    notice. ``serial`` counts the changes of ``copies``. ``abandon``: discard the held replies, because another node
+    leads the shard now and may have newer data."""
 
     copies: tuple[Copy, ...] | None
     serial: int
@@ -163,7 +163,7 @@ class Answer:
 
 @dataclass(frozen=True, slots=True)
 class Deliver:
-    """A message from another node for subscribers here. ``sharded``: it came by SPUBLISH."""
+    """Another node's message for local subscribers. ``sharded``: sent with SPUBLISH."""
 
     channel: bytes
     payload: bytes

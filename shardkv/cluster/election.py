@@ -1,18 +1,18 @@
-"""Elections: how a replica takes the place of a primary that a majority has lost.
+"""Failover elections: how a replica replaces a primary that a majority has marked as failed.
 
-The rules are Redis Cluster's (one vote an epoch, written down before it is given; a majority of all primaries with
-slots, those that fail included; the winner's config epoch is the election's), with three differences:
+The rules are Redis Cluster's: one vote per epoch, persisted before it is sent; a majority of all primaries with slots,
+failed ones included; the election's epoch becomes the winner's config epoch. There are three differences:
 
-- Nothing waits once a majority has lost the primary. Redis has candidates wait for half a second and more, for the
-  news of the failure to spread and for the others' offsets to come in. Here the news travels before the request on the
-  same links, and replicas tell each other their offsets as soon as their primary is silent (``primary_watch``). Only
-  replicas with less data than a sibling wait, ``RANK_STEP`` for each that has more; of equals the smaller id goes
-  first.
-- A replica knows how stale it is (``replica_staleness``) and does not stand beyond a limit that is small by default.
-- A candidate that got no majority asks again soon: a voter may vote for the same candidate in a later epoch, and for
-  another one when the first one's round is over. (Were it bound for longer, replicas of one primary that share the
-  votes among them would ask for ever, each its own voters.) Candidates for the places of several primaries stand one
-  after the other, in the order of these primaries' ids, so that they do not split the votes of an epoch.
+- There is no fixed delay. Redis's candidates wait half a second or more for the FAIL message to spread and for the
+  other replicas' offsets. Here FAIL precedes the vote request on the same links, and replicas exchange offsets as soon
+  as their primary is silent (``primary_watch``). A replica only waits ``RANK_STEP`` for each sibling with more data;
+  ties go to the smaller id.
+- A replica tracks its staleness (``replica_staleness``) and starts no election beyond a limit, which is small by
+  default.
+- A candidate without a majority retries soon. A voter may vote for the same candidate in a later epoch, and for another
+  once the first one's round is over. (With a longer commitment, siblings that split the votes would retry forever, each
+  keeping its voters.) If several primaries fail, their elections run in the order of the primaries' ids, so that they
+  do not split the votes of one epoch.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from .slot_claims import announce
 RANK_STEP = 0.5
 """Seconds that a candidate waits for every sibling with more data than itself."""
 QUEUE_STEP = 0.02
-"""Seconds that it waits for every other primary whose place is to be taken first; a vote takes some milliseconds."""
+"""Seconds that it waits for each failed primary ahead in the order. An election takes a few milliseconds."""
 _SHORTEST_ROUND = 0.5
 _LONGEST_ROUND = 1.0
 _ASK_AGAIN = 0.2
@@ -41,7 +41,7 @@ _COMPLAIN_EVERY = 10.0
 
 
 def campaign(core: Core) -> None:
-    """Take the next step towards the primary's place, if there is one to be taken. Called after every event."""
+    """Advance the election, if one is needed. Called after every event."""
     core.election_due = float("inf")
     me = core.view.me
     primary = core.view.nodes.get(me.primary or "")
@@ -62,7 +62,7 @@ def campaign(core: Core) -> None:
     elif core.now >= candidacy.gives_up_at:
         core.log("warning", f"Failover election for epoch {candidacy.epoch} failed: no majority of votes in time.")
         candidacy = core.candidacy = _enter(core, primary)
-        # Others may be at it, too: not all at the same moment again, and the best first, without being disturbed.
+        # Stagger the retries of competing candidates, so that the best-ranked one runs first and alone.
         candidacy.election_at += candidacy.rank * (_LONGEST_ROUND - RANK_STEP) + core.rng.random() * _SHORTEST_ROUND
     elif core.now >= candidacy.ask_again_at:
         _request(core, candidacy)
@@ -72,14 +72,14 @@ def campaign(core: Core) -> None:
 
 
 def _vacant(core: Core, me: Node, primary: Node) -> bool:
-    """Whether there is a place to be taken, and this replica is one to take it."""
+    """Whether the primary needs replacing and this replica is eligible."""
     if not primary.slots or not may_stand(core):
         return False
     return core.takeover_ordered or bool(primary.flags & FAIL and not me.flags & NOFAILOVER)
 
 
 def _fit(core: Core, primary: Node) -> bool:
-    """Whether the copy is good enough, by what is known of it."""
+    """Whether this replica's data is recent enough for a failover."""
     peer = core.peers[primary.id]
     stale = core.replica_staleness.staleness(max(peer.data_received, peer.seen_alive))
     limit = core.settings.staleness_limit
@@ -87,7 +87,7 @@ def _fit(core: Core, primary: Node) -> bool:
         return True
     if core.now >= core.complained_at + _COMPLAIN_EVERY:
         core.complained_at = core.now
-        what = f"lack the last {stale:.1f} s" if core.replica_staleness.whole else "are not whole"
+        what = f"lacks the last {stale:.1f} s" if core.replica_staleness.whole else "is not a complete copy"
         core.log(
             "warning",
             f"Currently unable to failover: my data {what} of my primary {primary.id}, more than the {limit:.1f} s "
@@ -111,7 +111,7 @@ def _queue_before(core: Core, primary: NodeId) -> int:
 
 
 def rank_of(core: Core, primary: NodeId) -> int:
-    """How many replicas of the same primary should go first: those with more data; of equals the smaller id."""
+    """How many siblings go first: those with more data, or with equal data and a smaller id."""
     mine = (-core.offset, core.view.myself)
     rank = 0
     for node in core.view.replicas_of(primary):
@@ -122,7 +122,7 @@ def rank_of(core: Core, primary: NodeId) -> int:
 
 
 def _reconsider(core: Core, candidacy: Candidacy) -> None:
-    """Siblings have been heard: wait longer if more of them are better than was known."""
+    """Delay the election further if the siblings' offsets have worsened this replica's rank."""
     if core.takeover_ordered:
         candidacy.election_at = core.now
         return
@@ -135,21 +135,21 @@ def _reconsider(core: Core, candidacy: Candidacy) -> None:
 def _ask(core: Core, candidacy: Candidacy) -> None:
     candidacy.epoch = core.view.current_epoch + 1
     candidacy.asked_at = core.now
-    # Several primaries that die together have candidates who split the votes of one epoch: the next round comes soon.
+    # Keep rounds short: when several primaries fail together, their replicas can split an epoch's votes.
     candidacy.gives_up_at = core.now + min(max(_SHORTEST_ROUND, core.settings.node_timeout / 2), _LONGEST_ROUND)
     core.view = core.view.but(current_epoch=candidacy.epoch)
     core.log("notice", f"Starting a failover election for epoch {candidacy.epoch}.")
     primary = core.peers[candidacy.primary]
     if core.view.nodes[primary.id].flags & FAIL and primary.acked <= primary.fail_time:
-        # Whoever told us may not have told everybody yet; on our own links the news goes before the question. Of one
-        # that has answered since it is no news: those who trust it again would have to hold it for dead once more.
+        # FAIL may not have reached every voter, so send it ahead of the vote request. Skip that if the primary has
+        # answered since: nodes that cleared FAIL would set it again.
         core.broadcast(Fail(core.header, primary.id))
     _request(core, candidacy)
     _count(core, candidacy)
 
 
 def _request(core: Core, candidacy: Candidacy) -> None:
-    """Ask all who have not voted for us yet."""
+    """Request the votes that are still missing."""
     candidacy.ask_again_at = core.now + _ASK_AGAIN
     message, proof = AuthRequest(core.header), evidence(core)
     for node in core.view.nodes.values():
@@ -167,12 +167,12 @@ def _request(core: Core, candidacy: Candidacy) -> None:
 
 
 def receive_vote(core: Core, voter: Peer, header: Header) -> None:
-    """Somebody votes for us, perhaps."""
+    """Count a vote if it is valid."""
     candidacy = core.candidacy
     if candidacy is None or not candidacy.epoch or header.current_epoch < candidacy.epoch:
         return
     if core.now >= candidacy.gives_up_at:
-        return  # we were held up: what the vote was given for may be over
+        return  # this process was stalled, so the vote may be out of date
     if core.view.nodes[voter.id].votes:
         candidacy.votes[voter.id] = None
         voter.acked = max(voter.acked, candidacy.asked_at)
@@ -186,12 +186,12 @@ def _count(core: Core, candidacy: Candidacy) -> None:
 
 
 def take_place(core: Core, primary: NodeId, epoch: int) -> None:
-    """Become the owner of all that ``primary`` owns, under ``epoch``, and tell everybody."""
+    """Take over all slots of ``primary`` under ``epoch`` and broadcast the change."""
     slots = core.view.nodes[primary].slots
     moves = (core.view.migrating, core.view.importing)
     view = core.view.promote(core.view.myself).assign(core.view.myself, slots)
     view = view.amend(view.myself, config_epoch=epoch)
-    # Slots that were on the move still are: the primary's open slots were told to us with its writes.
+    # Keep the migrating and importing states that were replicated from the primary.
     core.view = view.but(
         migrating={slot: there for slot, there in moves[0].items() if slots >> slot & 1},
         importing=moves[1],
@@ -208,7 +208,7 @@ def take_place(core: Core, primary: NodeId, epoch: int) -> None:
 
 
 def receive_vote_request(core: Core, candidate: Peer, header: Header, forced: bool, link: int) -> None:
-    """A replica asks for our vote: give it, or say in the log why not."""
+    """Grant a replica's vote request, or log why it is denied."""
     refusal = _refusal(core, candidate, header, forced)
     named = f"{candidate.id} ({core.view.nodes[candidate.id].human_nodename})"
     if refusal:
@@ -229,7 +229,7 @@ def _refusal(core: Core, candidate: Peer, header: Header, forced: bool) -> str:
     node = view.nodes[candidate.id]
     primary = view.nodes.get(node.primary or "")
     if not view.me.votes:
-        return "I'm no primary with slots"
+        return "I'm not a primary with slots"
     if header.current_epoch < view.current_epoch:
         return f"reqEpoch ({header.current_epoch}) < curEpoch({view.current_epoch})"
     if view.last_vote_epoch >= view.current_epoch and core.last_vote != (view.current_epoch, candidate.id):
@@ -239,7 +239,7 @@ def _refusal(core: Core, candidate: Peer, header: Header, forced: bool) -> str:
     if not primary.flags & FAIL and not forced:
         return "its primary is up"
     if _voted_for_another(core, primary.id, candidate.id):
-        return "I voted for another replica of its primary only just"
+        return "I recently voted for another replica of its primary"
     claimed = unpack_bitmap(header.slots)
     for owner in view.nodes.values():
         if owner.slots & claimed and owner.config_epoch > header.config_epoch:

@@ -1,4 +1,4 @@
-"""What can happen to a node of a cluster: everything that ``ClusterMachine.handle`` takes."""
+"""The events that ``ClusterMachine.handle`` accepts."""
 
 from __future__ import annotations
 
@@ -11,19 +11,18 @@ from .orders import Order
 from .settings import Settings
 
 LinkId: TypeAlias = int
-"""A connection of the bus. Positive: dialled here, numbered by the machine (``Connect``). Negative: accepted here,
-numbered by the bus with -1, -2, ... A number is never used twice."""
+"""A bus connection. Positive: outbound, numbered by the machine (``Connect``). Negative: inbound, numbered by the bus
+with -1, -2, ... Numbers are never reused."""
 
 
 @dataclass(frozen=True, slots=True)
 class Tick:
-    """The deadline that the machine asked for has come (coming early or often does no harm)."""
+    """The machine's deadline has passed. Early or extra ticks are harmless."""
 
 
 @dataclass(frozen=True, slots=True)
 class Received:
-    """A whole message came in on a link. ``peer_ip`` and ``local_ip`` are the connection's two addresses, without
-    ports."""
+    """A message arrived on a link. ``peer_ip`` and ``local_ip`` are the connection's two addresses, without ports."""
 
     link: LinkId
     message: Message
@@ -33,21 +32,21 @@ class Received:
 
 @dataclass(frozen=True, slots=True)
 class LinkUp:
-    """A dialled link is ready for messages (connected, and authenticated where the bus asks for that)."""
+    """An outbound link is connected and, if required, authenticated."""
 
     link: LinkId
 
 
 @dataclass(frozen=True, slots=True)
 class LinkLost:
-    """A link has ended, or a dial has failed, and not by ``Disconnect``."""
+    """A link broke or a connect failed, other than by ``Disconnect``."""
 
     link: LinkId
 
 
 @dataclass(frozen=True, slots=True)
 class Ordered:
-    """A CLUSTER command that changes something, already parsed. Exactly one ``Answer`` with this ticket comes back."""
+    """A parsed CLUSTER command that changes state. It gets exactly one ``Answer`` with this ticket."""
 
     order: Order
     ticket: int
@@ -55,9 +54,9 @@ class Ordered:
 
 @dataclass(frozen=True, slots=True)
 class CopyState:
-    """How far a replica is that has said what copy it is, and is linked to this node now. ``near``: it has all but the
-    very last. ``whole``: it is waited for, by the last ``AwaitCopies``, and has all that may have been answered.
-    ``late``: the seconds for which it has owed an acknowledgement and sent none."""
+    """The progress of a connected replica that has identified its copy. ``near``: it lacks only the latest writes.
+    ``whole``: the last ``AwaitCopies`` includes it, and it has every write that may have been acknowledged. ``late``:
+    seconds for which its acknowledgement has been outstanding."""
 
     copy: Copy
     near: bool
@@ -67,15 +66,13 @@ class CopyState:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """How this node's data stand; told ten times a second, at once after ``PauseWrites`` and while
-    ``machine.hurried``, and right before an ``OffsetRequest`` or ``OffsetReply``, which are about this very moment.
+    """The state of this node's data. Reported ten times a second, immediately after ``PauseWrites`` and while
+    ``machine.hurried``, and just before an ``OffsetRequest`` or ``OffsetReply``, which need current values.
 
-    ``offset`` is the replication offset: of a primary, what it has written; of a replica, what it has applied; of a
-    node that has just started, that of the snapshot it loaded (0: unknown). ``keys``: how many keys it holds, without
-    those that are being deleted or arrive as a whole.
-    ``silence``: for a replica, the seconds since the last byte of its primary's stream; None as long as it has no
-    whole copy of its primary's data (never synchronised in this life, or a full synchronisation is under way).
-    ``linked``: the replication link is up and the stream flows.
+    ``offset``: the replication offset that a primary has written or a replica has applied; after a start, that of the
+    loaded snapshot (0: unknown). ``keys``: the number of keys, excluding those being deleted or imported by atomic
+    migration. ``silence``: on a replica, seconds since the last byte from its primary; None without a complete copy
+    (not synchronised since the start, or during a full sync). ``linked``: the replication link is up and streaming.
     """
 
     offset: int
@@ -83,9 +80,9 @@ class Progress:
     silence: float | None = None
     linked: bool = False
     loading: bool = False
-    """What it has on disk is still being loaded."""
+    """The dataset is still being loaded from disk."""
     life: str = ""
-    """What copy it is (``in_sync.Copy``)."""
+    """The id of this node's copy (``in_sync.Copy``)."""
     copies: tuple[CopyState, ...] = ()
     awaited: int = 0
     """The serial of the last ``AwaitCopies``."""
@@ -100,22 +97,22 @@ class Reconfigured:
 
 @dataclass(frozen=True, slots=True)
 class Strayed:
-    """These slots (a set of bits) hold keys here that are not this node's own: they are on their way to it as a whole,
-    or still to be deleted. Whatever happens to the process, they are no claim."""
+    """These slots (a bitmap) hold keys that this node does not own: they are being imported by atomic migration or
+    await deletion. They must not be claimed after a restart."""
 
     slots: int
 
 
 @dataclass(frozen=True, slots=True)
 class KeysLeft:
-    """The answer to ``CountKeys``: these of the slots (a set of bits) hold keys here."""
+    """The result of ``CountKeys``: the slots (a bitmap) that hold keys."""
 
     slots: int
 
 
 @dataclass(frozen=True, slots=True)
 class Resolved:
-    """A part of the answer to ``Resolve``, as it comes: IP addresses, each with the port of the bus."""
+    """A partial result of ``Resolve``: IP addresses, each with its bus port."""
 
     places: tuple[tuple[str, int], ...]
 

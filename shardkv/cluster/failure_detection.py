@@ -1,9 +1,9 @@
-"""Suspicion, failure by majority, recovery; and whether the cluster as a whole may serve.
+"""Failure detection (PFAIL, FAIL, recovery) and the cluster state.
 
-PFAIL is a private suspicion: a ping unanswered, and nothing else heard, for longer than the node timeout. Gossip
-carries it, and a node that suspects another while a majority of the primaries with slots says the same marks it FAIL
-and tells everyone, who believe it without asking. The majority is of all primaries with slots, those that fail
-included: two halves of a split cluster can never both have one.
+PFAIL is a local suspicion: a ping went unanswered and nothing else arrived for longer than the node timeout. Gossip
+spreads it. When a majority of the primaries with slots shares a node's suspicion, that node sets FAIL and broadcasts
+it; receivers accept it unchecked. Failed primaries count towards the total, so two sides of a partition cannot both
+have a majority.
 """
 
 from __future__ import annotations
@@ -17,23 +17,23 @@ from .write_lease import leased_until
 _LOOK_AGAIN = 0.1
 _LOOK_SOON = 0.01
 _INTERREGNUM = 0.5
-"""Seconds after a primary's failure for which its slots count as covered if a replica may take its place: one that does
-takes a few hundredths, and clients that are told of a whole cluster being down wait much longer than that."""
+"""Seconds for which a failed primary's slots count as covered if it has an eligible replica. A failover takes a few
+hundredths of a second, while clients back off much longer after CLUSTERDOWN."""
 _REPORT_LIFE = 2
-"""Node timeouts for which somebody's report that a node fails is worth anything."""
+"""How long a failure report is valid, in node timeouts."""
 
 
 def reports(core: Core, peer: Peer) -> int:
-    """How many others say that a node fails, stale reports dropped."""
+    """The number of failure reports for a node, after dropping expired ones."""
     horizon = core.now - _REPORT_LIFE * core.settings.node_timeout
     told = peer.reports
-    while told and next(iter(told.values())) < horizon:  # the oldest stands first
+    while told and next(iter(told.values())) < horizon:  # oldest first
         del told[next(iter(told))]
     return len(told)
 
 
 def suspect(core: Core, peer: Peer) -> None:
-    """Mark a node PFAIL, and FAIL at once if enough others wait for our word."""
+    """Mark a node PFAIL, or FAIL if that completes a majority."""
     core.view = core.view.flag(peer.id, on=PFAIL)
     core.suspects[peer.id] = None
     core.log("verbose", f"*** NODE {peer.id} possibly failing")
@@ -41,7 +41,7 @@ def suspect(core: Core, peer: Peer) -> None:
 
 
 def trust(core: Core, peer: Peer) -> None:
-    """A node answered: the suspicion is gone, and FAIL too where that harms nobody."""
+    """A node answered: clear PFAIL, and FAIL too if that is safe."""
     flags = core.view.nodes[peer.id].flags
     if flags & PFAIL:
         core.view = core.view.flag(peer.id, off=PFAIL)
@@ -51,8 +51,8 @@ def trust(core: Core, peer: Peer) -> None:
 
 
 def trust_elected(core: Core, peer: Peer) -> None:
-    """A node says itself that it has slots by a greater epoch than their last owner's: it has been given them since it
-    failed, and whoever held it for dead now would take its place at once."""
+    """Clear FAIL from a node that claims slots with a greater epoch than their last owner's. It received them after it
+    failed, and keeping FAIL would trigger another failover at once."""
     if core.view.nodes[peer.id].flags & FAILING:
         core.log("notice", f"Clear FAIL state for node {peer.id}: it has taken over slots.")
         core.view = core.view.flag(peer.id, off=FAILING)
@@ -60,7 +60,7 @@ def trust_elected(core: Core, peer: Peer) -> None:
 
 
 def mark_failed_if_agreed(core: Core, peer: Peer) -> None:
-    """Mark a suspected node FAIL and tell everyone, if a majority suspects it."""
+    """Mark a PFAIL node FAIL and broadcast that, if a majority agrees."""
     node = core.view.nodes[peer.id]
     if not node.flags & PFAIL or node.flags & FAIL:
         return
@@ -81,8 +81,8 @@ def mark_failed(core: Core, peer: Peer) -> None:
 def clear_fail_if_safe(core: Core, peer: Peer) -> None:
     """Clear FAIL from a node that is reachable again.
 
-    One without slots decides nothing and is pardoned at once. One with slots may be about to lose them to a replica's
-    election: only when nobody has taken them for two node timeouts is it the owner again.
+    A node without slots is cleared at once. One with slots may be about to lose them in a failover, so it is cleared
+    only if it still owns them after two node timeouts.
     """
     node = core.view.nodes[peer.id]
     named = f"{node.id} ({node.human_nodename})"
@@ -100,7 +100,7 @@ def clear_fail_if_safe(core: Core, peer: Peer) -> None:
 
 
 def receive_fail_report(core: Core, reporter: Node, peer: Peer, flags: int) -> None:
-    """A primary with slots told in gossip how it sees a node."""
+    """Add or remove a failure report, from the gossip of a primary with slots."""
     if flags & FAILING:
         if peer.reports.pop(reporter.id, None) is None:
             core.log("verbose", f"Node {reporter.id} reported node {peer.id} as not reachable.")
@@ -111,7 +111,7 @@ def receive_fail_report(core: Core, reporter: Node, peer: Peer, flags: int) -> N
 
 
 def receive_fail(core: Core, reporter: NodeId, accused: NodeId) -> None:
-    """A known node says that a majority has marked another FAIL."""
+    """Handle a FAIL message from a known node."""
     node = core.view.nodes.get(accused)
     if node is None or accused == core.view.myself or node.flags & FAIL:
         return
@@ -120,11 +120,11 @@ def receive_fail(core: Core, reporter: NodeId, accused: NodeId) -> None:
 
 
 def assess(core: Core) -> None:
-    """Decide whether this node may serve clients, and when to think again (``core.health_due``)."""
+    """Decide whether this node may serve clients, and when to check again (``core.health_due``)."""
     view, settings, now = core.view, core.settings, core.now
     core.health_due = float("inf")
     if view.me.votes and not core.voted:
-        # Just made a primary by vote or order: that is a lease, too.
+        # Promotion by election or command also grants a lease.
         core.granted_until = now + settings.node_timeout
     core.voted = view.me.votes
     waiting_from_start = core.started + settings.writable_delay
@@ -138,7 +138,7 @@ def assess(core: Core) -> None:
         return
     if _in_minority(core):
         healthy = False
-        # Only a change of the view or of time brings us here again: until then we are in a minority.
+        # The minority state lasts until a view change or a deadline causes the next check.
         core.minority_until = float("inf")
     else:
         healthy = not settings.require_full_coverage or _covered(core) == ALL_SLOTS
@@ -155,7 +155,7 @@ def assess(core: Core) -> None:
 
 
 def _in_minority(core: Core) -> bool:
-    """Whether most primaries with slots are out of reach, or may hold us for dead. Sets when to ask again."""
+    """Whether most primaries with slots are unreachable or may consider this node failed. Schedules the next check."""
     view, now = core.view, core.now
     reachable = sum(1 for node in view.nodes.values() if node.votes and not node.flags & FAILING)
     if not view.me.votes:
@@ -166,23 +166,23 @@ def _in_minority(core: Core) -> bool:
         ages = [now - core.peers[node.id].acked for node in view.nodes.values() if node.votes and node.id in core.peers]
         core.log(
             "warning",
-            "No majority of primaries has answered within the node timeout (the last pings that they answered left "
-            f"{', '.join(f'{age:.1f}' for age in sorted(ages))} s ago): no more writes.",
+            "No majority of primaries has answered within the node timeout (the last pings that they answered were "
+            f"sent {', '.join(f'{age:.1f}' for age in sorted(ages))} s ago): refusing writes.",
         )
     return reachable < view.quorum or now >= until
 
 
 def _covered(core: Core) -> int:
-    """The slots whose owner has not failed, or only just, while an heir is there. Sets when to ask again."""
+    """The slots whose owner is up, or has just failed and has an eligible replica. Schedules the next check."""
     covered = 0
     for node in core.view.nodes.values():
-        if node.votes and (not node.failing or _has_heir(core, node)):
+        if node.votes and (not node.failing or _has_successor(core, node)):
             covered |= node.slots
     return covered
 
 
-def _has_heir(core: Core, primary: Node) -> bool:
-    """Whether somebody is about to take the place of a primary, and nobody has found the cluster down yet."""
+def _has_successor(core: Core, primary: Node) -> bool:
+    """Whether a replica is about to replace this primary and the cluster has not been found down yet."""
     peer = core.peers.get(primary.id)
     if peer is None or core.view.state != "ok":
         return False

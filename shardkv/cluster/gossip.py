@@ -1,7 +1,7 @@
-"""Whom to ping at random, what to tell about others, and what to believe of it.
+"""Gossip: random pings, and building and processing gossip sections.
 
-A packet tells about a tenth of the nodes, at least three, picked at random, and about every node under suspicion, so
-that reports of a failure reach a majority within a node timeout however large the cluster is.
+A packet covers a random tenth of the nodes (at least three) and every PFAIL node. Failure reports therefore reach a
+majority within a node timeout at any cluster size.
 """
 
 from __future__ import annotations
@@ -12,20 +12,19 @@ from .failure_detection import receive_fail_report
 from .messages import GossipEntry, Meet, Ping, Pong
 from .nodes import FAILING, HANDSHAKE, MASTER, MYSELF, NOADDR, PFAIL, SLAVE, UNKNOWN_YET, Node, NodeId
 from .peers import Peer
-from .validation import sound_entry, sound_id
+from .validation import valid_entry, valid_id
 
 _SKEW = 0.5
-"""Seconds by which another's clock may run ahead before its stamps are not believed."""
+"""Timestamps more than this many seconds in the future are ignored."""
 _TIME_TO_ANSWER = 0.25
-"""Seconds for which a dial is not disturbed by what others say of an address."""
+"""Seconds for which a pending connect is not interrupted by an address from gossip."""
 _TOLD_MAX = 32
-"""How many nodes a second are told gossip, so that what a node has to do with it has a bound however many there are."""
+"""Pings per second that may carry gossip. Bounds its cost at any cluster size."""
 _SILENT = PFAIL | UNKNOWN_YET
 
 
 def ping(core: Core, peer: Peer) -> None:
-    """Ping a peer on its link, which is up. An older unanswered ping keeps its time: it is from then on that it is
-    silent."""
+    """Ping a connected peer. If an older ping is unanswered, the timeout still counts from that one."""
     assert peer.link is not None
     kind = Meet if peer.meet else Ping
     core.send(peer.link, kind(core.header, compose(core, peer.id), forgotten(core)))
@@ -35,7 +34,7 @@ def ping(core: Core, peer: Peer) -> None:
 
 
 def ping_lightly(core: Core, peer: Peer) -> None:
-    """Ask a peer whether it is there, without gossip, and get none back."""
+    """Ping a peer without sending or requesting gossip."""
     assert peer.link is not None
     core.send(peer.link, Ping(core.header, briefly=True))
     peer.last_ping = core.now
@@ -43,9 +42,9 @@ def ping_lightly(core: Core, peer: Peer) -> None:
         peer.ping_sent = core.now
 
 
-def may_tell(core: Core) -> bool:
-    """Whether the next question may carry gossip: the first few of a second. Else a node that finds itself among a
-    thousand is busy for seconds with telling and hearing the same a thousand times."""
+def may_gossip(core: Core) -> bool:
+    """Whether the next ping may carry gossip; only the first few per second do. Otherwise a node that joins a thousand
+    others would spend seconds exchanging the same entries with each."""
     if core.now >= core.telling_since + 1.0:
         core.telling_since, core.told = core.now, 0
     core.told += 1
@@ -53,7 +52,7 @@ def may_tell(core: Core) -> bool:
 
 
 def tell_replicas(core: Core, primary: Node) -> None:
-    """Tell the replicas of a primary that we suspect it, at once: it is for them to act when a majority does."""
+    """Notify a primary's replicas at once that it is suspected, since they must act when a majority agrees."""
     if not (core.view.me.votes and primary.slots):
         return
     news = Pong(core.header, (_entry(core.view.nodes[primary.id], core.peers[primary.id]),))
@@ -63,8 +62,8 @@ def tell_replicas(core: Core, primary: Node) -> None:
             core.send(peer.link, news)
 
 
-def ping_somebody(core: Core) -> None:
-    """Of five nodes picked at random ping the one that has not answered for the longest."""
+def ping_random_peer(core: Core) -> None:
+    """Of five random nodes, ping the one with the oldest pong."""
     oldest: Peer | None = None
     for _ in range(5 if core.ids else 0):
         peer = core.peers[core.ids[int(core.rng.random() * len(core.ids))]]
@@ -77,8 +76,7 @@ def ping_somebody(core: Core) -> None:
 
 
 def compose(core: Core, to: NodeId) -> tuple[GossipEntry, ...]:
-    """What to tell ``to`` about others: the next few of a shuffled deck of all nodes, and all that are under
-    suspicion."""
+    """The gossip section for ``to``: the next few nodes of a shuffled list, and all PFAIL nodes."""
     nodes, peers = core.view.nodes, core.peers
     wanted = min(max(3, (len(peers) + 1) // 10), len(peers))
     entries = []
@@ -104,8 +102,8 @@ def _entry(node: Node, peer: Peer) -> GossipEntry:
 
 
 def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) -> None:
-    """Learn from gossip. ``sender`` is None for a stranger's MEET, whose word on who there is we take, but no
-    reports."""
+    """Process a gossip section. ``sender`` is None for an unknown node's MEET: its nodes are added, but its failure
+    reports are ignored."""
     peers, myself, latest = core.peers, core.view.myself, core.now + _SKEW
     votes = sender is not None and sender.votes
     strangers: dict[NodeId, Node] = {}
@@ -133,7 +131,7 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
 
 
 def _note_stranger(core: Core, entry: GossipEntry, strangers: dict[NodeId, Node]) -> None:
-    if entry.flags & UNKNOWN_YET or core.forgotten.get(entry.id, 0.0) > core.now or not sound_entry(entry):
+    if entry.flags & UNKNOWN_YET or core.forgotten.get(entry.id, 0.0) > core.now or not valid_entry(entry):
         return
     strangers[entry.id] = Node(
         entry.id,
@@ -147,20 +145,20 @@ def _note_stranger(core: Core, entry: GossipEntry, strangers: dict[NodeId, Node]
 
 
 def _moved(core: Core, peer: Peer) -> bool:
-    """Whether a node may have got another address, since it does not answer at the one we know. Where addresses do not
-    change all at once it has failed more likely, and a majority will say so."""
+    """Whether an unresponsive node may have a new address. Unless all addresses can change at once, it has more likely
+    failed, which a majority will confirm."""
     return bool(core.settings.seeds) and (peer.link is None or core.now >= peer.link_since + _TIME_TO_ANSWER)
 
 
 def _relocate(core: Core, node: Node, peer: Peer, entry: GossipEntry) -> None:
-    """Others reach a node that we do not: if they know another address, that is why."""
+    """Adopt a different address from gossip for a node that peers can reach and this node cannot."""
     there = (entry.ip, entry.port, entry.tls_port, entry.bus_port)
-    if there != (node.ip, node.port, node.tls_port, node.bus_port) and sound_entry(entry):
+    if there != (node.ip, node.port, node.tls_port, node.bus_port) and valid_entry(entry):
         relocate(core, peer, *there)
 
 
 def forgotten(core: Core) -> tuple[tuple[NodeId, float], ...]:
-    """Who was forgotten here and for how much longer, for the others to do likewise."""
+    """The forgotten nodes and their remaining ban times, so that peers forget them too."""
     if not core.forgotten:
         return ()
     core.forgotten = {node: until for node, until in core.forgotten.items() if until > core.now}
@@ -168,9 +166,9 @@ def forgotten(core: Core) -> tuple[tuple[NodeId, float], ...]:
 
 
 def forget_too(core: Core, pairs: tuple[tuple[NodeId, float], ...]) -> None:
-    """A known node has forgotten others: so do we, but neither ourselves nor the primary we follow."""
+    """Forget the nodes that a peer has forgotten, except this node and its primary."""
     for node, seconds in pairs:
-        if node in core.peers and node != core.view.me.primary and sound_id(node) and 0 < seconds <= 3600:
+        if node in core.peers and node != core.view.me.primary and valid_id(node) and 0 < seconds <= 3600:
             core.forgotten[node] = core.now + seconds
             core.log("notice", f"Forgetting node {node} as another node did")
-            core.expel([node])
+            core.remove_nodes([node])

@@ -1,7 +1,6 @@
-"""How two nodes agree to talk: a link's set-up as a machine, and the seals on what follows. No socket, clock or
-randomness.
+"""The bus handshake as a state machine, and frame authentication after it. Uses no socket, clock or randomness.
 
-The dialer speaks first::
+The dialer sends first::
 
     dialer                                acceptor
     Hello(version, capabilities, nonce) ->
@@ -9,17 +8,15 @@ The dialer speaks first::
     Proof                              ->                 only with a cluster-auth-secret on both sides
                                        <- Proof           only after the dialer's was right
 
-A stranger that dials therefore gets a Hello and nothing else. Both Hellos, byte for byte, are what the proofs and the
-keys are made from, so neither version nor capabilities nor nonces can be changed on the way. A proof names its role:
-an answer can't be reflected. With a secret on one side only the link is refused, and both sides can say why.
+An unauthenticated dialer therefore receives only a Hello. Proofs and keys are derived from the exact bytes of both
+Hellos, so version, capabilities and nonces cannot be altered in transit. A proof includes its role, which prevents
+reflection. If only one side has a secret, the link is refused and both sides can log why.
 
-After the proofs every frame carries its number and a truncated HMAC-SHA256 under a key of this link and this
-direction, so that somebody on the path can neither inject, change, replay, reorder nor leave out a frame within the
-stream.
+After the proofs, every frame carries a sequence number and a *seal*: a truncated HMAC-SHA256 with a key per link and
+direction. An on-path attacker cannot inject, change, replay, reorder or omit frames within the stream.
 
-What this is not: **it is not encryption.** Who can see the packets can read gossip and published messages, and can
-test guesses of a weak secret against a recorded proof, so the secret must be long and random. Secrecy on the wire is
-TLS's part (``tls-cluster yes``).
+**This is not encryption.** An eavesdropper can read gossip and published messages, and can test guesses against a
+recorded proof, so the secret must be long and random. For confidentiality use ``tls-cluster yes``.
 """
 
 from __future__ import annotations
@@ -35,15 +32,15 @@ from .wire import VERSION, Codec, FrameCutter, frame
 
 OLDEST = 1  # the oldest version of a peer that this build still understands
 NONCE_SIZE = 32
-SEAL_SIZE = 16  # bytes of the truncated HMAC: a forger's chance is 2**-128 a frame, and the first failure ends the link
+SEAL_SIZE = 16  # bytes of truncated HMAC: a forgery succeeds with 2**-128, and one failure closes the link
 NUMBER_SIZE = 8
 SEAL_OVERHEAD = NUMBER_SIZE + SEAL_SIZE
-SETUP_LIMIT = 4096  # bytes of a set-up frame: all that a stranger can make a node hold
+SETUP_LIMIT = 4096  # bytes per handshake frame: the most that is buffered for an unauthenticated peer
 CAPABILITIES_MAX = 64
 
 
 class Role(enum.StrEnum):
-    """Who dialled. Part of everything that is hashed, so that the two directions never share a key or a proof."""
+    """Which side opened the link. Included in every hash, so the two directions never share a key or proof."""
 
     DIALER = "dialer"
     ACCEPTOR = "acceptor"
@@ -56,7 +53,7 @@ class Role(enum.StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Hello:
-    """What each side says first. No node id: a stranger learns none, and every message names its sender anyway."""
+    """Each side's first message. It reveals no node id; later messages name their sender."""
 
     version: int
     oldest: int
@@ -67,14 +64,14 @@ class Hello:
 
 @dataclass(frozen=True, slots=True)
 class Proof:
-    """That the sender knows the secret: an HMAC over its role and both Hellos."""
+    """Proves that the sender knows the secret: an HMAC over its role and both Hellos."""
 
     proof: bytes
 
 
 @dataclass(frozen=True, slots=True)
 class Refusal:
-    """Why the sender closes the link. Unauthenticated: for the log of the other side, and for nothing else."""
+    """Why the sender closes the link. Unauthenticated, so only used for logging."""
 
     reason: str
 
@@ -84,12 +81,12 @@ SETUP = Codec({1: Hello, 2: Proof, 3: Refusal}, limit=SETUP_LIMIT)
 
 @dataclass(frozen=True, slots=True)
 class Agreed:
-    """What a finished set-up found out about the link."""
+    """The result of a successful handshake."""
 
     version: int
-    """The newest version that both sides speak."""
+    """The newest version that both sides support."""
     capabilities: Mapping[str, int]
-    """Those that both have, each with the smaller of the two levels."""
+    """The common capabilities, each at the lower of the two levels."""
     sealed: bool
 
 
@@ -103,7 +100,7 @@ class Sealer:
         self._number = 0
 
     def seal(self, payload: bytes) -> bytes:
-        """The payload with its number and seal behind it."""
+        """The payload followed by its sequence number and seal."""
         numbered = payload + self._number.to_bytes(NUMBER_SIZE, "big")
         self._number += 1
         return numbered + hmac.digest(self._key, numbered, "sha256")[:SEAL_SIZE]
@@ -119,24 +116,24 @@ class Unsealer:
         self._number = 0
 
     def unseal(self, sealed: bytes) -> bytes:
-        """What was sealed. ``Malformed`` if the seal is wrong or the frame isn't the next one."""
+        """The verified payload. Raises ``Malformed`` if the seal or the sequence number is wrong."""
         if len(sealed) < SEAL_OVERHEAD:
             raise Malformed("a frame without a seal")
         numbered, seal = sealed[:-SEAL_SIZE], sealed[-SEAL_SIZE:]
         if not hmac.compare_digest(hmac.digest(self._key, numbered, "sha256")[:SEAL_SIZE], seal):
             raise Malformed("a frame with a wrong seal")
         if int.from_bytes(numbered[-NUMBER_SIZE:], "big") != self._number:
-            raise Malformed("a frame out of turn")
+            raise Malformed("a frame out of sequence")
         self._number += 1
         return numbered[:-NUMBER_SIZE]
 
 
 class Handshake:
-    """One side of one link's set-up. Bytes in, bytes out; ``agreed`` or ``fault`` says that it is over.
+    """One side of a link's handshake. Bytes in, bytes out; it ends when ``agreed`` or ``fault`` is set.
 
-    The caller sends ``start()``, then whatever ``feed`` returns, also after a fault (it may hold the reason for the
-    peer), and gives up on the link when its own deadline passes. When ``agreed`` is there, ``rest`` holds bytes that
-    already belong to the link.
+    The caller sends ``start()``, then whatever ``feed`` returns, even after a fault (it may contain the reason for the
+    peer). The caller enforces the timeout. Once ``agreed`` is set, ``rest`` holds any bytes received after the
+    handshake.
     """
 
     def __init__(
@@ -147,11 +144,11 @@ class Handshake:
         capabilities: Mapping[str, int] | None = None,
         version: int = VERSION,
     ) -> None:
-        """``nonce``: 32 fresh random bytes. ``secret``: empty for an open link."""
-        assert len(nonce) == NONCE_SIZE, "a nonce of another size"
+        """``nonce``: 32 fresh random bytes. ``secret``: empty for an unauthenticated link."""
+        assert len(nonce) == NONCE_SIZE, "wrong nonce size"
         self.agreed: Agreed | None = None
         self.fault: str | None = None
-        self.garbage = False  # the fault is that no node could have sent this
+        self.garbage = False  # the fault is input that no node would send
         self.sealer: Sealer | None = None
         self.unsealer: Unsealer | None = None
         self._role = role
@@ -164,18 +161,18 @@ class Handshake:
 
     @property
     def rest(self) -> bytes:
-        """Bytes behind the set-up: the first of the link proper."""
+        """The bytes received after the handshake."""
         return self._cutter.held
 
     def start(self) -> bytes:
-        """What to send at once: the dialer's Hello; nothing from the acceptor, who answers."""
+        """The first bytes to send: a Hello for the dialer, nothing for the acceptor."""
         return frame(self._mine_packed) if self._role is Role.DIALER else b""
 
     def feed(self, data: bytes) -> bytes:
-        """Takes what arrived, returns what to send. Never raises, whatever the bytes."""
+        """Process received bytes and return the bytes to send. Never raises."""
         reply = b""
         while self.agreed is None and self.fault is None:
-            # One frame at a time: behind the last one of the set-up the frames have other limits and another owner.
+            # One frame at a time: frames after the handshake have other limits and another reader.
             payloads = self._cutter.cut(data, most=1)
             data = b""
             self.fault = self._cutter.fault
@@ -185,7 +182,7 @@ class Handshake:
             try:
                 reply += self._take(payloads[0])
             except ValueError as why:
-                self.fault = f"no set-up of ours: {why}"
+                self.fault = f"invalid handshake: {why}"
                 self.garbage = True
         return reply
 
@@ -199,7 +196,7 @@ class Handshake:
                 return self._greeted(message, payload)
             case Proof() if self._theirs is not None and self._secret:
                 return self._proven(message)
-        raise Malformed("a set-up frame out of turn")
+        raise Malformed("unexpected handshake frame")
 
     def _greeted(self, theirs: Hello, packed: bytes) -> bytes:
         self._theirs = theirs
@@ -218,13 +215,13 @@ class Handshake:
         return reply
 
     def _objection(self, theirs: Hello) -> tuple[str, str] | None:
-        """Why no link can come of this Hello: for our log, and for the peer's. None if it can."""
+        """Why this Hello is refused, as texts for the local and the peer's log. None if it is accepted."""
         mine = self._mine
         if len(theirs.nonce) != NONCE_SIZE or theirs.nonce == mine.nonce or len(theirs.capabilities) > CAPABILITIES_MAX:
-            return ("a Hello that no node sends",) * 2
+            return ("invalid Hello",) * 2
         if min(mine.version, theirs.version) < max(mine.oldest, theirs.oldest):
             versions = f"{mine.oldest}-{mine.version} and {theirs.oldest}-{theirs.version}"
-            return (f"bus versions {versions} have none in common",) * 2
+            return (f"bus versions {versions} are incompatible",) * 2
         if mine.secret and not theirs.secret:
             return "the peer has no cluster-auth-secret, this node has one", "cluster-auth-secret is required here"
         if theirs.secret and not mine.secret:
@@ -233,7 +230,7 @@ class Handshake:
 
     def _proven(self, message: Proof) -> bytes:
         if not hmac.compare_digest(self._derive("proof", self._role.other), message.proof):
-            self.fault = "the peer's cluster-auth-secret is another one"
+            self.fault = "the peer has a different cluster-auth-secret"
             return _refusal("wrong cluster-auth-secret")
         reply = self._prove() if self._role is Role.ACCEPTOR else b""
         self.sealer = Sealer(self._derive("key", self._role))
@@ -245,7 +242,7 @@ class Handshake:
         return frame(SETUP.pack(Proof(self._derive("proof", self._role))))
 
     def _derive(self, purpose: str, sender: Role) -> bytes:
-        """A value that only holders of the secret can make, and that is of use for one purpose, role and link."""
+        """Derive a value from the secret that is specific to one purpose, role and link."""
         label = f"shardkv bus {purpose} {sender}\0".encode()
         return hmac.digest(self._secret, label + self._transcript, "sha256")
 
@@ -262,5 +259,5 @@ def _refusal(reason: str) -> bytes:
 
 
 def _printable(text: str) -> str:
-    """A stranger's text, fit for one line of a log."""
+    """Sanitize untrusted text for a log line."""
     return "".join(c if c.isprintable() else "?" for c in text[:120])

@@ -1,4 +1,4 @@
-"""The in-sync set of a shard: which copies have every answered write, as one node has noted it (``durability.py``)."""
+"""One node's record of a shard's in-sync set: the copies that have every acknowledged write (``durability.py``)."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from .nodes import NodeId
 
 
 class Copy(NamedTuple):
-    """What a node holds from the moment when it got it whole until it restarts, or its data are replaced: after that it
-    is another copy, with another ``life``."""
+    """A node's dataset, from when it is complete until the node restarts or the data is replaced. After that it is a
+    new copy with a new ``life``."""
 
     node: NodeId
     life: str
@@ -18,9 +18,9 @@ class Copy(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class InSync:
-    """What a node has noted of a shard. ``leader`` may lead it by the votes of the epoch ``term``. ``copies`` is the
-    newest set; ``since`` names the one who led when it was noted, and counts his changes: (term, leader, number). No
-    copies: the shard makes no promise, and anybody may lead it."""
+    """A node's record for a shard. ``leader`` may lead it by the votes of epoch ``term``. ``copies`` is the newest set,
+    and ``since`` its version: (term, leader, change number). Without copies the shard guarantees no durability and any
+    node may lead it."""
 
     term: int
     leader: NodeId
@@ -28,18 +28,18 @@ class InSync:
     since: tuple[int, str, int] = (0, "", 0)
 
     @property
-    def reign(self) -> tuple[int, NodeId]:
-        """Who leads. The greater one counts; no two leaders share one."""
+    def ballot(self) -> tuple[int, NodeId]:
+        """The term and its leader. The greater ballot wins; no two leaders share one."""
         return self.term, self.leader
 
     @property
     def number(self) -> int:
         """How often the present leader has changed the set."""
-        return self.since[2] if self.since[:2] == self.reign else 0
+        return self.since[2] if self.since[:2] == self.ballot else 0
 
     @property
     def as_noted(self) -> InSync | None:
-        """What was known when the set was noted: it says nothing of who has asked to lead since. None without a set."""
+        """The record as of the set's last change, without later requests to lead. None without a set."""
         return self.led_by(self.since[0], self.since[1]) if self.since[0] else None
 
     def led_by(self, term: int, leader: NodeId) -> InSync:
@@ -47,10 +47,10 @@ class InSync:
         return replace(self, term=term, leader=leader)
 
     def joined(self, other: InSync) -> InSync:
-        """What two nodes know together: the greater reign, and the newer set."""
+        """Merge two records: the greater ballot and the newer set."""
         newer = other if other.since > self.since else self
-        term, leader = max(self.reign, other.reign)
-        return self if newer is self and self.reign == (term, leader) else newer.led_by(term, leader)
+        term, leader = max(self.ballot, other.ballot)
+        return self if newer is self and self.ballot == (term, leader) else newer.led_by(term, leader)
 
     def names(self, node: NodeId) -> bool:
         """Whether a copy of this node is in the set."""

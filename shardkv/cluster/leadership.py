@@ -1,5 +1,4 @@
-"""What a node keeps of its part in durability by quorum, as a witness of others and as the leader of its shard
-(``leading.py``). Gone with the process."""
+"""A node's in-memory state for quorum durability, as an acceptor and as its shard's leader (``leading.py``)."""
 
 from __future__ import annotations
 
@@ -13,44 +12,44 @@ from .nodes import NodeId
 
 @dataclass(slots=True)
 class Leadership:
-    """Times are the machine's."""
+    """Times are on the machine's clock."""
 
     life: str = ""
-    """What copy this node is; empty until the engine has said so."""
+    """The id of this node's copy; empty until the engine reports it."""
     lives: dict[NodeId, str] = field(default_factory=dict)
-    """What copies others are, as heard since the start."""
+    """The ids of other nodes' copies, as reported since the start."""
     promises: dict[str, tuple[NodeId, float]] = field(default_factory=dict)
-    """To whom it has promised, by shard, not to vote for others, and until when."""
+    """The leases granted, by shard: the leader, and until when no other node gets a vote."""
     told: AwaitCopies = field(default_factory=lambda: AwaitCopies((), 0, float("inf")))
-    """What the engine was told last."""
+    """The last ``AwaitCopies`` sent to the engine."""
     replicas: tuple[CopyState, ...] = ()
     awaited: int = 0
     """The serial of the last ``AwaitCopies`` that was performed."""
     since: float = 0.0
-    """When it became a primary with slots, or lost the right to lead; 0: it is none."""
+    """When it became a primary with slots, or lost the right to lead; 0: not such a primary."""
     trouble_at: float = 0.0
-    """From when on clients are refused, unless there is agreement until then."""
+    """When to start refusing clients if no majority has agreed."""
     term: int = 0
     """The epoch since which it leads; 0: it does not."""
     claim: int = 0
-    """The epoch in which it asks to be let."""
+    """The epoch in which it is requesting leadership."""
     claim_until: float = 0.0
     forced: bool = False
-    """The operator has made it primary, whatever it holds."""
+    """The operator has promoted it regardless of its data."""
     called_until: float = 0.0
-    """Until when it may take its primary's place though it has restarted: none of its shard's set is left, and that one
-    has less."""
+    """Until when it may replace its primary despite having restarted: no copy of the in-sync set survives, and the
+    primary has less data."""
     settled: tuple[Copy, ...] | None = None
-    """The last set of this term that a majority has noted."""
+    """The last set of this term that a majority has recorded."""
     asked: dict[Copy, None] = field(default_factory=dict)
-    """All copies of the sets that were asked for since."""
+    """The copies of all sets proposed since then."""
     acks: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
-    """By node: the last number that it has noted in this term, and when the request for that left."""
+    """By node: the last change number it acknowledged in this term, and when that request was sent."""
     ask_at: float = 0.0
     due: float = float("inf")
 
     def resign(self, now: float) -> None:
-        """It leads no more."""
+        """Stop leading."""
         self.since = now
         self.term = self.claim = 0
         self.claim_until = self.ask_at = 0.0

@@ -1,8 +1,8 @@
-"""How a primary leads its shard where durability is by quorum (``durability.py``): it asks to be let, has a majority of
-all nodes note which copies are in sync, and says whose acknowledgement a reply has to wait for.
+"""The primary's part of quorum durability (``durability.py``). It requests leadership, has a majority of all nodes
+record the in-sync set, and decides which acknowledgements a reply must wait for.
 
-After a restart its copy is another one, with what its disk had, and one that was elected may not have been in sync
-after all: it first finds out whether a copy of the last set is still what it was, and has that one take its place.
+A restarted primary is a new copy with only the data from its disk, and an elected one may not have been in sync. Either
+first checks whether a copy of the last set has survived, and lets that one take over.
 """
 
 from __future__ import annotations
@@ -22,25 +22,25 @@ if TYPE_CHECKING:
     from .peers import Peer
 
 DRIFT = 0.05
-"""Of the lease: by how much clocks may drift apart while it lasts."""
+"""The allowance for clock drift, as a fraction of the lease."""
 _GRACE = 1.0
 """Seconds for which a new primary lets clients wait for the first agreement, rather than refuse them."""
 _ASK_SOON = 0.05
 _ASK_AGAIN = 0.2
 _ROUND = 1.0
-"""Seconds after which a claim to lead that was not agreed to is made anew, in another epoch."""
+"""Seconds after which an unsuccessful request to lead is retried in a new epoch."""
 _NEVER = float("inf")
 
 
 def progressed(core: Core, event: Progress) -> None:
-    """The engine says what copy this is, and how far others are."""
+    """Record the engine's report of this copy's id and the replicas' progress."""
     lead = core.leadership
     lead.life, lead.replicas, lead.awaited = event.life, event.copies, event.awaited
 
 
 def may_stand(core: Core) -> bool:
-    """Whether this copy has been admitted to its shard's set, if there is one, or is what is left of that. Only then it
-    may take a primary's place."""
+    """Whether this copy may replace a primary: there is no in-sync set, it is a member, or it is the best that remains
+    of the set."""
     noted, lead = core.view.in_sync.get(core.view.me.shard_id), core.leadership
     if noted is None or not noted.copies or Copy(core.view.myself, lead.life) in noted.copies:
         return True
@@ -48,8 +48,8 @@ def may_stand(core: Core) -> bool:
 
 
 def leads(core: Core) -> bool:
-    """Whether others may copy what this node holds: it leads its shard, or there is nothing to be led. A primary that
-    has lost its slots must not replace better copies before these have heard whom to follow."""
+    """Whether replicas may sync from this node: it leads its shard, or the shard needs no leader. A primary that has
+    lost its slots must not overwrite better copies before they learn of their new primary."""
     me = core.view.me
     if not core.settings.quorum or core.leadership.term or me.is_replica:
         return True
@@ -58,14 +58,14 @@ def leads(core: Core) -> bool:
 
 
 def take_over(core: Core) -> None:
-    """The operator has made this node primary, whatever it holds."""
+    """Record that the operator has promoted this node regardless of its data."""
     core.leadership.resign(core.now)
     core.leadership.forced = True
 
 
 def uncertain(core: Core) -> list[Copy]:
-    """The copies that may have answered writes which this primary has not. After a restart they have what is on their
-    disks: no more than this one, if it was in the set itself."""
+    """The copies that may have acknowledged writes which this primary lacks. Restarted ones have only the data from
+    their disks, which is no better than this node's if it was in the set too."""
     noted, lead, myself = core.view.in_sync.get(core.view.me.shard_id), core.leadership, core.view.myself
     if noted is None or lead.forced or lead.term or not core.settings.quorum or may_stand(core):
         return []
@@ -76,17 +76,17 @@ def uncertain(core: Core) -> list[Copy]:
 
 
 def _is_whole(core: Core, copy: Copy) -> bool:
-    """Whether a copy may still be what it was, by what is known."""
+    """Whether a copy may still be intact, as far as this node knows."""
     return core.leadership.lives.get(copy.node, copy.life) == copy.life
 
 
 def _came_back_empty(core: Core, copy: Copy) -> bool:
-    """Whether a node has lost its copy and its disk, so that this one is the better."""
+    """Whether a node restarted without its data, which makes this node's copy the better one."""
     loaded = bool(core.leadership.lives.get(copy.node))
     return loaded and not _is_whole(core, copy) and not core.peers[copy.node].keys and core.keys > 0
 
 
-def hold_office(core: Core) -> None:
+def lead_shard(core: Core) -> None:
     """Take the next step as the leader of a shard. Called after every event."""
     lead, view, quorum = core.leadership, core.view, core.settings.quorum
     lead.due = _NEVER
@@ -96,24 +96,24 @@ def hold_office(core: Core) -> None:
         return
     if not lead.since:
         lead.since, lead.trouble_at = core.now, core.now + _GRACE
-    if lead.term and (noted is None or noted.reign != (lead.term, view.myself)):
+    if lead.term and (noted is None or noted.ballot != (lead.term, view.myself)):
         lead.resign(core.now)
     if lead.life and not lead.term:
-        _run_for_it(core)
+        _request_leadership(core)
     if lead.term:
         _tend_set(core)
     _say_who_is_awaited(core)
 
 
 def _retire(core: Core) -> None:
-    """Another node owns the slots now, or nothing is promised any more: what still waits for an answer never gets one
-    in the first case, and then the next leader need not wait until the lease is over."""
+    """Stop leading, because another node owns the slots or quorum durability is off. In the first case held replies are
+    discarded, so the next leader need not wait for the lease to expire."""
     lead = core.leadership
     waited = lead.told.copies != () or lead.told.until < _NEVER
     _answer(core, (), _NEVER, abandon=waited and not core.view.me.votes)
     if lead.term and lead.settled and core.view.me.is_replica:
         noted = core.view.in_sync.get(core.view.me.shard_id)
-        if noted is not None and noted.reign == (lead.term, core.view.myself):
+        if noted is not None and noted.ballot == (lead.term, core.view.myself):
             _spread(core, noted, 0.0)
     if lead.since:
         lead.resign(0.0)
@@ -126,7 +126,7 @@ def _send(core: Core, node: NodeId, message: SyncRequest | StepAside) -> None:
 
 
 def receive_sync_ack(core: Core, witness: Peer, ack: SyncAck) -> None:
-    """A node has answered a request of this one's."""
+    """Handle the reply to a ``SyncRequest``."""
     lead = core.leadership
     lead.lives[witness.id] = ack.life
     if not core.view.me.votes:
@@ -139,8 +139,8 @@ def receive_sync_ack(core: Core, witness: Peer, ack: SyncAck) -> None:
 
 
 def _backed(core: Core, number: int) -> float | None:
-    """When the oldest of the requests left by which a majority of all nodes has noted the set of this number, or a
-    later one; None without a majority."""
+    """The send time of the oldest request in the majority that has recorded this change number or a later one; None
+    without a majority."""
     nodes, acks = core.view.nodes, core.leadership.acks
     needed = sum(not node.flags & HANDSHAKE for node in nodes.values()) // 2  # besides this one
     if not needed:
@@ -149,15 +149,15 @@ def _backed(core: Core, number: int) -> float | None:
     return times[needed - 1] if len(times) >= needed else None
 
 
-# Getting the right to lead ------------------------------------------------------------------------------------------
+# Acquiring leadership -----------------------------------------------------------------------------------------------
 
 
-def _run_for_it(core: Core) -> None:
-    """Ask to be let lead, unless another copy should."""
+def _request_leadership(core: Core) -> None:
+    """Request leadership, unless another copy should lead."""
     lead, view = core.leadership, core.view
     if lead.claim and _backed(core, 0) is not None:
         lead.term, lead.claim, lead.forced, lead.acks, lead.ask_at = lead.claim, 0, False, {}, 0.0
-        core.log("notice", f"I lead my shard since epoch {lead.term}.")
+        core.log("notice", f"Leading my shard from epoch {lead.term}.")
         return
     if core.now < lead.ask_at:
         lead.due = lead.ask_at
@@ -176,7 +176,7 @@ def _run_for_it(core: Core) -> None:
         return
     mine = Copy(view.myself, lead.life)
     noted = view.in_sync.get(view.me.shard_id) or InSync(1, view.myself)
-    if not lead.claim or core.now >= lead.claim_until or noted.reign != (lead.claim, view.myself):
+    if not lead.claim or core.now >= lead.claim_until or noted.ballot != (lead.claim, view.myself):
         lead.claim = view.current_epoch + 1
         lead.claim_until = core.now + _ROUND * (1 + core.rng.random())
         lead.acks = {}
@@ -189,23 +189,23 @@ def _run_for_it(core: Core) -> None:
         if node not in lead.acks:
             _send(core, node, request)
     if _backed(core, 0) == _NEVER:
-        lead.due = core.now  # it is a majority alone
+        lead.due = core.now  # this node alone is a majority
 
 
 # Leading ------------------------------------------------------------------------------------------------------------
 
 
 def _tend_set(core: Core) -> None:
-    """Have the nodes note who is in sync, and renew the lease."""
+    """Have the nodes record the in-sync set, and renew the lease."""
     lead, view = core.leadership, core.view
     noted = view.in_sync[view.me.shard_id]
     wanted = _wanted(core, noted) if core.settings.quorum else ()
     if not noted.number or frozenset(wanted) != frozenset(noted.copies):
-        noted = InSync(*noted.reign, wanted, (*noted.reign, noted.number + 1))
+        noted = InSync(*noted.ballot, wanted, (*noted.ballot, noted.number + 1))
         core.view = view.noting(view.me.shard_id, noted)
         lead.asked.update(dict.fromkeys(wanted))
         lead.ask_at = core.now
-        names = ", ".join(copy.node for copy in wanted) or "nobody, durability is local"
+        names = ", ".join(copy.node for copy in wanted) or "none, durability is local"
         core.log("notice", f"In sync by epoch {noted.term}, change {noted.number}: {names}")
     if _backed(core, noted.number) is not None:
         lead.settled, lead.asked = noted.copies, {}
@@ -217,7 +217,7 @@ def _tend_set(core: Core) -> None:
 
 
 def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
-    """Who should be in the set: this copy, those that were and keep up, and those that have caught up."""
+    """The desired set: this copy, members that keep up, and replicas that have caught up."""
     lead = core.leadership
     members = noted.copies if noted.number else ()
     patience = core.settings.node_timeout / 2
@@ -233,13 +233,13 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
 
 
 def _spread(core: Core, noted: InSync, lease: float) -> None:
-    """Ask all nodes to note the set, and to let nobody else lead for so long."""
+    """Ask all nodes to record the set and grant a lease."""
     request = SyncRequest(core.header, noted.term, noted.number, noted.copies, core.now, lease)
     for node in core.view.nodes:
         _send(core, node, request)
 
 
-# Answering ----------------------------------------------------------------------------------------------------------
+# Releasing replies --------------------------------------------------------------------------------------------------
 
 
 def _say_who_is_awaited(core: Core) -> None:

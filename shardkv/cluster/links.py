@@ -1,13 +1,12 @@
-"""Looking after the peers: dial, ping, redial, suspect, each when it is due.
+"""Per-peer timers: connect, ping, reconnect and PFAIL.
 
-Redis walks all nodes ten times a second; here every peer has one entry in an agenda ordered by time, the earliest
-moment at which one of the rules below could fire. News of a peer only ever moves that moment later, so an entry is
-looked at when it comes up and, if nothing is due yet, put back. A thousand idle peers cost nothing.
+Redis scans all nodes ten times a second. Here each peer has one entry in a time-ordered agenda, at the earliest time
+that a rule could fire. Messages from a peer only make that time later, so an entry is checked when it is due and
+rescheduled if there is nothing to do. A thousand idle peers cost nothing.
 
-The rules, in node timeouts T: ping a peer that has not answered anybody for T/2; drop a link older than T on which a
-ping is unanswered for T/2, and dial anew; suspect a peer that is silent for T since an unanswered ping; give up a
-handshake after max(T, 1 s), greeting again every second until then. Besides, ping one of five random peers every
-second.
+The rules, in node timeouts T: ping a peer that has not answered any node for T/2; drop a link older than T on which a
+ping is unanswered for T/2, and reconnect; suspect a peer that is silent for T since an unanswered ping; abandon a
+handshake after max(T, 1 s), retrying every second until then. Also ping one of five random peers every second.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from heapq import heappop
 
 from .core import Core
 from .failure_detection import suspect
-from .gossip import may_tell, ping, ping_lightly, ping_somebody, tell_replicas
+from .gossip import may_gossip, ping, ping_lightly, ping_random_peer, tell_replicas
 from .nodes import FAILING, HANDSHAKE, NOADDR, Node
 from .peers import Peer
 from .write_lease import RENEWAL, partners
@@ -25,14 +24,14 @@ _PING_EVERY = 1.0
 _GREET_EVERY = 1.0
 _NEVER = float("inf")
 _AGAIN = 0.01
-"""No peer is looked at twice within this many seconds: rounding of times must never make the agenda spin."""
+"""Minimum seconds between two checks of a peer, so that rounding cannot cause a busy loop."""
 
 
 def tend(core: Core) -> None:
-    """Do what is due."""
+    """Run the checks that are due."""
     if core.now >= core.next_random_ping:
         core.next_random_ping = core.now + _PING_EVERY
-        ping_somebody(core)
+        ping_random_peer(core)
     agenda = core.agenda
     while agenda and agenda[0][0] <= core.now:
         due, _, node = heappop(agenda)
@@ -42,26 +41,26 @@ def tend(core: Core) -> None:
 
 
 def deadline(core: Core) -> float:
-    """When ``tend`` wants to be called next."""
+    """When ``tend`` is next due."""
     return min(core.next_random_ping, core.agenda[0][0]) if core.agenda else core.next_random_ping
 
 
 def link_up(core: Core, peer: Peer) -> None:
-    """A dial has succeeded: greet."""
+    """Send the first PING or MEET on a new outbound link."""
     peer.link_up = True
-    if peer.meet or may_tell(core):
+    if peer.meet or may_gossip(core):
         ping(core, peer)
     else:
         ping_lightly(core, peer)
     if core.view.nodes[peer.id].flags & HANDSHAKE:
-        core.look_after(peer, core.now + _GREET_EVERY)
+        core.schedule_check(peer, core.now + _GREET_EVERY)
 
 
 def link_lost(core: Core, link: int) -> None:
-    """A link has ended by itself: from now on a dialled peer is overdue with an answer."""
+    """Handle a broken link. For an outbound link, the peer's timeout starts now."""
     peer = core.peers.get(core.links.get(link, ""))
     if peer is not None and not peer.ping_sent:
-        # Failure detection counts from an unanswered ping; one that could not even be sent is one.
+        # Failure detection counts from an unanswered ping; a ping that cannot be sent counts as one.
         peer.ping_sent = core.now
     core.lose(link)
 
@@ -71,7 +70,7 @@ def _look(core: Core, peer: Peer) -> None:
     timeout = core.settings.node_timeout
     if node.flags & HANDSHAKE:
         if core.now >= peer.born + core.settings.handshake_timeout:
-            core.expel([peer.id])
+            core.remove_nodes([peer.id])
             return
         if peer.link_up and core.now >= peer.last_ping + _GREET_EVERY:
             ping(core, peer)
@@ -84,17 +83,17 @@ def _look(core: Core, peer: Peer) -> None:
         tell_replicas(core, node)
     moment = _next_look(core, core.view.nodes[peer.id], peer, timeout)
     if moment < _NEVER:
-        core.look_after(peer, max(moment, core.now + _AGAIN))
+        core.schedule_check(peer, max(moment, core.now + _AGAIN))
 
 
 def _check_link(core: Core, peer: Peer, timeout: float) -> None:
-    """Ping on the link if it is time, or give it up if a ping on it stays unanswered."""
+    """Ping if it is due, or close the link if a ping stays unanswered."""
     if not peer.ping_sent:
         if core.now < _ping_due(core, peer, timeout):
             return
         if not peer.link_up:
             peer.ping_sent = core.now
-        elif core.now >= peer.last_gossip + timeout / 2 and may_tell(core):
+        elif core.now >= peer.last_gossip + timeout / 2 and may_gossip(core):
             ping(core, peer)
         else:
             ping_lightly(core, peer)
@@ -102,12 +101,12 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
         core.cut(peer.link)
         peer.redial_at = core.now
     elif peer.link_up and core.now >= peer.last_ping + timeout / 2:
-        # It speaks on its own link but has not answered on ours: perhaps the question was lost.
+        # The peer is active on its own link but has not answered on ours: the ping may have been lost.
         ping_lightly(core, peer)
 
 
 def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
-    """When to ask next. What gossip says of a partner of our lease is not enough: it has to answer us."""
+    """When the next ping is due. A lease partner must answer directly; gossip about it does not count."""
     due = peer.pong_received + timeout / 2
     return min(due, peer.acked + timeout * RENEWAL) if peer.id in partners(core) else due
 
@@ -118,7 +117,7 @@ def _silent_since(peer: Peer) -> float:
 
 def _link_stale_at(peer: Peer, timeout: float) -> float:
     if not peer.link_up:
-        return peer.link_since + timeout  # a dial that hangs, whatever the peer says on its own link
+        return peer.link_since + timeout  # a hanging connect, even if the peer is active on its own link
     return max(peer.link_since + timeout, _silent_since(peer) + timeout / 2)
 
 
@@ -137,7 +136,7 @@ def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
             if peer.link_up:
                 moments.append(peer.last_ping + timeout / 2)
             if peer.id in partners(core):
-                # The answer will make the next question due before that.
+                # The pong will make the next ping due earlier than that.
                 moments.append(max(peer.last_ping, core.now) + timeout * RENEWAL)
     if peer.link is None and not node.flags & NOADDR:
         moments.append(peer.redial_at)

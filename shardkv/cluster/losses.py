@@ -1,18 +1,18 @@
-"""What becomes of a node's keys when others take its slots.
+"""What happens to a node's keys when other nodes take its slots.
 
 A claim says who owns a slot, not where its keys are: ADDSLOTS, or a fix of an interrupted move, may give it to a node
 that has none of them. So keys of a lost slot are deleted only when the new owner is known to have received them:
 
 - by replication, because it belongs to the shard that lost the slot (a failover);
-- as a whole, because they were offered to it (``OfferSlots``): an atomic migration offers slots when the target has
-  nearly everything, and asks it to take them when it has all.
+- by atomic migration (``OfferSlots``): the source offers the slots when the target has nearly all data, and asks it to
+  take them when it has the rest.
 
-Otherwise the keys stay, and the slot is marked as importing from its owner, like the slots of others of which a node
-finds keys at its start: ``redis-cli --cluster check`` tells of them then, and ``--cluster fix`` moves them.
+Otherwise the keys stay and the slot is marked as importing from its owner, as for foreign keys found at startup.
+``redis-cli --cluster check`` then reports them, and ``--cluster fix`` moves them.
 
-A node whose last slot was taken follows the new owner, which costs it all that it has: at once if both are of one
-shard, else when no key is left. Only the owner's own word counts in all this, since only that tells its shard for
-certain; what others say of it (``Update``) moves the slots alone.
+A node that loses its last slot becomes a replica of the new owner, which discards its data. It does so at once if both
+are in the same shard, otherwise when no keys are left. Only a message from the owner itself triggers this, since only
+that identifies its shard reliably. An ``Update`` from a third node just reassigns the slots.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from .nodes import Node, NodeId, bitmap_of, slots_of
 
 
 def settle_losses(core: Core, owner: Node) -> None:
-    """A primary has spoken: decide about what it has taken from this node's shard."""
+    """On a message from a primary, handle the slots that it has taken from this node's shard."""
     lost = core.lost.pop(owner.id, 0) & owner.slots if core.lost else 0
     me, mine = core.view.me, core.view.my_shard_primary
     related = owner.shard_id == me.shard_id and owner.id != mine.id
@@ -53,7 +53,7 @@ def hand_over(core: Core, owner: NodeId, slots: int) -> None:
 
 
 def keep(core: Core, filled: int) -> None:
-    """These slots were taken by others, who may lack the keys that are here."""
+    """Keep the keys of lost slots, because the new owners may lack them."""
     view = core.view
     kept = filled & view.assigned & ~(view.me.slots | bitmap_of(view.importing))
     if not kept or view.me.is_replica:
@@ -69,14 +69,14 @@ def keep(core: Core, filled: int) -> None:
     core.view = view.but(importing={**view.importing, **sources})
 
 
-def follow_heir(core: Core) -> None:
-    """Become a replica of the node that took the last slot, if nothing is left here that it may lack."""
+def follow_successor(core: Core) -> None:
+    """Become a replica of the node that took the last slot, unless keys remain here that it may lack."""
     view = core.view
     heir = view.nodes.get(core.heir or "")
     if heir is None or view.my_shard_primary.slots or heir.id == view.me.primary:
         core.heir = None
     elif heir.is_replica:
-        core.heir = heir.primary  # somebody has taken its place
+        core.heir = heir.primary  # it has been replaced by a failover
     elif not core.keys and not core.loading and not view.importing and not _led(core):
         core.log("notice", f"Configuration change detected. Reconfiguring myself as a replica of {heir.id}")
         core.heir = None
@@ -84,14 +84,14 @@ def follow_heir(core: Core) -> None:
 
 
 def _led(core: Core) -> bool:
-    """Whether this is a replica whose primary is there: that one goes first."""
+    """Whether this is a replica with a live primary, which must switch first."""
     primary = core.view.nodes.get(core.view.me.primary or "")
     return primary is not None and not primary.failing
 
 
 def serve_anew(core: Core) -> None:
-    """This node takes writes from now on, of which nobody else knows: not who took a part of its slots from within its
-    shard, nor who was offered slots before a restart."""
+    """Prepare to accept writes that other nodes will lack. Leave a shard that has a second primary, and withdraw slot
+    offers made before a restart."""
     view = core.view
     if core.parted and view.me.slots:
         view = view.amend(view.myself, shard_id=core.new_id())

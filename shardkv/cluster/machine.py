@@ -1,38 +1,44 @@
-"""One node's part in the cluster. No socket, clock, file or task in here: the caller brings all of them.
+"""One node's cluster state machine. It uses no socket, clock, file or task; the caller provides them.
 
 Theory of operation
 -------------------
 The machine is an ordinary object. Events go into ``handle`` with the time at which they happened (seconds since the
-Unix epoch, from a clock that never jumps back); out come effects, which the caller performs in the order given
-(``effects.py`` says how). When nothing happens until ``deadline`` the caller hands in ``Tick()``; the first one, due at
+Unix epoch, from a clock that never jumps back); it returns effects, which the caller performs in the order given
+(``effects.py`` says how). When nothing happens until ``deadline`` the caller passes ``Tick()``; the first one, due at
 once, starts the node: it yields ``Persist``, ``Route``, a ``Follow`` for a replica, and a ``Connect`` for every node in
 the table.
 
-Three kinds of memory:
+There are three kinds of state:
 
-- ``view``: what is believed of the cluster, an immutable value (``view.py``). ``Persist(view)`` stands before every
-  other effect of the event that changed it, so nothing is promised on the bus that a crash could make us forget; it
-  says whether anything is (``ClusterView.promises_beyond``).
-- ``peers``: when each node was last heard, its link (``peers.py``). Gone with the process.
-- ``settings``: replaced whole by ``Reconfigured``.
+- ``view``: this node's immutable view of the cluster (``view.py``). ``Persist(view)`` precedes all other effects of the
+  event that changed it, so a crash cannot lose a commitment made on the bus. The effect states whether the change
+  contains one (``ClusterView.promises_beyond``).
+- ``peers``: each node's link and when it was last heard from (``peers.py``). Not persisted.
+- ``settings``: replaced by ``Reconfigured``.
 
-Links. Between two nodes there are two connections, as in Redis: each node dials every other and asks its questions
-(PING, MEET, and all broadcasts) on the link that it dialled; answers come back on the same link. Dialled links are
-numbered by the machine, accepted ones by the bus (negative). A node met by address has a makeshift id and the flag
-HANDSHAKE until it has answered on the dialled link and told its own.
+Links. As in Redis, two connections join each pair of nodes. A node sends its requests (PING, MEET and all broadcasts)
+on its outbound link, and replies return on the same link. The machine numbers outbound links, the bus inbound ones
+(negative). A node met by address has a temporary id and the HANDSHAKE flag until it replies on the outbound link with
+its real id.
 
-The modules: ``links`` (whom to dial and ping, and when), ``addresses`` (where nodes live), ``search`` (nodes that have
-all moved find each other), ``gossip`` (what to tell and to believe about others),
-``failure_detection`` (suspicion, majority, cluster state), ``write_lease`` (until when a primary may write),
-``slot_claims`` (slots and epochs), ``losses`` (what becomes of the keys of slots that others take), ``primary_watch``,
-``replica_staleness`` and ``election`` (how a replica notices, weighs itself, and takes over), ``replica_reads``
-(how old its answers may be), ``manual_failover`` (failovers by order, primaries that step aside), ``replica_migration``
-(replicas that go where one is missing), ``durability`` and ``leading`` (which copies have every answered write, where
-that is promised), ``message_handling`` (what a message does), ``administration`` (what the operator orders). They share
-one ``Core`` and know nothing of this module.
+These modules share one ``Core`` and do not import this one:
 
-Sending may fail: any message may be lost, doubled or late, any link may break, any node may stop and come back with its
-nodes.conf. All that is asked of the world is that an effect is performed before those after it.
+- ``links``: when to connect and ping
+- ``addresses``, ``search``: address changes, and rediscovery after all addresses have changed
+- ``gossip``: building and processing gossip sections
+- ``failure_detection``: PFAIL, FAIL and the cluster state
+- ``write_lease``: until when a primary may accept writes
+- ``slot_claims``, ``losses``: slots and epochs, and the keys of lost slots
+- ``primary_watch``, ``replica_staleness``, ``election``: automatic failover
+- ``manual_failover``: CLUSTER FAILOVER, and restarted primaries that step aside
+- ``replica_reads``: the staleness bound for replica reads
+- ``replica_migration``: moving replicas to orphaned primaries
+- ``durability``, ``leading``: quorum durability
+- ``message_handling``: incoming messages
+- ``administration``: CLUSTER commands
+
+Failure model: messages may be lost, duplicated or delayed, links may break, and nodes may restart with their
+nodes.conf. The only requirement is that effects are performed in order.
 """
 
 from __future__ import annotations
@@ -61,10 +67,10 @@ from .events import (
     Tick,
 )
 from .failure_detection import assess, reports
-from .leading import hold_office, leads, progressed
+from .leading import lead_shard, leads, progressed
 from .links import deadline, link_lost, link_up, tend
-from .losses import follow_heir, keep, serve_anew
-from .manual_failover import tell_where_stopped, tend_manual, time_out, weigh
+from .losses import follow_successor, keep, serve_anew
+from .manual_failover import send_paused_offset, tend_manual, time_out, weigh
 from .message_handling import hear
 from .messages import COUNTER_NAMES
 from .nodes import NOFAILOVER, PFAIL, NodeId
@@ -87,8 +93,8 @@ _PATIENCE = 5
 
 
 _BREATH = 100e-6
-"""Seconds by each node in the table between two looks at all of them: a thousand may change in a moment, and to look
-at a thousand after each change would keep this node from all else."""
+"""Seconds per known node between two scans of the node table. A thousand nodes may change at once, and a full scan
+after each change would starve all other work."""
 
 
 class ClusterMachine:
@@ -96,7 +102,7 @@ class ClusterMachine:
 
     def __init__(self, view: ClusterView, settings: Settings, rng: Random, now: float) -> None:
         """``view`` comes from nodes.conf or ``ClusterView.alone``, with this node's own ports already set in it."""
-        # Suspicions and the serving state are the former process's: this one has to find out for itself.
+        # PFAIL flags and the cluster state do not carry over from the previous process.
         nodes = {n.id: replace(n, flags=n.flags & ~PFAIL) if n.flags & PFAIL else n for n in view.nodes.values()}
         self._core = Core(view.but(nodes=nodes, state="fail", newborn=False), settings, rng, now)
         if view.newborn:
@@ -109,7 +115,7 @@ class ClusterMachine:
 
     @property
     def view(self) -> ClusterView:
-        """What this node believes of the cluster now."""
+        """This node's current view of the cluster."""
         return self._core.view
 
     @property
@@ -119,7 +125,7 @@ class ClusterMachine:
 
     @property
     def deadline(self) -> float:
-        """When it wants its next ``Tick``. May lie in the past: then at once."""
+        """When the next ``Tick`` is due. A time in the past means at once."""
         core = self._core
         if not self._started:
             return core.started
@@ -130,19 +136,19 @@ class ClusterMachine:
 
     @property
     def hurried(self) -> bool:
-        """Whether the next ``Progress`` is awaited: an ordered failover waits for this replica to catch up."""
+        """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up."""
         return self._core.manual_until is not None and self._core.view.me.is_replica
 
     @property
     def hesitates(self) -> bool:
-        """Whether this primary, just restarted or elected, still finds out whether its replicas hold more than it does:
-        until then it must not feed them."""
+        """Whether this restarted or newly elected primary is still checking if a replica has more data. Replicas must
+        not sync from it meanwhile."""
         return self._core.hesitating or not leads(self._core)
 
     @property
     def primary_found(self) -> bool:
-        """Whether this replica's primary is known to live at its address. Where all addresses may change at once,
-        another node may have it by now, and a copy of that one's data would take the place of its own."""
+        """Whether the primary's address is confirmed. If all addresses can change at once, another node may have it
+        now, and syncing from that node would overwrite this replica's data."""
         core = self._core
         peer = core.peers.get(core.view.me.primary or "")
         found = peer is None or (peer.link is not None and peer.answered_on == peer.link)
@@ -150,13 +156,12 @@ class ClusterMachine:
 
     @property
     def leased_until(self) -> float:
-        """Until when this node may serve, by what it knows now: a primary its slots, a replica what it has a copy
-        of."""
+        """Until when this node may serve: a primary its slots, a replica reads of its copy."""
         core = self._core
         return leased_until(core) if core.view.me.votes else readable_until(core)
 
     def handle(self, event: Event, now: float) -> list[Effect]:
-        """Take in what happened at ``now`` and return what must be done about it, in order."""
+        """Process an event that happened at ``now`` and return its effects, in order."""
         core = self._core
         core.now = max(now, core.now)
         before = core.view
@@ -206,7 +211,7 @@ class ClusterMachine:
             serve_anew(core)
         if core.now >= core.news_due:
             announce(core)
-        hold_office(core)
+        lead_shard(core)
         return self._effects(before, starting)
 
     def _progress(self, event: Progress) -> None:
@@ -217,16 +222,16 @@ class ClusterMachine:
             core.replica_staleness.progressed(core.now, event.offset, event.silence, event.linked)
             core.replica_lag.reached(event.offset, linked=event.linked)
         elif core.pausing_for is not None:
-            tell_where_stopped(core)
+            send_paused_offset(core)
         if core.heir is not None:
-            follow_heir(core)
+            follow_successor(core)
 
     def _hesitate(self) -> None:
-        """Just restarted: go on hesitating as long as a replica holds more, or may turn out to."""
+        """After a restart, keep waiting while a replica has, or may have, more data."""
         core = self._core
         waited = core.now - core.started
         if not core.loading or waited >= core.settings.writable_delay:
-            weigh(core)  # a long load is reason enough to leave the place to a replica that has it all
+            weigh(core)  # during a long load, let a replica with all the data take over
         resigned = waited >= _PATIENCE * core.settings.node_timeout + core.settings.writable_delay
         if (
             not core.view.me.votes
@@ -239,8 +244,8 @@ class ClusterMachine:
             core.health_due = core.now
 
     def _worth_assessing(self) -> bool:
-        """Whether the view's news about others may bear on the state, and it is not too soon to look at all nodes
-        again. What happens to this node itself does not wait."""
+        """Whether changes to other nodes may affect the cluster state and the next scan is allowed. Changes to this
+        node are assessed at once."""
         core, assessed = self._core, self._assessed
         if assessed is None or core.view.me is not assessed.me or core.now >= self._breath_until:
             return True
@@ -269,7 +274,7 @@ class ClusterMachine:
         return first + effects
 
     def _announce_self(self) -> None:
-        """Make the own node say what the settings announce."""
+        """Apply the announce settings to this node's own entry."""
         core, me, settings = self._core, self._core.view.me, self._core.settings
         port, tls_port, bus_port = self._own_ports
         core.view = core.view.amend(
@@ -285,10 +290,10 @@ class ClusterMachine:
             flags=me.flags & ~NOFAILOVER | (NOFAILOVER if settings.no_failover else 0),
         )
 
-    # For those who describe the cluster -----------------------------------------------------------------------------
+    # Introspection --------------------------------------------------------------------------------------------------
 
     def liveness(self) -> dict[NodeId, Liveness]:
-        """When each node was last heard, by id, the own node included."""
+        """When each node was last heard from, by id, including this node."""
         seen = {self.view.myself: Liveness(offset=self._core.offset, keys=self._core.keys)}
         for peer in self._core.peers.values():
             up = peer.link is not None

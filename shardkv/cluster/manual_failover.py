@@ -1,13 +1,12 @@
-"""Failovers by order of the operator, and primaries that step aside by themselves.
+"""Manual failover, and restarted primaries that step aside for a replica.
 
-CLUSTER FAILOVER loses no write: the replica asks its primary (``MfStart``) to hold its clients' writes back; the
-primary says in a ping at which offset it stopped (``PAUSED``); once the replica has come that far it stands for
-election at once, and is voted for although its primary is well (``FORCEACK``). FORCE leaves the primary out, TAKEOVER
-the vote as well.
+CLUSTER FAILOVER loses no writes. The replica asks its primary to pause client writes (``MfStart``), and the primary
+reports its final offset in a ping (``PAUSED``). On reaching that offset the replica starts an election, and gets votes
+although its primary is up (``FORCEACK``). FORCE skips the primary; TAKEOVER also skips the election.
 
-A primary that comes back from a restart with less data than a replica of it holds must not serve, for its replicas
-would throw away what they have and copy the little it has. It asks the best of them to take its place
-(``StepAside``), and until that has happened neither serves nor feeds anybody (``hesitates``).
+A primary that restarts with less data than one of its replicas must not serve, because a full sync would overwrite
+their data. It asks the best replica to take over (``StepAside``), and serves neither clients nor replicas until then
+(``hesitates``).
 """
 
 from __future__ import annotations
@@ -23,13 +22,12 @@ from .messages import FORCEACK, PAUSED, Header, MfStart, Ping, StepAside
 from .nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from .orders import Failover
 from .peers import Peer
-from .slot_claims import bump_alone
+from .slot_claims import bump_without_consensus
 
 _PAUSE_LIFE = 2
-"""A primary holds writes back for longer than the failover may take: none gets in in the last moment."""
+"""The write pause outlasts the failover timeout, so no write slips in at the last moment."""
 _LAST_MOMENT = 0.5
-"""Seconds by which the primary's patience outlasts the replica's: one that wins in its last moment still finds it
-waiting."""
+"""Seconds by which the primary's timeout exceeds the replica's, so that it is still waiting after a late win."""
 _INSIST_EVERY = 0.5
 
 
@@ -44,13 +42,13 @@ def fail_over(core: Core, order: Failover) -> Reply:
     link = core.peers[primary.id].link
     if (primary.flags & FAIL or link is None) and not order.force and not order.takeover:
         raise ReplyError("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
-    call_off(core)
+    reset_manual_failover(core)
     core.manual_until = core.now + core.settings.manual_failover_timeout
     if order.takeover:
         core.log("notice", "Taking over the master (user request).")
-        bump_alone(core)
+        bump_without_consensus(core)
         epoch = core.view.me.config_epoch or core.view.current_epoch
-        call_off(core)
+        reset_manual_failover(core)
         take_place(core, primary.id, epoch)
         take_over(core)
     elif order.force:
@@ -64,15 +62,15 @@ def fail_over(core: Core, order: Failover) -> Reply:
 
 
 def _ask_to_stop(core: Core, primary: NodeId) -> None:
-    """Ask the primary to hold writes back. Any message may be lost: it is asked until it has said where it stopped."""
+    """Ask the primary to pause writes. Repeated until it reports its offset, since messages may be lost."""
     core.insist_at = core.now + _INSIST_EVERY
     link = core.peers[primary].link
     if link is not None:
         core.send(link, MfStart(core.header))
 
 
-def call_off(core: Core) -> None:
-    """End whatever was ordered, on either side."""
+def reset_manual_failover(core: Core) -> None:
+    """Reset the manual failover state, on either side."""
     core.manual_until = core.manual_target = None
     if core.takeover_ordered:
         core.candidacy = None  # a vote that comes later is void: the primary may be writing again
@@ -84,18 +82,18 @@ def call_off(core: Core) -> None:
 
 
 def time_out(core: Core) -> None:
-    """Call off an ordered failover that has taken too long. Called before every event: one that comes to a process
-    that was held up must not find the order still good."""
+    """Abort a manual failover that has timed out. Called before every event, so that a stalled process does not act on
+    an expired failover."""
     if core.manual_until is not None and core.now >= core.manual_until:
         core.log("warning", "Manual failover timed out.")
-        call_off(core)
+        reset_manual_failover(core)
 
 
 def tend_manual(core: Core) -> None:
-    """See whether an ordered failover can go on. Called after every event."""
+    """Advance a manual failover. Called after every event."""
     me = core.view.me
     if core.pausing_for is not None and not me.is_primary:
-        call_off(core)  # it has worked: the new primary is somebody else
+        reset_manual_failover(core)  # the failover succeeded: another node is the primary
     if core.manual_until is None:
         return
     if me.is_replica and core.manual_target is not None and core.offset >= core.manual_target:
@@ -119,30 +117,30 @@ def _start_election(core: Core) -> None:
 
 
 def receive_mfstart(core: Core, replica: Peer) -> None:
-    """A replica of ours asks us to hold writes back."""
+    """Handle a replica's request to pause writes."""
     if not core.view.me.is_primary or core.view.nodes[replica.id].primary != core.view.myself:
         return
     if core.pausing_for == replica.id:
-        tell_where_stopped(core)  # the answer was lost
+        send_paused_offset(core)  # the answer was lost
         return
-    call_off(core)
+    reset_manual_failover(core)
     core.manual_until = core.now + core.settings.manual_failover_timeout + _LAST_MOMENT
     core.pausing_for = replica.id
     core.mflags |= PAUSED
     core.log("warning", f"Manual failover requested by replica {replica.id}.")
-    # The Progress that answers this pause has the offset to tell (``tell_where_stopped``).
+    # The Progress that follows this pause has the final offset (``send_paused_offset``).
     core.out.append(PauseWrites(_PAUSE_LIFE * core.settings.manual_failover_timeout))
 
 
-def tell_where_stopped(core: Core) -> None:
-    """The offset after the last write is known: tell the replica that waits for it."""
+def send_paused_offset(core: Core) -> None:
+    """Send the final offset to the waiting replica."""
     peer = core.peers.get(core.pausing_for or "")
     if peer is not None and peer.link is not None and peer.link_up:
         core.send(peer.link, Ping(core.header))
 
 
 def receive_paused(core: Core, header: Header) -> None:
-    """Our primary has stopped at this offset, if it says so."""
+    """Record the primary's final offset, if the header has the PAUSED flag."""
     if header.mflags & PAUSED and core.manual_until is not None and core.manual_target is None:
         core.manual_target = header.offset
         core.log("warning", f"Received replication offset for paused master manual failover: {header.offset}")
@@ -152,7 +150,7 @@ def receive_paused(core: Core, header: Header) -> None:
 
 
 def weigh(core: Core) -> None:
-    """Does a replica hold more than we could restore? Then ask it to take our place. Called while we hesitate."""
+    """If a replica has more data than was restored, ask it to take over. Called while ``hesitates``."""
     core.aside_for = _better(core)
     if core.aside_for is not None and core.now >= core.insist_at:
         core.insist_at = core.now + _INSIST_EVERY
@@ -168,7 +166,7 @@ def weigh(core: Core) -> None:
 
 def _better(core: Core) -> NodeId | None:
     """The replica with the most data, if that is more than ours."""
-    # A log of commands has no offset: with one restored, the number of keys is all there is to go by.
+    # Data restored from an AOF has no offset, so compare the numbers of keys.
     if not core.offset and core.keys and not core.loading:
         return None
     best: Peer | None = None
@@ -182,7 +180,7 @@ def _better(core: Core) -> NodeId | None:
 
 
 def receive_step_aside(core: Core, primary: NodeId) -> None:
-    """Our primary says that our copy is better than what it has left."""
+    """Take over from a restarted primary that reports less data than this replica has."""
     if core.view.me.primary != primary or core.view.me.flags & NOFAILOVER or core.takeover_ordered:
         return
     core.log("warning", f"Primary {primary} came back with less data than I hold: taking its place.")

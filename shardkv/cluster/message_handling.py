@@ -1,8 +1,8 @@
-"""What a message does: who speaks, from where, in which role; then its epochs, its slots, its gossip.
+"""Processes an incoming message: the sender's identity, address, role, epochs, slots and gossip.
 
 The order matters and is Redis's: epochs first, so that claims are judged by them; then identity and address; then the
-role; then claims; gossip last. Pings and meets are answered on the link they came on, also to strangers, but a
-stranger changes nothing here except by ``Meet``.
+role; then claims; gossip last. Pings and meets are answered on the link they came on, even for unknown nodes, but an
+unknown node can only change state with ``Meet``.
 """
 
 from __future__ import annotations
@@ -47,22 +47,22 @@ from .publishing import receive_publish, receive_publish_part
 from .replica_reads import receive_offset_reply, receive_offset_request
 from .search import found
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
-from .validation import sound_address, sound_header
+from .validation import valid_address, valid_header
 
 _NUDGE_EVERY = 1.0
-"""A failing node that is heard of again is pinged at once, but no oftener than this many seconds."""
+"""A failing node is pinged as soon as it is heard from, at most once in this many seconds."""
 
 
 def hear(core: Core, event: Received) -> None:
-    """Take one message in."""
+    """Process one message."""
     link, message = event.link, event.message
     header = message.header
     if link > 0 and link not in core.links and not found(core, event):
-        return  # a link that was given up while this was under way, or to somebody who is not missed
+        return  # the link was closed meanwhile, or leads to a node that is not missing
     peer = core.peers.get(header.sender)
     known = peer is not None or header.sender == core.view.myself
-    if not (peer is not None and header is peer.heard) and not sound_header(header):
-        core.log("warning", f"Bus message that makes no sense from {event.peer_ip}, closing the link")
+    if not (peer is not None and header is peer.heard) and not valid_header(header):
+        core.log("warning", f"Invalid bus message from {event.peer_ip}, closing the link")
         core.cut(link)
         return
     core.received[type(message)] += 1
@@ -71,7 +71,7 @@ def hear(core: Core, event: Received) -> None:
     if isinstance(message, Ping | Meet | Pong):
         _receive_ping(core, event, message, known)
     elif peer is None:
-        return  # news and requests count from known nodes only
+        return  # other messages are only accepted from known nodes
     elif isinstance(message, Fail):
         receive_fail(core, header.sender, message.node)
     elif isinstance(message, Update):
@@ -119,7 +119,7 @@ def _note_speaker(core: Core, peer: Peer, link: int, header: Header) -> None:
 def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, known: bool) -> None:
     link, header = event.link, message.header
     if not isinstance(message, Pong):
-        # Besides a MEET, the first question of a friend counts: the machine may have moved while this node was down.
+        # Besides MEET, a known node's first ping counts: this host's address may have changed while it was down.
         friend = header.sender in core.peers
         if isinstance(message, Meet) or not core.view.me.ip or (friend and not core.address_confirmed):
             learn_own_address(core, event.local_ip)
@@ -163,7 +163,7 @@ def _answered(core: Core, peer: Peer, pong: Pong) -> None:
 
 
 def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
-    """Learn role, names and slots from a header, and remember it once nothing in it is news."""
+    """Apply a header's role, names and slots, and cache it once it changes nothing."""
     if peer.heard is not None and header == peer.heard and core.view.token is peer.heard_in:
         return
     view = core.view
@@ -177,8 +177,7 @@ def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
 
 
 def _learn_moves(core: Core, peer: Peer, header: Header) -> None:
-    """A replica keeps its primary's open slots; whoever moves slots with a node goes on with the one that took its
-    place."""
+    """A replica copies its primary's open slots. After a failover, migrations continue with the new primary."""
     view = core.view
     nodes = view.nodes
     if peer.id == view.me.primary:
@@ -203,32 +202,33 @@ def _learn_moves(core: Core, peer: Peer, header: Header) -> None:
 
 
 def _greet(core: Core, event: Received, header: Header) -> None:
-    """A stranger asks to be met: dial it back, under a makeshift id until it has told its own on that link."""
+    """Handle MEET from an unknown node: connect back, using a temporary id until it replies with its own."""
     ip = header.ip or event.peer_ip
     if not ip or core.handshake_at(ip, header.bus_port) is not None:
         return
-    if not sound_address(ip, header.port, header.tls_port, header.bus_port):
+    if not valid_address(ip, header.port, header.tls_port, header.bus_port):
         return
-    makeshift = core.new_id()
-    node = Node(makeshift, ip=ip, port=header.port, tls_port=header.tls_port, bus_port=header.bus_port, flags=HANDSHAKE)
+    temporary_id = core.new_id()
+    node = Node(
+        temporary_id, ip=ip, port=header.port, tls_port=header.tls_port, bus_port=header.bus_port, flags=HANDSHAKE
+    )
     core.admit([node])
-    # Should its own handshake with us fail after all, it is for us to insist.
-    core.peers[makeshift].meet = True
+    # Send MEET too, in case the peer's own handshake fails.
+    core.peers[temporary_id].meet = True
 
 
 def _identify(core: Core, event: Received, header: Header) -> bool:
-    """Whoever answers on a link dialled from here: is it the node we meant? Returns whether to go on with the
-    message."""
+    """Check that the expected node answered on an outbound link. Returns whether to process the message further."""
     link = event.link
     about = core.links[link]
     node = core.view.nodes[about]
     if node.flags & HANDSHAKE:
         peer = core.peers.get(header.sender)
         if peer is not None or header.sender == core.view.myself:
-            # An old acquaintance (or ourselves) under this address. The handshake has served its purpose.
+            # The address belongs to a known node, or to this one, so the handshake is over.
             if peer is not None:
                 relocate(core, peer, node.ip, node.port, node.tls_port, node.bus_port)
-            core.expel([about])
+            core.remove_nodes([about])
             return False
         role = header.flags & (MASTER | SLAVE | NOFAILOVER)
         shard = header.shard_id or header.sender
@@ -241,8 +241,8 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
         return True
     if about == header.sender:
         return True
-    # Somebody else lives there now. Without an address it is not dialled until gossip or itself tells a new one, and it
-    # is as silent as a dead one.
+    # Another node has this address now. The old one is not dialled, and counts as silent, until gossip or a message
+    # from it brings a new address.
     lost = core.peers[about]
     lost.ping_sent = lost.ping_sent or core.now
     core.log("notice", f"PONG contains mismatching sender ID. About node {about} ({node.address}): {header.sender}")

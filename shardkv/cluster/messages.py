@@ -1,11 +1,10 @@
-"""The vocabulary of the cluster bus.
+"""The messages of the cluster bus.
 
-Every message is a frozen value of plain fields (int, str, bytes, float, bool, None, tuples, nested values); how it
-becomes bytes is the codec's affair (``wire.py``), which finds the types by their small codes in ``MESSAGES``. The
-meaning of the fields is that of Redis Cluster's header, so whoever knows one bus knows the other.
+Every message is a frozen value of plain fields (int, str, bytes, float, bool, None, tuples, nested values). ``wire.py``
+serializes it, using the type codes in ``MESSAGES``. The fields mean the same as in Redis Cluster's header.
 
-Each message carries the whole ``Header`` of its sender: whoever hears anything from a node learns its epochs, role,
-slots and address. The same ``Header`` object is reused until something in it changes.
+Each message carries its sender's full ``Header``: epochs, role, slots and address. The same ``Header`` object is reused
+until something in it changes.
 """
 
 from __future__ import annotations
@@ -23,9 +22,9 @@ FORCEACK: Final = 2
 
 @dataclass(frozen=True, slots=True)
 class Header:
-    """Who speaks, and what it stands for.
+    """The sender's identity and state.
 
-    ``slots`` has one bit a slot (slot ``n`` is bit ``n & 7`` of byte ``n >> 3``, 2048 bytes). A replica speaks with its
+    ``slots`` has one bit per slot (slot ``n`` is bit ``n & 7`` of byte ``n >> 3``, 2048 bytes). A replica sends its
     primary's slots and ``config_epoch``. ``ip`` is empty unless announced by configuration: the receiver then takes the
     address the connection comes from. ``flags`` are those of ``nodes.py``; ``ok`` says that the sender serves clients.
     """
@@ -49,7 +48,7 @@ class Header:
     keys: int = 0
     """How many keys it holds."""
     migrating: tuple[tuple[int, str], ...] = ()
-    """A primary's open slots, with the other side of each: its replicas keep them, in case one takes over."""
+    """A primary's open slots, each with its source or target. Replicas keep them for a failover."""
     importing: tuple[tuple[int, str], ...] = ()
     zone: str = ""
     """Its ``availability-zone``."""
@@ -57,10 +56,9 @@ class Header:
 
 @dataclass(slots=True)
 class GossipEntry:
-    """What the sender thinks of a third node. ``pong_received`` is in seconds since the epoch.
+    """The sender's view of a third node. ``pong_received`` is in seconds since the epoch.
 
-    Not frozen only because a busy node makes thousands a second and a frozen one costs three times as much; never
-    changed.
+    Treat as immutable. It is not frozen because that triples the cost, and a busy node creates thousands a second.
     """
 
     id: str
@@ -74,20 +72,20 @@ class GossipEntry:
 
 @dataclass(frozen=True, slots=True)
 class Ping:
-    """I am here; answer with a ``Pong``. ``forgotten`` are pairs (node id, seconds for which it must not come back)."""
+    """A heartbeat, answered with ``Pong``. ``forgotten`` holds pairs (node id, seconds for which it stays banned)."""
 
     header: Header
     gossip: tuple[GossipEntry, ...] = ()
     forgotten: tuple[tuple[str, float], ...] = ()
     briefly: bool = False
-    """A sign of life is all that is asked for: no gossip, please. (One who knows nobody else has none to tell, but is
-    all the more eager to hear some.)"""
+    """Requests a pong without gossip. Empty gossip cannot signal that: a node without peers sends none but needs
+    some."""
 
 
 @dataclass(frozen=True, slots=True)
 class Pong:
-    """The answer to a ``Ping`` or ``Meet``, or a broadcast of news. ``recognised``: the one addressed is in my node
-    table."""
+    """The reply to ``Ping`` or ``Meet``, or a broadcast of changes. ``recognised``: the receiver is in the sender's
+    node table."""
 
     header: Header
     gossip: tuple[GossipEntry, ...] = ()
@@ -97,7 +95,7 @@ class Pong:
 
 @dataclass(frozen=True, slots=True)
 class Meet:
-    """A ``Ping`` that asks a stranger to add the sender to its node table."""
+    """A ``Ping`` that asks the receiver to add the sender to its node table."""
 
     header: Header
     gossip: tuple[GossipEntry, ...] = ()
@@ -106,7 +104,7 @@ class Meet:
 
 @dataclass(frozen=True, slots=True)
 class Fail:
-    """A majority has lost ``node``: mark it FAIL at once."""
+    """A majority cannot reach ``node``: mark it FAIL at once."""
 
     header: Header
     node: str
@@ -132,8 +130,8 @@ class PublishShard:
 
 @dataclass(frozen=True, slots=True)
 class PublishPart:
-    """A part of a PUBLISH, or an SPUBLISH, that is too large for one frame: the bytes from ``at`` on of ``size`` bytes
-    of channel and payload, of which the first ``channel`` are the channel."""
+    """A fragment of a PUBLISH or SPUBLISH that exceeds one frame. Channel and payload are concatenated: ``size`` is the
+    total length, ``channel`` the channel's length, and ``at`` this fragment's offset."""
 
     header: Header
     piece: bytes
@@ -145,7 +143,7 @@ class PublishPart:
 
 @dataclass(frozen=True, slots=True)
 class Update:
-    """Your claim is stale: ``node`` owns ``slots`` (a bitmap as in ``Header``) since ``config_epoch``."""
+    """Corrects a stale claim: ``node`` owns ``slots`` (a bitmap as in ``Header``) since ``config_epoch``."""
 
     header: Header
     node: str
@@ -155,46 +153,48 @@ class Update:
 
 @dataclass(frozen=True, slots=True)
 class AuthRequest:
-    """Vote for me to take my failed primary's place in ``header.current_epoch``."""
+    """A replica's request for a failover vote in ``header.current_epoch``."""
 
     header: Header
 
 
 @dataclass(frozen=True, slots=True)
 class AuthAck:
-    """My vote for you in ``header.current_epoch``."""
+    """A vote for the receiver in ``header.current_epoch``."""
 
     header: Header
 
 
 @dataclass(frozen=True, slots=True)
 class MfStart:
-    """Pause your writes: I, your replica, take over by order of the operator."""
+    """A replica's request that its primary pause writes for a manual failover."""
 
     header: Header
 
 
 @dataclass(frozen=True, slots=True)
 class Alert:
-    """My primary does not answer me: ping it at once, so that you know as soon as I do."""
+    """The sender's primary is not answering. The receiver pings it at once, to detect a failure at the same time."""
 
     header: Header
 
 
 @dataclass(frozen=True, slots=True)
 class StepAside:
-    """You, my replica, hold more than I could restore after my restart: take my place."""
+    """A restarted primary's request that a replica with more data take over."""
 
     header: Header
 
 
 @dataclass(frozen=True, slots=True)
 class SyncRequest:
-    """I lead my shard since epoch ``term``: note that these copies are in sync, and let nobody else lead it for
-    ``lease`` seconds. ``number`` counts my changes of the set; 0 asks to be let lead, ``copies`` being the one that I
-    am, or a whole set of which none is left that has more than I. ``term`` 0 only asks what copy you are. ``sent`` is
-    my clock's, and comes back. ``forced``: I lead by order of the operator, whatever I hold. ``known``: the newest
-    set that I know, which may never have reached you, where I ask to be let lead."""
+    """A request from the shard's leader in epoch ``term``: record ``copies`` as in sync, and accept no other leader for
+    ``lease`` seconds.
+
+    ``number`` counts the leader's changes of the set. Number 0 requests leadership; ``copies`` is then the sender's
+    copy, or a whole set in which no surviving copy has more data, and ``known`` is the newest set that the sender
+    knows. ``term`` 0 only queries the receiver's copy id. ``sent`` is the sender's time, echoed in the reply.
+    ``forced``: the operator promoted the sender regardless of its data."""
 
     header: Header
     term: int
@@ -208,8 +208,8 @@ class SyncRequest:
 
 @dataclass(frozen=True, slots=True)
 class SyncAck:
-    """The answer to the ``SyncRequest`` with the same three numbers. ``life``: what copy the sender is. ``known``: what
-    it has noted of the shard, if it does not agree."""
+    """The reply to the ``SyncRequest`` with the same three numbers. ``life``: the sender's copy id. ``known``: its
+    record for the shard, if it refuses."""
 
     header: Header
     term: int
@@ -222,7 +222,7 @@ class SyncAck:
 
 @dataclass(frozen=True, slots=True)
 class OffsetRequest:
-    """How far is your stream now? ``sent`` is my clock's, and comes back."""
+    """Asks a primary for its replication offset. ``sent`` is the sender's time, echoed in the reply."""
 
     header: Header
     sent: float
@@ -230,7 +230,7 @@ class OffsetRequest:
 
 @dataclass(frozen=True, slots=True)
 class OffsetReply:
-    """When your ``OffsetRequest`` came I was the one to serve my slots, and at ``header.offset``."""
+    """Confirms that the sender was serving its slots, at ``header.offset``, when the ``OffsetRequest`` arrived."""
 
     header: Header
     sent: float

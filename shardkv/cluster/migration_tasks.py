@@ -11,7 +11,7 @@ from .view import ClusterView
 
 @dataclass(slots=True, eq=False)
 class MigrationTask:
-    """One migration with all its attempts. Times are Unix milliseconds, -1 before they have come."""
+    """One migration with all its attempts. Times are Unix milliseconds, -1 until set."""
 
     id: str
     slots: int  #: one bit each

@@ -1,7 +1,7 @@
-"""A node of the cluster as others know it, its flags, and sets of slots as bitmaps.
+"""The record of a cluster node, its flags, and slot sets as bitmaps.
 
-A set of slots is an ``int`` whose bit ``n`` stands for slot ``n``: comparing, joining and cutting two of them costs
-well under a microsecond, whatever the number of slots, and that is what the bus does with them all day.
+A slot set is an ``int`` whose bit ``n`` stands for slot ``n``. Comparison, union and intersection, which the bus needs
+constantly, take well under a microsecond for any number of slots.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ FLAG_NAMES: Final[dict[int, str]] = {
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """What is agreed on and persisted about a node; when it was last heard is kept beside the view (``peers.py``).
+    """A node's shared, persisted state. Liveness is kept outside the view (``peers.py``).
 
     ``port`` is the plain client port, ``tls_port`` the one for TLS clients (0: none). ``ip`` is empty while unknown. A
     replica holds no ``slots`` and names its ``primary`` (None also while its primary is not known yet).
@@ -65,7 +65,7 @@ class Node:
     primary: NodeId | None = None
     config_epoch: int = 0
     slots: int = 0
-    zone: str = ""  #: where it stands, for clients that prefer near nodes
+    zone: str = ""  #: availability zone, for clients that prefer nearby nodes
 
     @property
     def is_primary(self) -> bool:
@@ -112,7 +112,7 @@ def bitmap_of_range(start: int, end: int) -> int:
 
 
 def ranges_of(bitmap: int) -> Iterator[tuple[int, int]]:
-    """The runs (first, last) of a set of slots, ascending. Costs by the number of runs, not of slots."""
+    """The ranges (first, last) of a slot set, ascending. The cost depends on the number of ranges, not slots."""
     base = 0
     while bitmap:
         gap = (bitmap & -bitmap).bit_length() - 1
@@ -133,7 +133,7 @@ def pack_bitmap(bitmap: int) -> bytes:
     return bitmap.to_bytes(BITMAP_BYTES, "little")
 
 
-@lru_cache(maxsize=2048)  # every header of a node has the same slots as the one before
+@lru_cache(maxsize=2048)  # a node's consecutive headers usually have the same slots
 def unpack_bitmap(packed: bytes) -> int:
-    """The set of slots in a header. What lies beyond the last slot is cut off."""
+    """The slot set in a header. Bits beyond the last slot are ignored."""
     return int.from_bytes(packed[:BITMAP_BYTES], "little")

@@ -1,12 +1,11 @@
-"""nodes.conf: the view as text, in Redis's own format, and back.
+"""Writes and parses nodes.conf, in Redis's format.
 
-A line a node, as CLUSTER NODES prints it, then ``vars currentEpoch N lastVoteEpoch N``, and vars of our own where there
-is something to say in them: ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20``, ``offeredSlots`` alike, and
-``inSync SHARD:term,LEADER,term,LEADER,number/NODE=life/NODE=life;SHARD...`` and ``newborn 1`` (Redis skips those that
-it doesn't know; a shardkv that knows no ``inSync`` refuses the file, rather than forget what it has promised). The line
-of vars stands last and every line ends with a newline, so a file that was cut anywhere is found out. Read is what 7.0
-and 7.2+ write: the address may have a bus port, a hostname and named extras
-(``ip:port@bus,hostname,shard-id=...,tls-port=...``).
+One line per node, as CLUSTER NODES prints it, then ``vars currentEpoch N lastVoteEpoch N``, and shardkv's own vars if
+they are not empty: ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20``, ``offeredSlots`` alike, and ``inSync
+SHARD:term,LEADER,term,LEADER,number/NODE=life/NODE=life;SHARD...`` and ``newborn 1`` (Redis skips those that it doesn't
+know; a shardkv without support for ``inSync`` refuses the file, rather than lose its commitments). The vars line comes
+last and every line ends with a newline, so any truncation is detected. The formats of Redis 7.0 and 7.2+ are accepted:
+the address may have a bus port, a hostname and named extras (``ip:port@bus,hostname,shard-id=...,tls-port=...``).
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ from .nodes import (
     ranges_of,
 )
 from .peers import Liveness
-from .validation import sound_address, sound_id, sound_name
+from .validation import sound_name, valid_address, valid_id
 from .view import ClusterView
 
 _FLAGS = {name: flag for flag, name in FLAG_NAMES.items()} | {"noflags": 0}
@@ -53,8 +52,7 @@ class NodesConfFault(Exception):
 
 
 def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -> str:
-    """The whole text. Nodes whose handshake is not done are left out. ``liveness`` only fills two columns for
-    people."""
+    """The file's text, without nodes in handshake. ``liveness`` only fills two informational columns."""
     seen = liveness or {}
     lines = [
         node_line(view, node, seen.get(node.id, _SILENCE), _address(node), opened=True)
@@ -114,12 +112,14 @@ def node_line(view: ClusterView, node: Node, seen: Liveness, address: str, *, op
 
 
 def load(text: str) -> ClusterView | None:
-    """The view in a nodes.conf; None for an empty file (a node not born yet). Raises ``NodesConfFault``."""
+    """The view in a nodes.conf; None for an empty file (a new node). Raises ``NodesConfFault``."""
     if not text:
         return None
     lines = text.split("\n")
     if lines.pop():
-        raise NodesConfFault(len(lines) + 1, "the last line has no newline: the file was cut, or an editor left it out")
+        raise NodesConfFault(
+            len(lines) + 1, "the last line has no newline: the file is truncated, or an editor left it out"
+        )
     reader = _Reader()
     for number, line in enumerate(lines, 1):
         try:
@@ -133,7 +133,7 @@ def load(text: str) -> ClusterView | None:
 
 
 class _Reader:
-    """Lines in, a view out. Raises ``ValueError`` with the reason for a line that does not fit."""
+    """Builds a view from lines. Raises ``ValueError`` with the reason for an invalid line."""
 
     def __init__(self) -> None:
         self.nodes: dict[NodeId, Node] = {}
@@ -150,20 +150,20 @@ class _Reader:
     def take(self, line: str) -> None:
         words = line.split()
         if not words:
-            return  # an editor's
+            return  # a blank line left by an editor
         if self.epochs is not None:
             raise ValueError("a line after the vars")
         if words[0] == "vars":
             self._take_vars(words[1:])
             return
         if len(words) < 8:
-            raise ValueError(f"a node has at least 8 fields, here are {len(words)}")
+            raise ValueError(f"expected at least 8 fields for a node, found {len(words)}")
         identity, address, flags, primary, _ping, _pong, epoch, _link = words[:8]
-        if not sound_id(identity) or identity in self.nodes:
-            raise ValueError(f"not a node id, or one that was there before: {identity}")
+        if not valid_id(identity) or identity in self.nodes:
+            raise ValueError(f"invalid or duplicate node id: {identity}")
         node = _with_address(Node(identity, flags=_flags(flags), config_epoch=_number(epoch)), address)
         if primary != "-":
-            if not sound_id(primary) or not node.is_replica:
+            if not valid_id(primary) or not node.is_replica:
                 raise ValueError(f"not the id of a replica's primary: {primary}")
             node = replace(node, primary=primary)
         slots = 0
@@ -178,16 +178,16 @@ class _Reader:
             for arrow, moves in (("->-", self.migrating), ("-<-", self.importing)):
                 slot, found, there = word[1:-1].partition(arrow)
                 if found:
-                    if not sound_id(there):
-                        raise ValueError(f"not a slot on the move: {word}")
+                    if not valid_id(there):
+                        raise ValueError(f"invalid migrating or importing slot: {word}")
                     moves[_slot(slot)] = there
                     return 0
-            raise ValueError(f"not a slot on the move: {word}")
+            raise ValueError(f"invalid migrating or importing slot: {word}")
         start, _, end = word.partition("-")
         first, last = _slot(start), _slot(end or start)
         run = bitmap_of_range(first, last) if first <= last else 0
         if not run or run & self.assigned:
-            raise ValueError(f"slots that are no range, or have an owner already: {word}")
+            raise ValueError(f"slot range is invalid or already assigned: {word}")
         self.assigned |= run
         return run
 
@@ -195,7 +195,7 @@ class _Reader:
         if len(words) % 2:
             raise ValueError("vars come in pairs")
         told = dict(zip(words[::2], words[1::2], strict=True))
-        self.strays = _slots_told(told.pop(_STRAYS, ""))
+        self.strays = _parse_slots(told.pop(_STRAYS, ""))
         self.taken = _slots_by_node(told.pop(_TAKEN, ""))
         self.offered = _slots_by_node(told.pop(_OFFERED, ""))
         self.newborn = told.pop(_NEWBORN, "0") == "1"
@@ -205,13 +205,13 @@ class _Reader:
             raise ValueError("vars lack currentEpoch or lastVoteEpoch")
 
     def view(self) -> ClusterView:
-        """What all lines say together."""
+        """The view built from all lines."""
         myself = [node.id for node in self.nodes.values() if node.flags & MYSELF]
         if len(myself) != 1:
-            raise ValueError(f"one node must be myself, here are {len(myself)}")
+            raise ValueError(f"one node must be myself, found {len(myself)}")
         if self.epochs is None:
-            raise ValueError("the file was cut: the vars are missing")
-        # A primary that has no line of its own is met again by gossip; until then its replica follows nobody.
+            raise ValueError("the file is truncated: the vars are missing")
+        # A primary without a line of its own is rediscovered through gossip. Until then its replica has no primary.
         nodes = {
             node.id: replace(
                 node,
@@ -247,7 +247,7 @@ class _Reader:
         )
 
 
-def _slots_told(text: str) -> int:
+def _parse_slots(text: str) -> int:
     """The slots in ``0-99,200``."""
     slots = 0
     for word in filter(None, text.split(",")):
@@ -264,9 +264,9 @@ def _slots_by_node(text: str) -> dict[NodeId, int]:
     told: dict[NodeId, int] = {}
     for word in filter(None, text.split(";")):
         node, _, slots = word.partition(":")
-        if not sound_id(node):
+        if not valid_id(node):
             raise ValueError(f"not a node with slots: {word}")
-        told[node] = _slots_told(slots)
+        told[node] = _parse_slots(slots)
     return told
 
 
@@ -276,8 +276,8 @@ def _noted(text: str) -> tuple[str, InSync]:
     first, *words = told.split("/")
     term, leader, since, then, number = (first.split(",") + [""] * 5)[:5]
     copies = tuple(Copy(node, life) for node, _, life in (word.partition("=") for word in words))
-    if not all(map(sound_id, (shard, leader, then or leader, *(copy.node for copy in copies)))):
-        raise ValueError(f"not a set of copies in sync: {text:.200}")
+    if not all(map(valid_id, (shard, leader, then or leader, *(copy.node for copy in copies)))):
+        raise ValueError(f"invalid in-sync set: {text:.200}")
     return shard, InSync(_number(term), leader, copies, (_number(since), then, _number(number)))
 
 
@@ -298,8 +298,8 @@ def _with_address(node: Node, word: str) -> Node:
     port = _number(named.get("tcp-port") or str(port))
     shard, nodename = named.get("shard-id", ""), named.get("nodename", "")
     zone = named.get("availability-zone", "")
-    placed = sound_address(ip, port, tls_port, bus_port) or (not ip and not port)
-    if not placed or not sound_name(hostname) or not sound_name(nodename) or (shard and not sound_id(shard)):
+    placed = valid_address(ip, port, tls_port, bus_port) or (not ip and not port)
+    if not placed or not sound_name(hostname) or not sound_name(nodename) or (shard and not valid_id(shard)):
         raise ValueError(f"not an address: {word}")
     return replace(
         node,
@@ -310,7 +310,7 @@ def _with_address(node: Node, word: str) -> Node:
         hostname=hostname,
         human_nodename=nodename,
         shard_id=shard,
-        zone=zone if sound_name(zone) else "",  # Valkey may have let others in
+        zone=zone if sound_name(zone) else "",  # Valkey may allow other characters
     )
 
 

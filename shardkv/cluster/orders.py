@@ -1,6 +1,6 @@
-"""Orders: the CLUSTER commands that change something, parsed; and the words they are made of.
+"""Orders: parsed CLUSTER commands that change state, and parsers for their arguments.
 
-What the machine cannot know, how many keys there are, the order brings along.
+The machine has no access to the keyspace, so orders carry the key counts it needs.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from .nodes import SLOTS, NodeId
 
 @dataclass(frozen=True, slots=True)
 class MeetNode:
-    """CLUSTER MEET: say hello to whoever listens there."""
+    """CLUSTER MEET: start a handshake with the node at this address."""
 
     ip: str
     port: int
@@ -77,8 +77,8 @@ class SetSlotNode:
 
 @dataclass(frozen=True, slots=True)
 class TakeSlots:
-    """The end of an atomic migration at its target: these slots of ``source`` (a set) are this node's, under an epoch
-    above all others."""
+    """Completes an atomic migration on the target: take these slots (a bitmap) from ``source``, with a new greatest
+    epoch."""
 
     slots: int
     source: NodeId
@@ -86,8 +86,8 @@ class TakeSlots:
 
 @dataclass(frozen=True, slots=True)
 class OfferSlots:
-    """At its source, before ``target`` is asked to take the slots: should it ever claim them, it has received their
-    keys. ``withdrawn``: that is over, for it was not asked or has refused."""
+    """Recorded on the source before ``target`` is asked to take the slots: if it ever claims them, it has their keys.
+    ``withdrawn``: cancel the offer, because the target was not asked or refused."""
 
     slots: int
     target: NodeId
@@ -96,7 +96,7 @@ class OfferSlots:
 
 @dataclass(frozen=True, slots=True)
 class GiveSlots:
-    """The same at its source: ``target`` has taken them."""
+    """Completes an atomic migration on the source: ``target`` has taken the slots."""
 
     slots: int
     target: NodeId
@@ -193,7 +193,7 @@ def integer(word: bytes) -> int | None:
 
 
 def slot_number(word: bytes) -> int:
-    """A slot from a command's word. Raises ``ReplyError("ERR Invalid or out of range slot")``."""
+    """Parse a slot argument. Raises ``ReplyError("ERR Invalid or out of range slot")``."""
     slot = integer(word)
     if slot is None or not 0 <= slot < SLOTS:
         raise ReplyError("ERR Invalid or out of range slot")
@@ -201,12 +201,12 @@ def slot_number(word: bytes) -> int:
 
 
 def slot_words(words: tuple[bytes, ...]) -> tuple[tuple[int, int], ...]:
-    """The words of ADDSLOTS or DELSLOTS as ranges of one."""
+    """The arguments of ADDSLOTS or DELSLOTS as single-slot ranges."""
     return tuple((slot, slot) for slot in map(slot_number, words))
 
 
 def range_words(words: tuple[bytes, ...], command: str) -> tuple[tuple[int, int], ...]:
-    """The words of ADDSLOTSRANGE or DELSLOTSRANGE as ranges; ``command`` (``addslotsrange``) names it in errors."""
+    """The arguments of ADDSLOTSRANGE or DELSLOTSRANGE as ranges; ``command`` (``addslotsrange``) names it in errors."""
     if len(words) % 2:
         raise ReplyError(f"ERR wrong number of arguments for 'cluster|{command}' command")
     ranges = tuple(zip(map(slot_number, words[::2]), map(slot_number, words[1::2]), strict=True))

@@ -1,5 +1,5 @@
-"""What a node does about slots of which it found keys on its disk and that are not its own, as Redis does: those of
-nobody become its own, those of others it is importing. Strays are known for what they are, and left out."""
+"""Handles keys loaded from disk for slots that this node does not own. As in Redis, unassigned slots are claimed and
+other nodes' slots are set to importing. Stray slots are skipped."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from .view import ClusterView
 
 
 def claims_of(view: ClusterView, filled: Iterable[int]) -> tuple[list[Order], list[str]]:
-    """The orders to carry out for slots that hold keys, and what to say of each in the log."""
+    """The orders and log lines for the slots that hold keys."""
     if not view.me.is_primary:
         return [], []  # the keys are its primary's
     filled = [slot for slot in filled if not view.strays >> slot & 1]

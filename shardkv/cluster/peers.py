@@ -1,6 +1,6 @@
-"""What a node keeps about each other node beside the view: the link to it and when it was last heard.
+"""Per-peer state outside the view: the link, and when the peer was last heard from.
 
-All of it is gone with the process, and changes with every packet; that is why it is no part of the view.
+It is not persisted and changes with every packet, so it is not part of the view.
 """
 
 from __future__ import annotations
@@ -17,78 +17,78 @@ class Peer:
 
     id: NodeId
     born: float
-    """When it got into the table; a handshake that lasts too long is given up."""
+    """When it was added to the table, for the handshake timeout."""
     link: int | None = None
-    """The link dialled from here, up or not."""
+    """The outbound link, connected or not."""
     link_up: bool = False
     link_since: float = 0.0
     answered_on: int | None = None
-    """The last dialled link on which it has answered."""
+    """The last outbound link on which it answered."""
     inbound: int | None = None
-    """The latest link on which it speaks to us."""
+    """Its latest inbound link."""
     redial_at: float = 0.0
     redials: int = 0
-    """Failed dials since anything was heard; they make the next one later."""
+    """Failed connects since it was last heard from, for the backoff."""
     meet: bool = False
-    """Greet it with MEET instead of PING, until it says that it knows us."""
+    """Send MEET instead of PING until it confirms that it knows this node."""
     ping_sent: float = 0.0
-    """When the oldest unanswered ping left; 0: none is unanswered."""
+    """When the oldest unanswered ping was sent; 0: none is unanswered."""
     last_ping: float = 0.0
     last_gossip: float = 0.0
     """When it was last pinged with gossip."""
     pong_received: float = 0.0
-    """When it last answered, us or somebody whose gossip we trust."""
+    """When it last answered this node, or a node whose gossip is trusted."""
     data_received: float = 0.0
     acked: float = 0.0
-    """When the last ping that it has answered left: it could hear us then."""
+    """When the last answered ping was sent. This node could reach it at that time."""
     seen_alive: float = 0.0
-    """When it last answered somebody, by gossip, also of those who hold it for dead by now."""
+    """When it last answered any node according to gossip, including nodes that now consider it failed."""
     offset: int = 0
     keys: int = 0
     orphaned_at: float = 0.0
-    """Since when this primary is known to have no replica that works; 0: it has one."""
+    """Since when this primary has had no working replica; 0: it has one."""
     voted_at: float = 0.0
     """When we last voted for a replica of this primary, and for which."""
     voted_for: NodeId = ""
     fail_time: float = 0.0
     reports: dict[NodeId, float] = field(default_factory=dict)
-    """Who says that it fails, and when that was heard last; the latest stands last."""
+    """Failure reports: each reporter and the time of its last report, oldest first."""
     unclaimed: int = 0
     """Slots that the view gives it but its own last header does not: the next claimant may have them."""
     due: float = 0.0
-    """When to look after it next (``links.py``)."""
+    """When its next check is due (``links.py``)."""
     entry: GossipEntry | None = None
     entry_node: Node | None = None
-    """The gossip about it as last written, and the node it was written from."""
+    """Its cached gossip entry, and the node record that it was built from."""
     parts: list[bytes] = field(default_factory=list)
     gathered: int = 0
-    """What has come of a message that it publishes in parts, and how many bytes that is."""
+    """The fragments received of a large published message, and their total size."""
     heard: Header | None = None
     heard_in: object = None
-    """A header that held no news for the view with this token: as long as both stay, there is none."""
+    """A header that changed nothing in the view with this token. It is skipped while both stay the same."""
 
 
 @dataclass(slots=True)
 class Search:
-    """How far the search for nodes is that are not where they were (``search.py``)."""
+    """The state of the search for nodes whose addresses have changed (``search.py``)."""
 
     due: float
     missing: int = 0
-    """How many nodes were missing at the last look."""
+    """How many nodes were missing at the last check."""
     ask_at: float = 0.0
     pause: float = 0.0
-    """When to ask for them next, and how long after the time before."""
+    """When the next attempt is due, and the current interval."""
     links: dict[int, tuple[str, int]] = field(default_factory=dict)
-    """Links to addresses where nobody is known to live: what they dialled."""
+    """Links to addresses of no known node, with the address of each."""
     dialled: dict[int, float] = field(default_factory=dict)
-    """When that was."""
+    """When those links were opened."""
     places: dict[tuple[str, int], NodeId] = field(default_factory=dict)
-    """Who answered at an address in this search."""
+    """The node that answered at each address in this search."""
 
 
 @dataclass(frozen=True, slots=True)
 class Liveness:
-    """A peer for those who describe the cluster (CLUSTER NODES, SLOTS ...). Times as in ``Peer``."""
+    """A peer's liveness for CLUSTER NODES, SLOTS and the like. Times as in ``Peer``."""
 
     ping_sent: float = 0.0
     pong_received: float = 0.0

@@ -1,9 +1,8 @@
-"""A replica's eye on its primary.
+"""How a replica monitors its primary.
 
-A replica asks its primary often, ``Settings.watch_interval`` apart, whether it is there. When an answer is late it
-tells its siblings what it holds, so that they know who is to go first, and alerts the primaries (``Alert``), which
-ping the silent one at once instead of when its turn comes. So all of them lose a primary that hangs at the same
-moment, a node timeout later.
+A replica pings its primary every ``Settings.watch_interval``. If a pong is late, it sends its offset to its siblings,
+for ranking, and an ``Alert`` to the other primaries, which ping the silent one at once. All of them then detect a hung
+primary together, one node timeout later.
 """
 
 from __future__ import annotations
@@ -15,11 +14,11 @@ from .nodes import FAIL
 from .peers import Peer
 
 _PATIENCE = 0.5
-"""Of an interval: how late an answer may be before others are told."""
+"""How late a pong may be before other nodes are alerted, as a fraction of the interval."""
 
 
 def watch(core: Core) -> None:
-    """Look after the primary, if this is a replica and it is time."""
+    """On a replica, check the primary if that is due."""
     if core.now < core.watch_due:
         return
     interval = core.settings.watch_interval
@@ -56,7 +55,7 @@ def _alert(core: Core, primary: str) -> None:
 
 
 def receive_alert(core: Core, replica: Peer) -> None:
-    """A replica misses its primary: ask that one now, unless a question is out already."""
+    """Ping the sender's primary now, unless a ping is already outstanding."""
     primary = core.peers.get(core.view.nodes[replica.id].primary or "")
     if primary is not None and primary.link_up and not primary.ping_sent:
         ping(core, primary)

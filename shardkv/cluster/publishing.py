@@ -1,8 +1,8 @@
-"""PUBLISH and SPUBLISH on their way to the subscribers of other nodes.
+"""Forwards PUBLISH and SPUBLISH to the subscribers of other nodes.
 
-What does not fit into one frame of the bus goes in parts, each with its place: channel and payload as one run of bytes.
-A link keeps the order, so a part that does not go on where the last one of its sender ended belongs to a message whose
-beginning was lost with a former link, and is dropped.
+A message larger than a bus frame is sent as fragments of the concatenated channel and payload, each with its offset.
+Links preserve order, so a fragment that does not continue the sender's previous one is dropped: its beginning was lost
+with an earlier link.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ from .orders import SendPublish
 from .peers import Peer
 
 PART: Final = 512 * 1024
-"""Bytes of channel and payload in one message: half of what a frame may have, so that a header always fits beside."""
+"""Bytes of channel and payload per message: half the frame limit, which leaves room for the header."""
 
 LARGEST: Final = 1024 * 1024 * 1024
-"""Bytes of a message that is put together again: two strings of the size that clients may send by default."""
+"""The size limit of a reassembled message: twice the default limit for a client's string."""
 
 
 def send_publish(core: Core, order: SendPublish) -> None:
@@ -48,12 +48,12 @@ def _messages(core: Core, order: SendPublish) -> list[Publish | PublishShard | P
 
 
 def receive_publish(core: Core, message: Publish | PublishShard) -> None:
-    """Somebody else's client has published."""
+    """Deliver a message that was published on another node."""
     core.out.append(Deliver(message.channel, message.payload, isinstance(message, PublishShard)))
 
 
 def receive_publish_part(core: Core, peer: Peer, part: PublishPart) -> None:
-    """The same, part by part."""
+    """Collect a fragment, and deliver the message once it is complete."""
     if part.at == 0:
         peer.parts, peer.gathered = [], 0
     end = part.at + len(part.piece)

@@ -1,5 +1,4 @@
-"""What a replica knows of how old its copy is, where its answers must not be older than so much
-(``replica_reads.py``)."""
+"""Tracks the age of a replica's data, for bounded-staleness reads (``replica_reads.py``)."""
 
 from __future__ import annotations
 
@@ -9,7 +8,7 @@ _MARKS = 64
 
 
 class ReplicaLag:
-    """Times are the machine's; 0 stands for never."""
+    """Times are on the machine's clock; 0 means never."""
 
     __slots__ = ("ask_at", "fresh", "marks")
 
@@ -17,20 +16,20 @@ class ReplicaLag:
         self.forget()
 
     def forget(self) -> None:
-        """Another primary, another stream, or none: nothing is known of the copy."""
-        self.fresh = 0.0  #: the copy has all that was written before
+        """Reset after a change of primary or replication stream."""
+        self.fresh = 0.0  #: the copy has every write made before this time
         self.ask_at = 0.0
-        self.marks: deque[tuple[float, int]] = deque()  #: what it will have then, and the offset that it lacks for that
+        self.marks: deque[tuple[float, int]] = deque()  #: (time, the primary's offset then), not yet reached
 
     def reached(self, offset: int, *, linked: bool = True) -> None:
-        """The copy has come as far as this. Not ``linked``: the next stream may count otherwise."""
+        """Record the replica's offset. If not ``linked``, the next stream may use different offsets."""
         if not linked:
             self.marks.clear()
         while self.marks and self.marks[0][1] <= offset:
             self.fresh = self.marks.popleft()[0]
 
     def told(self, when: float, offset: int) -> None:
-        """The primary was at this offset then, or a little later."""
+        """Record the primary's offset at, or shortly after, this time."""
         if len(self.marks) == _MARKS:
             self.marks.pop()  # the oldest are reached first
         self.marks.append((when, offset))

@@ -1,9 +1,13 @@
 """Replica migration: a primary that has lost its last replica gets one from a primary with several.
 
-Redis's rule, evaluated by every replica for itself once a second: some primary with slots had replicas and has had none
-that works for ``_PATIENCE``; ours has as many working ones as any other primary, at least two, and keeps
-``cluster-migration-barrier`` without us; and of all replicas of primaries with that many our id is the smallest. Where
-durability is by quorum, copies in sync stay.
+Each replica evaluates Redis's rule once a second, and migrates if all of these hold:
+
+- A primary with slots once had replicas, and has had no working one for ``_PATIENCE``.
+- No primary has more working replicas than ours, which has at least two and keeps ``cluster-migration-barrier`` without
+  us.
+- Our id is the smallest among the replicas of primaries with that many.
+
+With quorum durability, in-sync copies never migrate.
 """
 
 from __future__ import annotations
@@ -16,7 +20,7 @@ _PATIENCE = 5.0
 
 
 def adopt(core: Core) -> None:
-    """Go to a primary without replicas if it is our turn to."""
+    """Migrate to an orphaned primary if the rule selects this replica."""
     if core.now < core.adopt_due:
         return
     core.adopt_due = core.now + _EVERY
@@ -26,7 +30,7 @@ def adopt(core: Core) -> None:
         return
     noted = view.in_sync.get(me.shard_id)
     if noted is not None and noted.names(me.id):
-        return  # it may be the last copy that has every answered write
+        return  # it may be the last copy that has every acknowledged write
     working = _working_replicas(core)
     orphan = _longest_orphaned(core, working)
     if orphan is None or view.state != "ok":
@@ -54,7 +58,7 @@ def _working_replicas(core: Core) -> dict[NodeId, list[NodeId]]:
 
 
 def _longest_orphaned(core: Core, working: dict[NodeId, list[NodeId]]) -> NodeId | None:
-    """A primary that has been without replicas for long enough; notes who is since when."""
+    """A primary that has been orphaned for long enough. Also records when each became orphaned."""
     found: tuple[float, NodeId] | None = None
     for primary, replicas in working.items():
         peer = core.peers.get(primary)

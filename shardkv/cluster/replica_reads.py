@@ -1,8 +1,8 @@
-"""How old a replica's answers may be (``cluster-replica-max-lag``).
+"""Bounds the staleness of replica reads (``cluster-replica-max-lag``).
 
-The replica asks its primary again and again how far its stream is. What the primary says is true of a moment after the
-question left: once the copy has come that far, it has all that was written before. A primary that may not serve does
-not answer, for another may have taken its place. So the bound holds whatever freezes, and whoever is cut off.
+The replica polls its primary's offset. That offset is read after the request was sent, so a replica that reaches it has
+every write made before the request. A primary that may not serve does not reply, since it may have been replaced. The
+bound therefore holds through stalls and partitions.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ if TYPE_CHECKING:
     from .peers import Peer
 
 _PACE = 0.25
-"""Of the lag that is allowed: how often the primary is asked."""
+"""The polling interval, as a fraction of the allowed lag."""
 _OFTEN = 0.02
 _NEVER = float("inf")
 
 
 def ask_offset(core: Core) -> None:
-    """Ask the primary how far it is, if it is time."""
+    """Request the primary's offset if that is due."""
     lag, limit = core.replica_lag, core.settings.replica_max_lag
     if not limit or core.now < lag.ask_at:
         return
@@ -34,18 +34,18 @@ def ask_offset(core: Core) -> None:
 
 
 def lag_deadline(core: Core) -> float:
-    """When the next question is due."""
+    """When the next request is due."""
     return core.replica_lag.ask_at if core.settings.replica_max_lag else _NEVER
 
 
 def receive_offset_request(core: Core, request: OffsetRequest, link: int) -> None:
-    """A replica asks how far this primary is."""
+    """Reply to a replica's request for this primary's offset."""
     if core.view.me.votes and core.view.state == "ok" and core.now < leased_until(core):
         core.send(link, OffsetReply(core.header, request.sent))
 
 
 def receive_offset_reply(core: Core, peer: Peer, reply: OffsetReply) -> None:
-    """The primary has said how far it was."""
+    """Record the offset that the primary reported."""
     lag = core.replica_lag
     if peer.id == core.view.me.primary and core.replica_staleness.linked and lag.fresh < reply.sent <= core.now:
         lag.told(reply.sent, reply.header.offset)
@@ -53,6 +53,6 @@ def receive_offset_reply(core: Core, peer: Peer, reply: OffsetReply) -> None:
 
 
 def readable_until(core: Core) -> float:
-    """Until when this replica may answer reads, by what it knows now."""
+    """Until when this replica may serve reads."""
     limit = core.settings.replica_max_lag
     return core.replica_lag.fresh + limit if limit else _NEVER

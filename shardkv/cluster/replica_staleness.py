@@ -1,9 +1,9 @@
-"""How good a replica's copy is: until when does it hold what its primary wrote?
+"""Estimates how much of its primary's writes a replica lacks, in seconds.
 
-Two witnesses. A byte of the replication stream says that the copy is of now, unless the primary has told on the bus of
-an offset that the copy has not reached. And a header of the primary with an offset that the copy has reached says the
-same even while nothing is written. Against that stands how long the primary has lived: the last time anybody heard it.
-The difference, ``staleness``, is how long clients may have written what the copy lacks.
+Two things show that the copy is current: data on the replication stream, unless the primary has announced a higher
+offset on the bus; and a bus header with an offset that the copy has reached, which also works without writes.
+``staleness`` is the time from the last such evidence until the primary was last heard by any node. Writes in that
+period may be missing.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ _NEVER = float("-inf")
 
 
 class ReplicaStaleness:
-    """One replica's copy of one primary. Times are the machine's."""
+    """One replica's copy of one primary. Times are on the machine's clock."""
 
     __slots__ = ("_marks", "covered", "linked", "whole")
 
@@ -23,24 +23,25 @@ class ReplicaStaleness:
         self.forget()
 
     def forget(self) -> None:
-        """Another primary, or none: nothing is known of the copy."""
-        self.covered = _NEVER  #: until when all that the primary wrote is known to be here
-        self.whole = False  #: there is a whole copy at all
+        """Reset after a change of primary."""
+        self.covered = _NEVER  #: the copy has every write made before this time
+        self.whole = False  #: a complete copy exists
         self.linked = False
-        self._marks: deque[tuple[float, int]] = deque()  # (when, offset) of the primary, as far as not reached yet
+        self._marks: deque[tuple[float, int]] = deque()  # (time, the primary's offset then), not yet reached
 
     def told(self, now: float, theirs: int, ours: int) -> None:
-        """The primary says on the bus that its offset is ``theirs``."""
+        """Record the offset ``theirs`` from the primary's bus header."""
         if theirs <= ours and not self._marks:
             if self.whole:
                 self.covered = max(self.covered, now)
         elif theirs > ours and (not self._marks or theirs > self._marks[-1][1]):
             if len(self._marks) == _MARKS:
-                self._marks.pop()  # the oldest say from when on we lack something: those are kept
+                self._marks.pop()  # keep the oldest marks: they show when the gap began
             self._marks.append((now, theirs))
 
     def progressed(self, now: float, ours: int, silence: float | None, linked: bool) -> None:
-        """The copy has come as far as ``ours``; the last byte came ``silence`` seconds ago (None: no whole copy)."""
+        """Record the replica's offset ``ours``. The last byte arrived ``silence`` seconds ago (None: no complete
+        copy)."""
         self.linked = linked
         self.whole = silence is not None
         if silence is None:
@@ -52,5 +53,6 @@ class ReplicaStaleness:
             self.covered = max(self.covered, now - silence)
 
     def staleness(self, alive: float) -> float:
-        """Seconds of the primary's life that the copy lacks, if it was last ``alive`` then. Infinite without a copy."""
+        """Seconds of writes that the copy may lack, if the primary was last seen at ``alive``. Infinite without a
+        copy."""
         return max(0.0, alive - self.covered) if self.whole else float("inf")

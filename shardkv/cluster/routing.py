@@ -1,6 +1,6 @@
 """Whether a request is served here, and where it is sent if not: Redis's getNodeByQuery as a pure function.
 
-The hot path asks a table first (``served_bitmap``); whatever that does not settle comes to ``route``.
+The hot path checks a table first (``served_bitmap``) and calls ``route`` for the remaining cases.
 """
 
 from __future__ import annotations
@@ -19,19 +19,19 @@ from .view import ClusterView
 _TRYAGAIN = "TRYAGAIN Multiple keys request during rehashing of slot"
 _BITS_TO_FLAGS = bytes.maketrans(b"01", b"\x00\x01")
 _FEW = 32
-"""Slots that are sooner changed in the latest table than it is made anew: they move one by one."""
+"""Up to this many changed slots, patching the latest table is faster than rebuilding it."""
 _latest: list[Any] = [0, bytes(SLOTS)]
 
 
 @dataclass(frozen=True, slots=True)
 class Asker:
-    """What routing has to know of the command and of who sends it.
+    """The properties of a command and its client that affect routing.
 
-    ``write``: the command (or, for EXEC, one of those queued) has the flag write. ``readonly``: the session said
-    READONLY. ``asking``: it said ASKING just before, or the command has that flag (RESTORE-ASKING). ``migrate``: it is
-    MIGRATE, which works on the slots that are on the move. ``across``: it works on two databases, and a key that is
-    missing in one says nothing of the other. ``shard_channels``: the keys are channels of sharded pub/sub. ``tls``: the
-    client came by TLS, so it is sent to TLS ports. ``late``: what this replica has is too old for readers.
+    ``write``: the command (or, for EXEC, one of those queued) has the flag write. ``readonly``: the session sent
+    READONLY. ``asking``: it sent ASKING just before, or the command has that flag (RESTORE-ASKING). ``migrate``: it is
+    MIGRATE, which works on migrating and importing slots. ``across``: it works on two databases, and a key that is
+    missing in one may exist in the other. ``shard_channels``: the keys are channels of sharded pub/sub. ``tls``: the
+    client uses TLS, so it is redirected to TLS ports. ``late``: this replica's data is too stale to read.
     """
 
     write: bool = False
@@ -54,13 +54,13 @@ def route(
 ) -> ReplyError | None:
     """None: serve here; else the error that refuses or redirects.
 
-    ``slots`` are those of ``keys``, in order; without keys everything is served. ``missing(key)`` says whether a key
-    is not here (or is here but expired); it is asked only when the slot is on the move.
+    ``slots`` are those of ``keys``, in order; without keys everything is served. ``missing(key)`` says whether a key is
+    not here (or is here but expired); it is called only for migrating and importing slots.
     """
     if not slots:
         return None
     slot = slots[0]
-    # A slot that migrates away is this node's: many a view is asked of no other.
+    # A migrating slot is this node's. This avoids building the owner table for short-lived views.
     owner = view.me if slot in view.migrating and view.me.is_primary else view.owner_of(slot)
     if owner is None:
         return ReplyError("CLUSTERDOWN Hash slot not served")
@@ -99,7 +99,7 @@ def _while_moving(
     asker: Asker,
     missing: Callable[[bytes], bool],
 ) -> tuple[bool, ReplyError | None]:
-    """Whether the move decides, and if so: None to serve, or the error."""
+    """Whether the slot's migration state decides the route, and if so: None to serve, or the error."""
     target = view.migrating.get(slot) if owner.id == view.myself else None
     importing = target is None and slot in view.importing and view.me.is_primary
     if target is None and not importing:
@@ -121,10 +121,9 @@ def _while_moving(
 
 
 def refuse_waiting(view: ClusterView, settings: Settings, slot: int, asker: Asker) -> ReplyError | None:
-    """The same question for a client that waits for keys of ``slot``, asked again when the view has changed.
+    """Route a client that is blocked on keys of ``slot`` again, after the view has changed.
 
-    None: it may wait on. While the cluster is down nobody may, readers neither: the write that would end the wait
-    can't come.
+    None: it stays blocked. While the cluster is down even readers are unblocked, since no write can arrive.
     """
     if view.state != "ok":
         return ReplyError("CLUSTERDOWN The cluster is down")
@@ -137,16 +136,16 @@ def refuse_waiting(view: ClusterView, settings: Settings, slot: int, asker: Aske
 
 
 def _serves(view: ClusterView, owner: Node, asker: Asker) -> bool:
-    """Whether this node answers for a slot of ``owner``."""
+    """Whether this node serves a slot of ``owner``."""
     if owner.id == view.myself:
         return True
-    # A replica serves reads of its primary's slots to those who have said that they can bear stale data.
+    # A replica serves reads of its primary's slots to clients that accept stale data.
     consents = asker.readonly or asker.shard_channels
     return consents and view.me.is_replica and not asker.write and view.me.primary == owner.id
 
 
 def redirect(word: str, slot: int, node: Node, settings: Settings, tls: bool = False) -> ReplyError:
-    """``MOVED`` or ``ASK`` to a node, by the name under which clients are to know it."""
+    """``MOVED`` or ``ASK`` to a node's preferred endpoint."""
     endpoint = node.ip
     if settings.preferred_endpoint is Endpoint.HOSTNAME:
         endpoint = node.hostname or "?"
@@ -156,33 +155,32 @@ def redirect(word: str, slot: int, node: Node, settings: Settings, tls: bool = F
 
 
 def client_port(node: Node, tls: bool) -> int:
-    """The port for clients that come by TLS, or in the clear; the other one where a node has only that."""
+    """The node's TLS or plain client port, or the other one if it has only that."""
     return (node.tls_port or node.port) if tls else (node.port or node.tls_port)
 
 
 def served_bitmap(view: ClusterView) -> bytes:
-    """By slot, 1 where a plain request is served here without any further question; 0: ask ``route``.
+    """A table by slot: 1 if an ordinary request is served here without further checks, 0 if ``route`` decides.
 
-    All 0 while the cluster is down; a slot on the move is 0. 16384 bytes, about 30 us to make.
+    All 0 while the cluster is down; a migrating or importing slot is 0. 16384 bytes, about 30 us to make.
     """
     return _settled(view, view.me)
 
 
 def imported_slots(view: ClusterView) -> frozenset[int]:
-    """The slots of others of which any single key is served here to who says ASKING. None while the cluster is
-    down."""
+    """The importing slots, where single-key requests are served after ASKING. Empty while the cluster is down."""
     if not view.importing or view.state != "ok" or not view.me.is_primary:
         return frozenset()
     return frozenset(slot for slot in view.importing if view.assigned >> slot & 1 and slot not in view.migrating)
 
 
 def exported_slots(view: ClusterView) -> frozenset[int]:
-    """The slots of which this node's MIGRATE may send keys away, whether they are here or not."""
+    """The slots on which MIGRATE runs on this node, whether or not the keys exist."""
     return frozenset(view.migrating) if view.migrating and view.state == "ok" and view.me.is_primary else frozenset()
 
 
 def readable_bitmap(view: ClusterView) -> bytes:
-    """The same for reads of those who said READONLY to a replica: the slots of its primary. All 0 on a primary."""
+    """Like ``served_bitmap``, for READONLY clients of a replica: its primary's slots. All 0 on a primary."""
     primary = view.nodes.get(view.me.primary) if view.me.is_replica and view.me.primary is not None else None
     return _table(0) if primary is None else _settled(view, primary)
 
@@ -196,7 +194,7 @@ def _settled(view: ClusterView, owner: Node) -> bytes:
 
 @lru_cache(maxsize=4)
 def _table(slots: int) -> bytes:
-    """A set of slots as a table: the very same one for the same set as a moment ago."""
+    """A slot set as a table. A recently used set returns the same object."""
     former, table = _latest
     changed = former ^ slots
     if changed.bit_count() <= _FEW:

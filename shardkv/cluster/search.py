@@ -1,14 +1,12 @@
-"""How nodes find each other again that have all got new addresses: each asks at the seeds for those that it misses.
+"""Rediscovery through seed hosts after all nodes have changed their addresses.
 
-A node that was restarted alone is no case for this: it dials the others, and they see where it is now. But when all
-have moved at once, as with a Kubernetes or Docker restart, each knows only where nobody is any more. So whoever does
-not reach all nodes that it knows has the names in ``cluster-seeds`` resolved, and the host names that the missing ones
-have announced, and sends a PING to whoever listens there and is not linked yet. One who knows the sender learns its
-address from that, one whom the sender knows is found, and gossip tells the rest.
+A single restarted node does not need this: it connects to its peers, which see its new address. After a Kubernetes or
+Docker restart, however, all stored addresses may be stale. So a node that cannot reach all its peers resolves
+``cluster-seeds`` and the missing nodes' announced hostnames, and pings each address that has no link yet. A receiver
+that knows the sender learns its address, the sender recognizes known nodes by their replies, and gossip does the rest.
 
-Nobody is introduced by it. An address may belong to another cluster by now, or to a node that was never met or has been
-forgotten: it gets a PING, which changes nothing at a stranger's, and its answer changes nothing here. Two clusters
-become one only by an operator's CLUSTER MEET.
+This never adds a node. An address may now belong to another cluster, or to an unknown or forgotten node; neither the
+PING nor its reply changes anything then. Only CLUSTER MEET joins two clusters.
 """
 
 from __future__ import annotations
@@ -19,22 +17,22 @@ from .addresses import update_address
 from .core import Core
 from .effects import Resolve
 from .events import Received
-from .gossip import may_tell, ping
+from .gossip import may_gossip, ping
 from .messages import Ping
 from .nodes import HANDSHAKE, Node
-from .validation import sound_header
+from .validation import valid_header
 
 _FIRST_PAUSE = 0.1
-"""Seconds from a start, or a lost link, to the first look: a node that is there has answered by then. Each pause is
-twice the one before."""
+"""Seconds from startup or a lost link to the first search; a live node answers sooner. The interval then doubles."""
 _LONGEST_PAUSE = 30.0
-"""While the cluster serves: who is missing then is dead more likely, or will ask itself."""
+"""While the cluster is up: a missing node has then probably failed, or will search by itself."""
 _LOOK_EVERY = 1.0
 _PATIENCE = 5.0
-"""Seconds for which an address may leave a PING unanswered."""
+"""The PING timeout for a probed address, in seconds."""
 _HOSTS_MAX = 16
 _PLACES_MAX = 16
-"""Hosts asked for, and addresses dialled for each answer, in one look: of a thousand nodes a few know the others."""
+"""The most hosts resolved, and addresses dialled per result, in one search. A few suffice, since gossip does the
+rest."""
 
 
 def search(core: Core) -> None:
@@ -65,26 +63,26 @@ def search(core: Core) -> None:
 
 
 def _hosts(core: Core, missing: list[Node]) -> tuple[tuple[str, int], ...]:
-    # One that has lost its address has lost its port, too: nodes of one cluster mostly have the same.
+    # A node without an address has no port either. Assume ours: nodes of a cluster usually share it.
     names = [(node.hostname, node.bus_port or core.view.me.bus_port) for node in missing if node.hostname]
     hosts = list(dict.fromkeys([*core.settings.seeds, *names]))
     return tuple(core.rng.sample(hosts, min(len(hosts), _HOSTS_MAX)))
 
 
 def ask(core: Core, places: tuple[tuple[str, int], ...]) -> None:
-    """A host has these addresses: ask there, unless it is known who that is."""
+    """Probe the resolved addresses whose nodes are not known yet."""
     state = core.search
     if not state.missing:
         return  # all have been found meanwhile
-    # Where hosts have addresses of both kinds, clients may not: the cluster keeps to its own.
+    # On dual-stack hosts, keep the cluster's address family: clients may not support the other.
     places = tuple(place for place in places if _kind(place[0]) == _kind(core.view.me.ip)) or places
     homes = {(core.view.nodes[peer.id].ip, core.view.nodes[peer.id].bus_port): peer for peer in core.peers.values()}
     for place in core.rng.sample(places, min(len(places), _PLACES_MAX)):
         peer = homes.get(place) or core.peers.get(state.places.get(place, ""))
         if peer is not None and peer.link_up:
-            if may_tell(core):
-                ping(core, peer)  # its answer says where others are
-        elif _worth_a_dial(core, place):
+            if may_gossip(core):
+                ping(core, peer)  # its pong carries other nodes' addresses
+        elif _should_probe(core, place):
             link = core.dial_at(*place)
             state.links[link], state.dialled[link] = place, core.now
 
@@ -93,10 +91,9 @@ def _kind(ip: str) -> bool:
     return ":" in ip
 
 
-def _worth_a_dial(core: Core, place: tuple[str, int]) -> bool:
-    """Whether it is neither this node's own address nor one that is being asked at. One by which nodes of a host call
-    each other is of use only where all are on it: a node that was met by it would have an address that is wrong for
-    others."""
+def _should_probe(core: Core, place: tuple[str, int]) -> bool:
+    """Whether the address is neither this node's nor being probed. Loopback is only used if all nodes are on this host,
+    since it would be wrong for other hosts."""
     me = core.view.me
     if place == (me.ip, me.bus_port) or core.search.places.get(place) == me.id or place in core.search.links.values():
         return False
@@ -111,28 +108,27 @@ def _is_loopback(ip: str) -> bool:
 
 
 def greet(core: Core, link: int) -> None:
-    """Somebody listens at an address that was asked for."""
+    """Ping a probed address once it is connected."""
     if link in core.search.links:
         core.send(link, Ping(core.header))
 
 
 def lose(core: Core, link: int) -> None:
-    """Nobody does, or no longer."""
+    """Forget a probe whose link failed or closed."""
     core.search.links.pop(link, None)
     core.search.dialled.pop(link, None)
 
 
 def found(core: Core, event: Received) -> bool:
-    """Somebody has answered on a link that is nobody's yet. Whether it is a node that was missing: then it is its
-    link."""
+    """Handle a reply on a probe link. If it is from a missing node, assign the link to it and return True."""
     place = core.search.links.get(event.link)
     if place is None:
         return False
     header = event.message.header
     peer = core.peers.get(header.sender)
-    if peer is None or peer.link_up or not sound_header(header):
+    if peer is None or peer.link_up or not valid_header(header):
         if peer is None and header.sender != core.view.myself and core.search.places.get(place) != header.sender:
-            core.log("notice", f"At {place[0]}, bus port {place[1]}, is a node that I do not know: left alone.")
+            core.log("notice", f"Ignoring unknown node at {place[0]}, bus port {place[1]}.")
         _hang_up(core, event.link)
     else:
         update_address(core, peer, event, header)

@@ -16,10 +16,9 @@ class Endpoint(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """One value for all of them; a CONFIG SET makes the next one (``dataclasses.replace``).
+    """The immutable cluster options. CONFIG SET creates a new instance (``dataclasses.replace``).
 
-    The ``announce_`` fields are empty or 0 where the operator says nothing; ports are then those of the view's own
-    node.
+    Unset ``announce_`` fields are empty or 0; the ports then come from this node's entry in the view.
     """
 
     node_timeout: float = 15.0
@@ -29,12 +28,12 @@ class Settings:
     allow_replica_migration: bool = True
     no_failover: bool = False
     validity_factor: int = 1
-    """How many node timeouts a candidate's data may lack at their end; 0: any."""
+    """The maximum staleness of a failover candidate, in node timeouts; 0: no limit."""
     replica_max_lag: float = 0.0
-    """How old a replica's answers may be; 0: any age."""
+    """The maximum staleness of replica reads; 0: no limit."""
     migration_barrier: int = 1
     manual_failover_timeout: float = 5.0
-    """How long an ordered failover may take before it is called off."""
+    """The timeout of a manual failover."""
     preferred_endpoint: Endpoint = Endpoint.IP
     announce_ip: str = ""
     announce_port: int = 0
@@ -44,31 +43,31 @@ class Settings:
     announce_human_nodename: str = ""
     zone: str = ""
     seeds: tuple[tuple[str, int], ...] = ()
-    """Host and bus port of where nodes may be found again; empty: addresses do not change all at once."""
+    """Hosts and bus ports for rediscovery; empty if addresses never change all at once."""
     forget_ttl: float = 60.0
     """How long a forgotten node may not come back by gossip."""
     quorum: bool = False
-    """``durability quorum``: answer clients only what every copy in sync has."""
+    """``durability quorum``: reply only once every in-sync copy has the data."""
     writable_delay: float = 2.0
-    """How long a primary that has just started waits before it says ok, so that it hears of a failover first."""
+    """How long a primary waits after startup before its state is ok, so that it learns of a failover first."""
 
     @property
     def handshake_timeout(self) -> float:
-        """How long a stranger may take to answer a MEET."""
+        """How long a new node may take to answer a MEET."""
         return max(self.node_timeout, 1.0)
 
     @property
     def staleness_limit(self) -> float:
-        """How much of its primary's life a candidate's data may lack; not below what pings can measure."""
+        """The maximum staleness of a candidate in seconds, never below the resolution of pings."""
         return max(self.node_timeout, 1.0) * self.validity_factor if self.validity_factor else float("inf")
 
     @property
     def watch_interval(self) -> float:
-        """How often a replica asks whether its primary is there."""
+        """The interval at which a replica pings its primary."""
         return min(max(self.node_timeout / 10, 0.1), 1.0)
 
     @property
     def rejoin_delay(self) -> float:
-        """How long a primary that was in a minority waits before it serves again: others may have to correct it
+        """How long a primary that was in a minority waits before it serves again, to receive configuration updates
         first."""
         return min(max(self.node_timeout, 0.5), 5.0)

@@ -1,16 +1,14 @@
-"""Who owns a slot: the claims in the headers, settled by epochs.
+"""Slot ownership: claims in headers, resolved by config epochs.
 
-Every primary claims its slots in each message, under its config epoch. The greater epoch wins a slot. Whoever makes a
-stale claim is told of the true owner with ``Update``. What becomes of the loser's keys is for ``losses`` to say.
-For this to settle everything no two primaries may share an epoch: of two that do, the one with the smaller id takes
-the next.
+Every primary claims its slots in each message, under its config epoch, and the greater epoch wins. A stale claim is
+answered with ``Update``. ``losses`` handles the loser's keys. Epochs must be unique for this to converge: on a
+collision, the primary with the smaller id takes a new one.
 
-A slot that has been taken by order (SETSLOT NODE at the target of a move, the end of an atomic migration) stays taken,
-though nobody is asked for that epoch and another node may have a greater one of which no word has come here yet. The
-invariant of all moves: *the new owner has the slot on disk before anybody is told, so that the old one gives it up only
-after that; and until it is heard to have done so its claim counts for nothing, however great its epoch: the new owner
-outbids it.* So at every moment, whoever is killed, one of the two disks has a claim that stands, and the owner whom the
-operator was told of is the owner.
+A slot taken by command (SETSLOT NODE on the target, or the end of an atomic migration) stays taken, although its epoch
+is chosen without consensus and another node may already have a greater one. The invariant: *the new owner persists the
+slot before announcing it, and the old owner releases it only afterwards. Until that release is seen, the new owner
+ignores the old owner's claim and outbids its epoch.* So whichever node crashes, one of the two has a valid claim on
+disk, and the owner reported to the operator stays the owner.
 """
 
 from __future__ import annotations
@@ -26,19 +24,18 @@ _MOMENT = 0.05
 
 
 def learn_epochs(core: Core, sender: Node, header: Header) -> None:
-    """Take over greater epochs from a known node's header."""
-    # A config epoch is never beyond the current one; a sender that says otherwise does not get to break that here.
+    """Adopt greater epochs from a known node's header."""
+    # Keep the current epoch at or above every config epoch, even if the sender does not.
     current = max(core.view.current_epoch, header.current_epoch, header.config_epoch)
     if current > core.view.current_epoch:
         core.view = core.view.in_epoch(current)
-    # Who is known as a replica by now has said so after this header left it.
+    # If the sender is known as a replica, this header predates its demotion.
     if header.flags & MASTER and sender.is_primary and header.config_epoch > sender.config_epoch:
         core.view = core.view.amend(sender.id, config_epoch=header.config_epoch)
 
 
 def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -> bool:
-    """Settle the slots that a known node's header claims for its shard. Returns whether nothing is left to be
-    settled."""
+    """Apply the slot claims in a known node's header. Returns whether all are resolved."""
     node = core.view.nodes[sender]
     speaks_for = core.view.nodes.get(node.primary) if node.primary is not None else node
     if speaks_for is None:
@@ -83,7 +80,7 @@ def take_slots(core: Core, claimant: NodeId, epoch: int, claimed: int) -> None:
 
 
 def _follow_source(before: ClusterView, view: ClusterView) -> ClusterView:
-    """With slots that are imported from their owner imported from who has become that."""
+    """Update the source of importing slots that have changed owner."""
     importing = {
         slot: view.holder(slot) or there if before.holder(slot) == there else there
         for slot, there in view.importing.items()
@@ -92,16 +89,16 @@ def _follow_source(before: ClusterView, view: ClusterView) -> ClusterView:
 
 
 def _outbid(core: Core, claimant: NodeId, epoch: int, claimed: int) -> int:
-    """The claimed slots that were taken from the claimant by order: its epoch is outbid where it would win."""
+    """The claimed slots that this node took from the claimant by command. Outbids its epoch if that would win."""
     kept = core.view.taken_from(claimant) & claimed
     if kept and epoch >= core.view.me.config_epoch:
-        bump_alone(core)
+        bump_without_consensus(core)
         announce(core)
     return kept
 
 
 def _correct(core: Core, claimant: NodeId, epoch: int, claimed: int, link: int) -> bool:
-    """Tell the sender on ``link`` of an owner with a greater epoch, if its shard claims that one's slots."""
+    """Send ``Update`` on ``link`` if the sender's shard claims slots of an owner with a greater epoch."""
     stale = claimed & ~core.view.nodes[claimant].slots
     if not stale & core.view.assigned:
         return False
@@ -116,7 +113,7 @@ def _correct(core: Core, claimant: NodeId, epoch: int, claimed: int, link: int) 
 
 
 def receive_update(core: Core, update: Update) -> None:
-    """A known node corrects a claim of ours: what it says of the owner is believed if the epoch is news."""
+    """Apply an ``Update`` from a known node if its epoch is newer."""
     node = core.view.nodes.get(update.node)
     if node is None or node.id == core.view.myself or node.config_epoch >= update.config_epoch:
         return
@@ -133,7 +130,7 @@ def settle_collision(core: Core, sender: NodeId, epoch: int) -> None:
     me = view.me
     if not (me.is_primary and view.nodes[sender].is_primary and epoch == me.config_epoch and me.id < sender):
         return
-    # Not above all epochs heard of in configs but above the current one, which is never below them.
+    # The current epoch is never below a known config epoch, so incrementing it suffices.
     core.view = view.in_epoch(view.current_epoch + 1).amend(me.id, config_epoch=view.current_epoch + 1)
     core.log(
         "verbose",
@@ -142,9 +139,8 @@ def settle_collision(core: Core, sender: NodeId, epoch: int) -> None:
     )
 
 
-def bump_alone(core: Core) -> bool:
-    """Take an epoch above all others without asking anybody, unless ours is that already. Returns whether it was
-    taken."""
+def bump_without_consensus(core: Core) -> bool:
+    """Bump the config epoch without consensus, unless it is already the greatest. Returns whether it changed."""
     view = core.view
     if view.me.config_epoch and view.me.config_epoch == view.max_epoch:
         return False
@@ -154,12 +150,12 @@ def bump_alone(core: Core) -> bool:
 
 
 def announce(core: Core) -> None:
-    """Tell every node the news without waiting for the next ping."""
+    """Broadcast this node's configuration without waiting for the next ping."""
     core.news_due = float("inf")
     core.broadcast(Pong(core.header))
 
 
 def announce_soon(core: Core) -> None:
-    """The same, with what else changes in the next moment: who moves many slots tells each primary of every one, and
-    news of each would take the nodes longer than the moves."""
+    """Broadcast after a short delay, to batch changes. Resharding tools notify every primary of each slot anyway, and
+    one broadcast per slot would cost more than the moves."""
     core.news_due = min(core.news_due, core.now + _MOMENT)

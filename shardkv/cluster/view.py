@@ -1,7 +1,7 @@
-"""What a node believes about the cluster: an immutable value. A change makes the next view.
+"""A node's view of the cluster. It is immutable: each change returns a new view.
 
-The view holds what is agreed on or persisted: who there is, who owns which slot by which epoch, which slots are on the
-move. When a node was last heard changes by the second and is kept beside it (``peers.py``).
+The view holds the shared and persisted state: the nodes, slot owners and epochs, and open slots. Liveness changes
+constantly and is kept separately (``peers.py``).
 """
 
 from __future__ import annotations
@@ -35,18 +35,21 @@ _FOUND_OUT = ("me", "my_shard_primary", "owners", "assigned", "size")
 """The cached properties that follow from the nodes."""
 
 _MANY = 100
-"""Nodes among which it takes longer to look for a slot than to list the owners of all."""
+"""The cluster size at which searching for one slot's owner costs more than building the owner table."""
 
 
 @dataclass(frozen=True)
 class ClusterView:
-    """``nodes`` has the own node too, always. ``migrating`` and ``importing`` name the other side by slot. ``strays``:
-    the slots of which this node holds keys that are not its own, for they arrive as a whole, or are being deleted.
-    ``taken``: the slots that this node was ordered to take, by the node which had them and has not been heard to have
-    given them up since; its claims to them count for nothing (``claims.py``). ``offered``: the slots that this node has
-    sent to another as a whole, which is about to take them: it has their keys if it claims them. ``newborn``: whoever
-    made this view knows that the cluster has never served anybody. ``in_sync``: by shard, what this node has noted of
-    those that promise durability."""
+    """The cluster as one node sees it.
+
+    - ``nodes`` always includes this node.
+    - ``migrating``, ``importing``: the target or source of each open slot.
+    - ``strays``: slots with keys that this node does not own, during an atomic import or deletion.
+    - ``taken``: slots taken by command, by previous owner, until that node is seen to release them. Its claims to them
+      are ignored (``slot_claims.py``).
+    - ``offered``: slots sent by atomic migration, by target. If the target claims them, it has their keys.
+    - ``newborn``: the cluster is known never to have served a client.
+    - ``in_sync``: the record for each shard with quorum durability."""
 
     myself: NodeId
     nodes: Mapping[NodeId, Node]
@@ -63,25 +66,24 @@ class ClusterView:
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:
-        """The view of a node that has just been born: it knows itself."""
+        """The view of a new node, which contains only itself."""
         return cls(node.id, {node.id: replace(node, flags=node.flags | MYSELF)})
 
-    # What it says ---------------------------------------------------------------------------------------------------
+    # Queries --------------------------------------------------------------------------------------------------------
 
     @cached_property
     def me(self) -> Node:
-        """The own node."""
+        """This node."""
         return self.nodes[self.myself]
 
     @cached_property
     def my_shard_primary(self) -> Node:
-        """The primary whose slots and epoch this node speaks for: itself, or the one it follows (itself while
-        unknown)."""
+        """The primary whose slots and epoch this node announces: its primary if it has a known one, else itself."""
         return self.nodes.get(self.me.primary or self.myself, self.me)
 
     @cached_property
     def owners(self) -> tuple[NodeId | None, ...]:
-        """The owner by slot. Built once a view, on first use."""
+        """The owner by slot. Built once per view, on first use."""
         owners: list[NodeId | None] = [None] * SLOTS
         for node in self.nodes.values():
             for start, end in ranges_of(node.slots):
@@ -90,7 +92,7 @@ class ClusterView:
 
     @cached_property
     def token(self) -> object:
-        """What stands for this very view where keeping it would keep a whole table of nodes."""
+        """An identity token for this view, which can be kept without keeping the node table alive."""
         return object()
 
     @cached_property
@@ -103,12 +105,12 @@ class ClusterView:
 
     @cached_property
     def size(self) -> int:
-        """How many primaries own slots, those that fail included."""
+        """How many primaries own slots, failed ones included."""
         return sum(1 for node in self.nodes.values() if node.slots)
 
     @property
     def quorum(self) -> int:
-        """How many primaries with slots make a majority of them all, those that fail included."""
+        """The majority of the primaries with slots, failed ones included."""
         return self.size // 2 + 1
 
     @property
@@ -122,8 +124,7 @@ class ClusterView:
         return None if owner is None else self.nodes[owner]
 
     def holder(self, slot: int) -> NodeId | None:
-        """The id of the same, for who asks a view but once: without ``owners``, which takes longer to build in all but
-        large clusters."""
+        """The id of the slot's owner, for a single lookup. Avoids building ``owners``, except in large clusters."""
         if "owners" in self.__dict__ or len(self.nodes) > _MANY:
             return self.owners[slot]
         return next((node.id for node in self.nodes.values() if node.slots >> slot & 1), None)
@@ -133,7 +134,7 @@ class ClusterView:
         return [node for node in self.nodes.values() if node.primary == primary]
 
     def taken_from(self, claimant: NodeId) -> int:
-        """The slots that were taken from ``claimant`` by order, or from another node of its shard."""
+        """The slots that were taken from ``claimant`` by command, or from another node of its shard."""
         shard = self.nodes[claimant].shard_id
         taken = 0
         for node, slots in self.taken.items():
@@ -142,14 +143,14 @@ class ClusterView:
         return taken
 
     def endpoint_epoch(self, node: Node) -> int:
-        """The config epoch a node speaks with: a replica's is its primary's."""
+        """The config epoch that a node announces. A replica announces its primary's."""
         return self.nodes[node.primary].config_epoch if node.primary is not None else node.config_epoch
 
-    # What it becomes ------------------------------------------------------------------------------------------------
+    # Updates --------------------------------------------------------------------------------------------------------
 
     def but(self, **changes: Any) -> ClusterView:
-        """With these fields changed: ``dataclasses.replace`` at a tenth of its cost, which a move of thousands of slots
-        pays many times for each. What was found out about the nodes stays known while they are the same."""
+        """A copy with these fields changed. Ten times faster than ``dataclasses.replace``, which matters when thousands
+        of slots move. Cached properties carry over if the nodes are unchanged."""
         view = object.__new__(ClusterView)
         known = view.__dict__
         known.update(self.__dict__)
@@ -161,7 +162,7 @@ class ClusterView:
         return view
 
     def with_nodes(self, nodes: Iterable[Node]) -> ClusterView:
-        """With these nodes added, or put in the place of their former selves."""
+        """With these nodes added or replaced."""
         fresh = {node.id: node for node in nodes}
         view = self.but(nodes={**self.nodes, **fresh})
         if any(node.slots or node.id in self.nodes for node in fresh.values()):
@@ -182,7 +183,7 @@ class ClusterView:
         return view._knowing(self.assigned, self.size) if new.slots == old.slots else view
 
     def _knowing(self, assigned: int, size: int) -> ClusterView:
-        """With what need not be found out again: in a large cluster that takes longer than to change the view."""
+        """With cached properties filled in. In a large cluster, recomputing them costs more than the update."""
         self.__dict__.update(assigned=assigned, size=size)
         return self
 
@@ -191,7 +192,8 @@ class ClusterView:
         return self.amend(node, flags=self.nodes[node].flags & ~off | on)
 
     def without(self, gone: Iterable[NodeId]) -> ClusterView:
-        """Without these nodes: their slots are nobody's, their replicas follow nobody, moves with them are off."""
+        """Without these nodes. Their slots become unassigned, their replicas lose their primary, and their migrations
+        end."""
         leaving = dict.fromkeys(gone)
         nodes = {
             node.id: replace(node, primary=None) if node.primary in leaving else node
@@ -215,13 +217,12 @@ class ClusterView:
         return self if self.in_sync.get(shard) == noted else self.but(in_sync={**self.in_sync, shard: noted})
 
     def rename(self, old: NodeId, new: Node) -> ClusterView:
-        """With a node that was known under a makeshift id under its true one, at its former place."""
+        """With a node's temporary id replaced by its real one, at the same position."""
         view = self.but(nodes={n.id: n for n in (new if i == old else n for i, n in self.nodes.items())})
         return view._knowing(self.assigned, self.size) if new.slots == self.nodes[old].slots else view
 
     def assign(self, node: NodeId, slots: int) -> ClusterView:
-        """With this set of slots owned by ``node``, whoever owned them. A slot that is not mine neither migrates away
-        nor has been taken."""
+        """With these slots assigned to ``node``. Slots that leave this node lose their migrating and taken marks."""
         nodes = dict(self.nodes)
         assigned, size = self.assigned, self.size
         for other in self.nodes.values() if assigned & slots else ():
@@ -234,7 +235,7 @@ class ClusterView:
         return self.but(nodes=nodes)._knowing(assigned | slots, size)._settled()
 
     def unassign(self, slots: int) -> ClusterView:
-        """With this set of slots owned by nobody."""
+        """With these slots unassigned."""
         nodes = {n.id: replace(n, slots=n.slots & ~slots) if n.slots & slots else n for n in self.nodes.values()}
         return self.but(nodes=nodes)._settled()
 
@@ -247,17 +248,16 @@ class ClusterView:
         return view.for_good(~self.me.slots)
 
     def take(self, slots: int, previous: Iterable[NodeId]) -> ClusterView:
-        """With this set of slots owned by this node, by order, which the ``previous`` ones still claim, perhaps."""
+        """With these slots taken by this node by command. The ``previous`` owners may still claim them."""
         taken = {**self.taken, **{node: self.taken.get(node, 0) | slots for node in previous}}
         return self.assign(self.myself, slots).but(taken=taken)
 
     def given_up(self, node: NodeId, claimed: int) -> ClusterView:
-        """With those of the slots that were taken from a primary's shard this node's for good that it does not
-        claim."""
+        """With the taken mark cleared from slots that the previous owner's shard no longer claims."""
         return self.for_good(self.taken_from(node) & ~claimed)
 
     def for_good(self, slots: int) -> ClusterView:
-        """With these slots this node's, or another's, by epoch alone."""
+        """With the taken mark cleared from these slots, so that only epochs decide their owner."""
         taken = {node: had & ~slots for node, had in self.taken.items() if had & ~slots}
         return self if taken == self.taken else self.but(taken=taken)._knowing(self.assigned, self.size)
 
@@ -266,23 +266,23 @@ class ClusterView:
         return self.but(offered={**self.offered, node: self.offered.get(node, 0) | slots})
 
     def no_more_offered(self, node: NodeId, slots: int) -> ClusterView:
-        """With these slots offered to ``node`` no more."""
+        """With the offer of these slots to ``node`` withdrawn."""
         left = self.offered.get(node, 0) & ~slots
         offered = {**self.offered, node: left} if left else {n: s for n, s in self.offered.items() if n != node}
         return self.but(offered=offered)
 
     def promote(self, node: NodeId) -> ClusterView:
-        """With a node that followed another turned into a primary, without slots. It had siblings, perhaps: it wants
-        replicas."""
+        """With a replica turned into a primary without slots. It may have had siblings, so it is eligible for replica
+        migration."""
         old = self.nodes[node]
         wants = MIGRATE_TO if old.primary is not None and node != self.myself else 0
         return self.amend(node, flags=old.flags & ~SLAVE | MASTER | wants, primary=None)
 
     def follow(self, node: NodeId, primary: NodeId | None) -> ClusterView:
-        """With a node turned into a replica of ``primary`` (None: one not known yet). Slots it had are nobody's."""
+        """With a node turned into a replica of ``primary`` (None: one not known yet). Its slots become unassigned."""
         old = self.nodes[node]
         shard = self.nodes[primary].shard_id if primary is not None else old.shard_id
-        # A replica has no epoch of its own: it speaks with its primary's, or wins one in an election.
+        # A replica has no epoch of its own: it announces its primary's, or wins one in an election.
         view = self.amend(
             node, flags=old.flags & ~MASTER | SLAVE, primary=primary, slots=0, config_epoch=0, shard_id=shard
         )
@@ -291,7 +291,7 @@ class ClusterView:
         if node == self.myself:
             return view.but(migrating={}, importing={}, taken={}, offered={})
         if node in self.taken:
-            # It claims nothing any more; whom it follows now may have its claims, unless that is this node.
+            # It no longer claims slots. Its new primary may have inherited the claims, unless that is this node.
             taken = {other: slots for other, slots in self.taken.items() if other != node}
             if primary not in (None, self.myself):
                 taken[primary] = taken.get(primary, 0) | self.taken[node]
@@ -299,14 +299,14 @@ class ClusterView:
         return view
 
     def bump(self) -> ClusterView:
-        """With the own config epoch above all others, without asking anybody."""
+        """With this node's config epoch bumped above all others, without consensus."""
         epoch = self.max_epoch + 1
         return self.but(current_epoch=epoch).amend(self.myself, config_epoch=epoch)
 
-    # What it must hold ----------------------------------------------------------------------------------------------
+    # Comparisons and invariants -------------------------------------------------------------------------------------
 
     def differs_durably(self, other: ClusterView) -> bool:
-        """Whether nodes.conf would be another. Strangers and private suspicions (PFAIL) are not in it."""
+        """Whether nodes.conf would differ. Handshake nodes and PFAIL flags are not stored."""
         if (self.current_epoch, self.last_vote_epoch) != (other.current_epoch, other.last_vote_epoch):
             return True
         if self.migrating != other.migrating or self.importing != other.importing or self.myself != other.myself:
@@ -320,13 +320,13 @@ class ClusterView:
         for before, node in self.changes_since(other):
             if (before is None or before.flags & HANDSHAKE) and (node is None or node.flags & HANDSHAKE):
                 continue
-            if before is None or node is None or _sure(before) != _sure(node):
+            if before is None or node is None or _durable_part(before) != _durable_part(node):
                 return True
         return False
 
     def changes_since(self, other: ClusterView) -> list[tuple[Node | None, Node | None]]:
-        """The nodes that are not the very same as in another view, as pairs (there, here), None for one that is
-        missing. A handful of calls into C where the same nodes stand at the same places, as nearly always."""
+        """The nodes that are not identical in another view, as pairs (there, here), with None for a missing one. Takes
+        only a few C calls in the usual case that the nodes are in the same order."""
         if self.nodes is other.nodes:
             return []
         here, there = self.nodes.values(), other.nodes.values()
@@ -339,9 +339,8 @@ class ClusterView:
         ]
 
     def promises_beyond(self, other: ClusterView) -> bool:
-        """Whether it binds this node to something that ``other`` does not: a vote, an epoch, slots, a role, keys that
-        arrive or are offered, a set of copies. The rest is hearsay, or a loss, and others know better if a crash makes
-        us forget it."""
+        """Whether this view has a commitment that ``other`` lacks: a vote, an epoch, slots, a role, stray or offered
+        slots, or an in-sync set. Other changes can be relearned from peers after a crash."""
         me, before = self.me, other.me
         arriving = self.strays & ~(other.strays | before.slots)
         return (
@@ -353,13 +352,13 @@ class ClusterView:
         )
 
     def opens_beyond(self, other: ClusterView) -> bool:
-        """Whether a slot migrates away that does not in ``other``. That binds only once a key of it goes."""
+        """Whether a slot is migrating here but not in ``other``. That becomes a commitment once a key is moved."""
         if self.migrating is other.migrating:
             return False
         return any(other.migrating.get(slot) != node for slot, node in self.migrating.items())
 
     def check(self) -> None:
-        """Assert what must hold of every view."""
+        """Assert the view's invariants."""
         seen = 0
         for key, node in self.nodes.items():
             assert key == node.id
@@ -370,22 +369,22 @@ class ClusterView:
             # A node has one role, and only a primary owns slots.
             assert bool(node.flags & MASTER) != bool(node.flags & SLAVE) or node.flags & HANDSHAKE
             assert not (node.flags & SLAVE and node.slots)
-            # Only a replica follows, and somebody who is there.
+            # Only a replica has a primary, which must be a known node.
             assert node.primary is None or (node.flags & SLAVE and node.primary in self.nodes and node.primary != key)
             assert bool(node.flags & MYSELF) == (key == self.myself)
             assert node.config_epoch <= self.current_epoch or node.flags & HANDSHAKE
-        # What was carried over from view to view is what would be found out anew.
+        # Cached properties that were carried over match a recomputation.
         assert (self.assigned, self.size) == (seen, sum(1 for node in self.nodes.values() if node.slots))
-        # A slot that migrates away is mine, or my primary's.
+        # A migrating slot belongs to this node or its primary.
         assert all(self.my_shard_primary.slots >> slot & 1 for slot in self.migrating)
         assert all(0 <= slot < SLOTS for slot in self.importing)
-        # What was taken is mine, and was somebody's who is there.
+        # Taken slots belong to this node, and their previous owner is known.
         assert all(slots and not slots & ~self.me.slots for slots in self.taken.values())
         assert all(node in self.nodes and node != self.myself for node in self.taken)
         assert slots_of(seen) == tuple(slot for slot, owner in enumerate(self.owners) if owner is not None)
 
 
-def _sure(node: Node) -> Node:
-    """The node without private suspicion, and without the flag that follows from its replicas."""
+def _durable_part(node: Node) -> Node:
+    """The node without PFAIL and without the flag derived from its replicas."""
     private = PFAIL | MIGRATE_TO
     return replace(node, flags=node.flags & ~private) if node.flags & private else node

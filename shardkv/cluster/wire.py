@@ -1,20 +1,20 @@
-"""The bus on the wire: length-prefixed msgpack frames to messages and back, for any registered vocabulary.
+"""The bus's wire format: encodes and decodes registered message types as length-prefixed msgpack frames.
 
 A frame is four bytes of big-endian length and that many bytes of payload. A payload is one msgpack array::
 
     [version of the sender, type code, field, field, ...]
 
-Fields are positional, in the order in which the dataclass (or NamedTuple) declares them; a nested record is an array
-of its fields. Everything that a reader must believe about a message is derived from the class's type hints, once, at
-import: a class whose hints can't be checked is refused there and then, not when a peer first sends one.
+Fields are positional, in the order in which the dataclass (or NamedTuple) declares them; a nested record is an array of
+its fields. All validation is derived from the class's type hints, once, at import: a class whose hints can't be checked
+is refused at import, not when a peer first sends one.
 
 **Rolling upgrade.** A class may only ever grow at its end, with a default: fields beyond those that we know are
 ignored, missing ones take their default. A type code that we don't know is skipped when the sender's version is newer
 than ours.
 
-**A stranger's bytes never raise.** ``FrameReader.feed`` returns what was whole and sound and says in ``fault`` why it
-reads no further. Every size is bounded before memory is taken for it: msgpack reserves an array by its header, so the
-limit of items is what keeps a few kilobytes of nested headers from becoming gigabytes.
+**Untrusted input never raises.** ``FrameReader.feed`` returns the complete, valid messages and sets ``fault`` if it
+stops. Every size is checked before allocation: msgpack preallocates an array from its header, so without the item limit
+a few kilobytes of nested headers could take gigabytes.
 """
 
 from __future__ import annotations
@@ -27,13 +27,12 @@ import msgpack
 from .codec import ITEMS_MAX, Compiler, Malformed
 from .messages import MESSAGES
 
-#: What this build speaks. Raised when the vocabulary changes; the oldest version that a peer may have stands in
-#: ``handshake``.
+#: This build's bus version, raised when the messages change. ``handshake`` has the oldest supported version.
 VERSION = 5
 
 #: Bytes of a payload. A ping of a 1,000-node cluster is 2 KB of slots and 100 gossip entries, some 20 KB in all; with
-#: every node suspected it is 200 KB. A mebibyte leaves room for growth and is what one link can make a node hold
-#: before it is found out.
+#: every node suspected it is 200 KB. A mebibyte leaves room for growth and bounds what one misbehaving link can make a
+#: node buffer.
 FRAME_LIMIT = 1024 * 1024
 
 TEXT_MAX = 4096  # bytes of one str: ids, addresses, hostnames, reasons
@@ -55,10 +54,10 @@ __all__ = [
 
 
 class Codec:
-    """One vocabulary: which class has which type code, and how each is checked."""
+    """A set of message classes with their type codes and validators."""
 
     def __init__(self, vocabulary: Mapping[int, type], version: int = VERSION, limit: int = FRAME_LIMIT) -> None:
-        """``limit``: bytes of the largest payload that is written or read. ``TypeError`` for an unfit class."""
+        """``limit``: bytes of the largest payload that is written or read. ``TypeError`` for an unsupported class."""
         compiler = Compiler()
         self.version = version
         self.limit = limit
@@ -67,8 +66,8 @@ class Codec:
         self._packer = msgpack.Packer(use_bin_type=True)
 
     def pack(self, message: object) -> bytes:
-        """The payload of a message. ``ValueError`` if it is too large for a frame, ``KeyError`` if it is not of the
-        vocabulary."""
+        """The payload of a message. ``ValueError`` if it is too large for a frame, ``KeyError`` if its type is not
+        registered."""
         code, write = self._writers[type(message)]
         payload: bytes = self._packer.pack((self.version, code, *write(message)))
         if len(payload) > self.limit:
@@ -78,7 +77,7 @@ class Codec:
     def unpack(self, payload: bytes) -> Any:
         """The message in a payload, or None for a type that only a newer version knows. ``Malformed`` for all else."""
         if len(payload) > self.limit:
-            raise Malformed("a payload beyond the limit")
+            raise Malformed("payload exceeds the limit")
         try:
             row = msgpack.unpackb(
                 payload,
@@ -92,7 +91,7 @@ class Codec:
                 max_ext_len=0,
             )
         except (ValueError, RecursionError, OverflowError) as why:
-            raise Malformed(f"no msgpack of ours ({type(why).__name__})") from None
+            raise Malformed(f"invalid msgpack ({type(why).__name__})") from None
         if type(row) is not tuple or len(row) < 2 or type(row[0]) is not int or type(row[1]) is not int:
             raise Malformed("no version and type code")
         reader = self._readers.get(row[1])
@@ -107,7 +106,7 @@ BUS = Codec(MESSAGES)
 
 
 def length(payload: bytes) -> bytes:
-    """What stands before a payload."""
+    """A payload's length prefix."""
     return len(payload).to_bytes(HEADER, "big")
 
 
@@ -122,7 +121,7 @@ def encode(message: object) -> bytes:
 
 
 class FrameCutter:
-    """Cuts a stream of bytes into payloads. ``fault`` says why it stopped, once it has."""
+    """Splits a byte stream into payloads. After an error it stops and sets ``fault``."""
 
     def __init__(self, limit: int = FRAME_LIMIT) -> None:
         """``limit``: bytes of the largest payload; a longer one is a fault as soon as its header is seen."""
@@ -132,11 +131,11 @@ class FrameCutter:
 
     @property
     def held(self) -> bytes:
-        """What has arrived of a frame that isn't whole yet."""
+        """The buffered bytes of an incomplete frame."""
         return bytes(self._held)
 
     def cut(self, data: bytes, most: int | None = None) -> list[bytes]:
-        """The payloads that are whole with ``data`` added, at most ``most`` of them; the rest stays held."""
+        """Add ``data`` and return up to ``most`` complete payloads. The rest stays buffered."""
         if self.fault is not None:
             return []
         held = self._held
@@ -161,8 +160,8 @@ class FrameCutter:
 class FrameReader:
     """Bytes in, messages out, for one direction of one link.
 
-    ``unseal`` takes the payload of an authenticated link and returns what was sealed, or raises ``Malformed``; None
-    for an open link. ``overhead`` is how many bytes a seal adds to the largest payload.
+    ``unseal`` takes the payload of an authenticated link and returns what was sealed, or raises ``Malformed``; None for
+    an unauthenticated link. ``overhead`` is how many bytes a seal adds to the largest payload.
     """
 
     def __init__(self, codec: Codec = BUS, unseal: Callable[[bytes], bytes] | None = None, overhead: int = 0) -> None:
@@ -173,7 +172,7 @@ class FrameReader:
         self.skipped = 0  # frames of a type that only a newer version knows
 
     def feed(self, data: bytes) -> list[Any]:
-        """The messages that are whole with ``data`` added. Never raises; after a ``fault`` it returns nothing more."""
+        """Add ``data`` and return the complete messages. Never raises; after a ``fault`` it returns nothing more."""
         if self.fault is not None:
             return []
         messages: list[Any] = []

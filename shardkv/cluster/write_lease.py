@@ -1,13 +1,12 @@
-"""A primary's right to accept writes: a majority could hear it within the last node timeout.
+"""The write lease: a primary accepts writes only if it reached a majority within the last node timeout.
 
-Redis lets a primary that is cut off write on until it has noticed that the others are silent, up to one and a half
-node timeouts, and what it acknowledges after they have elected another is lost. Here the right to write is a lease:
-each answered ping extends it to a node timeout after the ping *left*. Nobody who answered suspects us before that, and
-no majority marks us FAIL without one of a majority that answered, so while the lease runs there is no other primary.
+In Redis, an isolated primary accepts writes until it notices the silence, for up to 1.5 node timeouts, and writes
+acknowledged after a failover are lost. Here each answered ping extends a lease to one node timeout after the ping was
+*sent*. No node that answered suspects this one before then, and any majority for FAIL includes such a node. So there is
+no other primary during the lease.
 
-The lease is renewed by pings to *partners*, as many of the other primaries with slots as make a majority with us and
-some to spare; they are pinged every quarter of a node timeout whatever gossip says, so that a node that is held up for
-half of one does not lose its lease.
+Pings to *partners* renew the lease: enough other primaries with slots for a majority, plus spares. They are pinged
+every quarter of a node timeout regardless of gossip, so the lease survives a stall of half a timeout.
 """
 
 from __future__ import annotations
@@ -16,13 +15,13 @@ from .core import Core
 from .nodes import FAILING, MYSELF, Node, NodeId
 
 RENEWAL = 0.25
-"""Of a node timeout: how often a partner is pinged."""
+"""The interval between pings to a partner, as a fraction of the node timeout."""
 _SPARE = 4
 """A quarter more partners than needed, so that one that fails does not end the lease."""
 
 
 def partners(core: Core) -> dict[NodeId, None]:
-    """Whom a primary with slots pings for its lease: those that follow it in the order of ids. Empty for others."""
+    """The lease partners of a primary with slots: the next primaries in id order. Empty for other nodes."""
     view, before = core.view, core.partners_of
     if before is not None and view.nodes is before.nodes:
         return core.partners
@@ -40,15 +39,15 @@ def partners(core: Core) -> dict[NodeId, None]:
 
 
 def _stands(node: Node | None) -> tuple[str, bool] | None:
-    """What of a node decides whether it may be a partner; None: it may not."""
+    """The node's fields that affect the choice of partners; None if it is not eligible."""
     return (
         (node.id, bool(node.flags & MYSELF)) if node is not None and node.votes and not node.flags & FAILING else None
     )
 
 
 def leased_until(core: Core) -> float:
-    """Until when this primary may accept writes, unless more pings are answered. For ever if it is a majority alone;
-    to have been made a primary is a lease, too."""
+    """When the lease expires unless more pings are answered. Infinite if this primary alone is a majority. Promotion
+    also grants a lease."""
     view, peers = core.view, core.peers
     needed = view.quorum - view.me.votes
     if needed <= 0:

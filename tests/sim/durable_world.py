@@ -30,7 +30,7 @@ class Reply:
     offset: int
     made: float
     moment: float
-    reign: tuple[int, str]
+    ballot: tuple[int, str]
     operation: Operation
 
 
@@ -243,8 +243,8 @@ class DurableWorld(Cluster):
             store.answers.written = len(store.log)
         view = host.machine.view
         noted = view.in_sync.get(view.me.shard_id)
-        reign = noted.reign if noted is not None else (0, "")
-        store.waiting.append(Reply(len(store.log), self.now + host.skew, self.now, reign, operation))
+        ballot = noted.ballot if noted is not None else (0, "")
+        store.waiting.append(Reply(len(store.log), self.now + host.skew, self.now, ballot, operation))
         self._release(host)
 
     def _release(self, host: Host) -> None:
@@ -254,7 +254,7 @@ class DurableWorld(Cluster):
             reply.operation.ended = self.now
             if self.syncs or self.rng.random() < 0.05:
                 self.save(host.name)
-            key, told = reply.operation.key, (reply.moment, reply.reign)
+            key, told = reply.operation.key, (reply.moment, reply.ballot)
             before = self.latest.get(key, told)
             if told[0] >= before[0] and told[1] < before[1]:
                 self.overlaps.append(f"key {key}: {told} after {before}")

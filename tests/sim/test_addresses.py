@@ -109,7 +109,7 @@ def test_seeds_that_belong_to_another_cluster_by_now_merge_nothing(seed: int) ->
     world.wait(10 * NODE_TIMEOUT)
     for names in (one, two):
         assert {frozenset(world.view(name).nodes) for name in names} == {frozenset(map(world.id, names))}
-    assert any("a node that I do not know: left alone" in line for line in world.hosts["n0"].logs)
+    assert any("Ignoring unknown node" in line for line in world.hosts["n0"].logs)
 
 
 def move_about(seed: int) -> Cluster:

@@ -113,7 +113,7 @@ def test_two_nodes_talk_both_ways_on_one_link(secret: bytes) -> None:
     [
         (SECRET, b"", "the peer has no cluster-auth-secret", "the peer requires a cluster-auth-secret"),
         (b"", SECRET, "the peer requires a cluster-auth-secret", "the peer has no cluster-auth-secret"),
-        (SECRET, b"other", "wrong cluster-auth-secret", "cluster-auth-secret is another one"),
+        (SECRET, b"other", "wrong cluster-auth-secret", "a different cluster-auth-secret"),
     ],
 )
 def test_a_node_with_another_secret_gets_no_link_and_both_logs_say_why(

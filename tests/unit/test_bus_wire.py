@@ -195,7 +195,7 @@ def test_with_the_same_secret_the_link_is_sealed_both_ways_with_different_keys()
     [
         (b"one", b"", "the peer has no cluster-auth-secret", "the peer requires a cluster-auth-secret"),
         (b"", b"two", "the peer requires a cluster-auth-secret", "the peer has no cluster-auth-secret"),
-        (b"one", b"two", "the peer refused: wrong cluster-auth-secret", "cluster-auth-secret is another one"),
+        (b"one", b"two", "the peer refused: wrong cluster-auth-secret", "a different cluster-auth-secret"),
     ],
 )
 def test_secrets_that_differ_are_refused_and_both_sides_know_why(
@@ -226,13 +226,13 @@ def test_a_changed_hello_spoils_the_proof() -> None:
     weakened, _ = pair(b"s" * 32, b"s" * 32)  # somebody on the path took the capability out
     acceptor.feed(proof := dialer.feed(acceptor.feed(weakened.start())))
     assert proof
-    assert acceptor.fault == "the peer's cluster-auth-secret is another one"
+    assert acceptor.fault == "the peer has a different cluster-auth-secret"
 
 
 def test_a_hello_sent_back_to_its_sender_is_refused() -> None:
     dialer, _ = pair(b"s" * 32)
     assert dialer.feed(dialer.start())
-    assert dialer.fault == "a Hello that no node sends"
+    assert dialer.fault == "invalid Hello"
 
 
 def test_versions_agree_on_the_newest_that_both_speak() -> None:
@@ -243,7 +243,7 @@ def test_versions_agree_on_the_newest_that_both_speak() -> None:
     future = frame(msgpack.packb((VERSION + 2, 1, VERSION + 2, VERSION + 2, b"f" * 32, False, ())))
     late = Handshake(Role.ACCEPTOR, b"a" * 32)
     late.feed(future)
-    assert "have none in common" in (late.fault or "")
+    assert "are incompatible" in (late.fault or "")
 
 
 def test_what_follows_the_set_up_belongs_to_the_link() -> None:
@@ -270,9 +270,9 @@ def test_replayed_reordered_missing_and_foreign_frames_are_refused() -> None:
     assert len(first) == 1 + SEAL_OVERHEAD
     replayed = Unsealer(b"k")
     assert replayed.unseal(first) == b"1"
-    with pytest.raises(Malformed, match="out of turn"):
+    with pytest.raises(Malformed, match="out of sequence"):
         replayed.unseal(first)
-    with pytest.raises(Malformed, match="out of turn"):
+    with pytest.raises(Malformed, match="out of sequence"):
         Unsealer(b"k").unseal(second)
     with pytest.raises(Malformed, match="wrong seal"):
         Unsealer(b"other").unseal(first)

@@ -81,7 +81,7 @@ def test_a_node_that_it_knows_is_found_and_a_stranger_left_alone() -> None:
         assert isinstance(greeting.message, Ping)  # a MEET would ask a stranger to join
     effects = node.machine.handle(Received(links["10.0.0.8"], pong(STRANGER), "10.0.0.8", "10.0.0.1"), node.now)
     assert Disconnect(links["10.0.0.8"]) in effects
-    assert ["left alone" in effect.text for effect in effects if isinstance(effect, Log)] == [True]
+    assert ["Ignoring unknown node" in effect.text for effect in effects if isinstance(effect, Log)] == [True]
     effects = node.machine.handle(Received(links["10.0.0.9"], pong(OTHER), "10.0.0.9", "10.0.0.1"), node.now)
     assert Disconnect(links["10.0.0.9"]) not in effects
     assert {known.id: known.ip for known in node.machine.view.nodes.values()} == {ME: "10.0.0.1", OTHER: "10.0.0.9"}

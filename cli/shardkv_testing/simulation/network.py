@@ -502,10 +502,10 @@ class Cluster:
         """No slot has two primaries in one epoch, ever."""
         if view.state != "ok" or not view.me.slots or self.meddled:
             return
-        epoch, reign = view.me.config_epoch, (view.me.config_epoch, view.me.slots)
-        if self._reigning.get(name) == reign:
+        epoch, ballot = view.me.config_epoch, (view.me.config_epoch, view.me.slots)
+        if self._reigning.get(name) == ballot:
             return
-        self._reigning[name] = reign
+        self._reigning[name] = ballot
         for start in range(0, 16384, 64):
             if view.me.slots >> start & 1:
                 before = self.reigns.setdefault((epoch, start), name)

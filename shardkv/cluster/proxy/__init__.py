@@ -1,2 +1,2 @@
-"""What a node does for clients that know one node only (``cluster-proxy``): what goes where, and how the answers are
-joined. A request becomes a *plan* (``plans``), which asks for *errands* (``remote_requests``); the node runs them."""
+"""``cluster-proxy``: routes the requests of clients without cluster support and merges the replies. A request becomes a
+*plan* (``plans``), a generator of *remote requests* (``remote_requests``) that the node sends."""

@@ -1,8 +1,7 @@
-"""What Redis does at one moment and a cluster can't, done in steps for who has asked for that
-(``cluster-proxy-cross-slot``): transactions, and moves from list to list, with keys of several slots.
+"""Non-atomic cross-slot transactions and list moves, enabled by ``cluster-proxy-cross-slot``.
 
-Of a transaction the part of each slot is carried out as a whole. An element that moves is first in both lists and then
-in one: whoever dies meanwhile leaves it twice, never nowhere.
+Each slot's part of a transaction is atomic. A moved element is added to the target before it is removed from the
+source, so a crash can duplicate it but not lose it.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ _ERROR: Final = ord("-")
 
 
 def split_transaction(requests: Sequence[Division], watched: Sequence[NodeId], broken: bytes) -> Plan:
-    """Run each slot's part of a transaction, if what is watched has not changed a moment before."""
+    """Check that the watched keys are unchanged, then run each slot's part of the transaction."""
     if watched:
         told = yield [RemoteRequest(whole(()), node=node, private=True) for node in watched]
         if any(reply != _INTACT for reply in told):
@@ -47,14 +46,14 @@ def split_transaction(requests: Sequence[Division], watched: Sequence[NodeId], b
 
 
 def _put(group: list[Words], words: Words) -> int:
-    """Add a request to those of its slot; its place there."""
+    """Append a request to its slot's list and return its index."""
     group.append(words)
     return len(group) - 1
 
 
 @dataclass(frozen=True, slots=True)
 class Move:
-    """From which end of which list an element goes to which end of which other one."""
+    """The source and target lists of a move, and the end of each."""
 
     source: bytes
     source_slot: int
@@ -86,7 +85,7 @@ def move(wish: Move, timeout: Timeout, nothing: bytes) -> Plan:
         (removed,) = yield (RemoteRequest((taken,), wish.source_slot, owed=True),)
         if removed == b":1\r\n":
             return found
-        # Somebody else was faster: it is theirs.
+        # Another client popped the element first: undo the push.
         undo = (b"LREM", wish.target, b"1" if wish.target_left else b"-1", value)
         yield (RemoteRequest((undo,), wish.target_slot, owed=True),)
         if removed[0] == _ERROR:

@@ -1,5 +1,4 @@
-"""Requests with keys of several slots whose parts mean together what the whole does: the parts, and how one reply is
-made of theirs."""
+"""Splits multi-key requests by slot, where that preserves their meaning, and merges the replies."""
 
 from __future__ import annotations
 
@@ -21,14 +20,14 @@ _COUNTED: Final = frozenset({"del", "exists", "touch", "unlink"})
 
 @dataclass(frozen=True, slots=True)
 class Division:
-    """One request for each slot, and what their replies make together."""
+    """One request per slot, and the function that merges their replies."""
 
     parts: Sequence[tuple[int, Words]]
     join: Callable[[Sequence[bytes]], bytes]
 
 
 def divide(name: str, words: Words) -> Division | None:
-    """The parts of a request with a sound number of words; None: it has only one meaning, as a whole."""
+    """Split a request whose arity is valid; None if it cannot be split."""
     if name == "mset":
         places = _by_slot(words[1::2])
         pairs = [(slot, [word for at in found for word in words[1 + 2 * at : 3 + 2 * at]]) for slot, found in places]
@@ -42,13 +41,13 @@ def divide(name: str, words: Words) -> Division | None:
 
 
 def divided(division: Division, *, repeatable: bool) -> Plan:
-    """Ask the owners of all slots."""
+    """Send each part to its slot's owner."""
     replies = yield [RemoteRequest((words,), slot, repeatable=repeatable) for slot, words in division.parts]
     return division.join(replies)
 
 
 def _by_slot(keys: Sequence[bytes]) -> Sequence[tuple[int, list[int]]]:
-    """The places of keys, by slot."""
+    """The keys' positions, by slot."""
     places: dict[int, list[int]] = {}
     for place, key in enumerate(keys):
         places.setdefault(key_slot(key), []).append(place)
@@ -73,7 +72,7 @@ def first_error(replies: Sequence[bytes]) -> bytes | None:
 
 
 def join_oks(replies: Sequence[bytes]) -> bytes:
-    """OK, if all say so."""
+    """OK if all replies are OK."""
     return first_error(replies) or _OK
 
 

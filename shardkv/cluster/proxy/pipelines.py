@@ -1,7 +1,7 @@
-"""A pipeline of one client, whose requests belong to several nodes: they are asked at the same time.
+"""Sends the requests of one client's pipeline to several nodes concurrently.
 
-To one slot requests go in their order, and where there are several, as a transaction: should the slot be on the move,
-all of them are refused and go to the next owner together, so that none can overtake another.
+Requests for the same slot are sent in order, as a transaction. If the slot is migrating they are all redirected
+together, so they cannot be reordered.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from .transactions import whole
 
 @dataclass(frozen=True, slots=True)
 class Piped:
-    """A request of a pipeline, and its place there. ``repeatable``: it changes nothing."""
+    """A pipelined request and its position. ``repeatable``: it is read-only."""
 
     place: int
     words: Words
@@ -25,7 +25,7 @@ class Piped:
 
 
 def pipeline(groups: Mapping[int, Sequence[Piped]], replies: list[bytes]) -> Plan:
-    """Ask the owners of all slots; ``replies`` has those that are known already, and becomes complete."""
+    """Send the requests to the slots' owners and fill in the missing ``replies``."""
     answers = yield [
         RemoteRequest(
             (group[0].words,) if len(group) == 1 else whole([piped.words for piped in group]),
@@ -40,7 +40,7 @@ def pipeline(groups: Mapping[int, Sequence[Piped]], replies: list[bytes]) -> Pla
         elif answer.startswith(b"*"):
             for piped, reply in zip(group, elements(answer), strict=True):
                 replies[piped.place] = reply
-        else:  # the owner does not take one of them, and none was carried out
+        else:  # the owner rejected one request, so none was executed
             for piped in group:
                 (reply,) = yield (RemoteRequest((piped.words,), slot, repeatable=piped.repeatable),)
                 replies[piped.place] = reply

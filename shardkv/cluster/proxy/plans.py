@@ -1,8 +1,8 @@
-"""Plans: which nodes a client's request needs, and how one reply is made of theirs.
+"""Plans: which nodes a request is sent to, and how their replies are merged.
 
-A request for one slot is one errand. Those that say something of several keys, or of all, are spread where the parts
-have together the meaning of the whole. The parts are not carried out at one moment, as they would be on one server; a
-plan that would show more than that is not here.
+A single-slot request is one remote request. Multi-key and keyspace-wide requests are split if that preserves their
+meaning. The parts are not atomic together, as they would be on one server; plans with any further difference are not in
+this module.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ from .remote_requests import Plan, RemoteRequest
 if TYPE_CHECKING:
     from random import Random
 
-#: The view of the cluster as it is when it is asked for.
+#: Returns the current view of the cluster.
 Views: TypeAlias = Callable[[], ClusterView]
 
-#: What names no key and still speaks of all shards.
+#: Keyless commands that apply to all shards.
 OF_ALL_SHARDS: Final = frozenset(
     {
         "dbsize",
@@ -47,13 +47,13 @@ _BY_BODY: Final = {b"EVALSHA": b"EVAL", b"EVALSHA_RO": b"EVAL_RO"}
 
 
 def one_slot(words: Words, slot: int, *, repeatable: bool = False, private: bool = False) -> Plan:
-    """The owner of the slot answers."""
+    """Forward the request to the slot's owner."""
     (reply,) = yield (RemoteRequest((words,), slot, repeatable=repeatable, private=private),)
     return reply
 
 
 def by_body(words: Words, slot: int, body: bytes) -> Plan:
-    """The same for EVALSHA of a script that this node has: the owner may not have it, above all after a failover."""
+    """Forward EVALSHA of a script that is cached here. The owner may lack it, especially after a failover."""
     reply = yield from one_slot(words, slot)
     if reply.startswith(_NO_SCRIPT):
         reply = yield from one_slot((_BY_BODY[words[0].upper()], body, *words[2:]), slot)
@@ -64,12 +64,12 @@ def by_body(words: Words, slot: int, body: bytes) -> Plan:
 
 
 def shard_slots(view: ClusterView) -> list[int]:
-    """One slot of each shard: whoever owns it by the time it is asked speaks for the shard."""
+    """One slot per shard. Its owner at the time of the request represents the shard."""
     return [(node.slots & -node.slots).bit_length() - 1 for node in view.nodes.values() if node.slots]
 
 
 def everywhere(words: Words, views: Views, *, repeatable: bool) -> Plan:
-    """Each shard is asked; all say the same, or one has an error."""
+    """Send to every shard; return their common reply or an error."""
     replies = yield [RemoteRequest((words,), slot, repeatable=repeatable) for slot in shard_slots(views())]
     return first_error(replies) or replies[0]
 
@@ -81,7 +81,7 @@ def count_all(words: Words, views: Views) -> Plan:
 
 
 def keys(words: Words, views: Views) -> Plan:
-    """The keys of all shards (KEYS). One that moved meanwhile is named once."""
+    """The keys of all shards (KEYS). One that moved meanwhile is listed once."""
     replies = yield [RemoteRequest((words,), slot, repeatable=True) for slot in shard_slots(views())]
     error = first_error(replies)
     if error:
@@ -90,7 +90,7 @@ def keys(words: Words, views: Views) -> Plan:
 
 
 def random_key(words: Words, views: Views, dice: Random) -> Plan:
-    """A key of any shard that has one (RANDOMKEY). The larger a shard, the likelier it is its turn."""
+    """RANDOMKEY: a key from a random non-empty shard, weighted by size."""
     shards = shard_slots(views())
     told = yield [RemoteRequest(((b"DBSIZE",),), slot, repeatable=True) for slot in shards]
     error = first_error(told)
@@ -102,7 +102,7 @@ def random_key(words: Words, views: Views, dice: Random) -> Plan:
         reply = yield from one_slot(words, shards[at], repeatable=True)
         if reply[0] == _ERROR or text_of(reply) is not None or not any(sizes):
             return reply
-        sizes[at] = 0  # all that it has counted has expired
+        sizes[at] = 0  # all of its keys have expired
 
 
 def known_scripts(words: Words, views: Views) -> Plan:

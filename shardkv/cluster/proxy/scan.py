@@ -1,9 +1,8 @@
 """SCAN over all shards, from slot to slot.
 
-A cursor of this engine says how far a walk has come in the order of the slots, and means the same on every node
-(``keyspace.database.scan``). So whoever has the slot that comes next goes on, and what is there from the beginning of a
-walk to its end is returned, whichever way slots move meanwhile. Of a slot that moves key by key both sides are asked,
-the giving one first: a key that leaves it is told there, or has arrived on the other.
+A cursor is a position in slot order and is valid on every node (``keyspace.database.scan``). The next slot's owner
+continues the scan, so keys that exist throughout are returned even if slots move. For a slot that migrates key by key,
+the source is scanned before the target, so a moving key is seen on one of them.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ _ERROR: Final = ord("-")
 _ASKED: Final = b"-ASK "
 _ALL: Final = b"%d" % (2**31 - 1)
 
-#: Until it is tried again to reach both sides.
+#: The delay before retrying if source or target is unreachable.
 _AGAIN_SECONDS: Final = 0.05
 
 
@@ -37,8 +36,8 @@ def scan(
     kind: bytes | None,
     nothing: bool = False,
 ) -> Plan:
-    """One step of a walk: ``count`` keys or so. The options are those of ``words``, read and found sound.
-    ``nothing``: ``kind`` is no type, which for SCAN is no error but matches no key."""
+    """One SCAN step of about ``count`` keys. The options are parsed from ``words`` and valid. ``nothing``: ``kind`` is
+    an unknown type, which is not an error for SCAN but matches no key."""
     found: list[bytes] = []
     slot, place = cursor & SLOT_MASK, cursor >> 14
     options: tuple[bytes, ...] = () if pattern is None else (b"MATCH", pattern)
@@ -68,7 +67,7 @@ def scan(
                 return _answer(0, [] if nothing else found)
             asked, slot, place = slot, key_slot(after), int(after.rpartition(b"-")[2])
             owners = views().owners
-            if owners[slot] == owners[asked]:  # not the end of its part: it has looked at ``count`` keys, fit or not
+            if owners[slot] == owners[asked]:  # not the end of its range: it examined ``count`` keys, matching or not
                 count = 0
         if slot == SLOT_COUNT:
             return _answer(0, [] if nothing else found)
@@ -79,7 +78,7 @@ def scan(
 def _of_both_sides(
     slot: int, asked: bytes, views: Views, pattern: bytes | None, kind: bytes | None
 ) -> Generator[Sequence[RemoteRequest] | Pause, list[bytes], list[bytes] | None]:
-    """The keys of a slot that moves key by key, as ``asked`` says. None: a side could not be reached."""
+    """Scan a migrating slot on source and target with the request ``asked``. None if either is unreachable."""
     view = views()
     giver = view.owner_of(slot)
     taker = None if giver is None else node_named(view, asked, giver.id)

@@ -1,8 +1,7 @@
-"""Transactions for one slot, carried out where that is, with what was watched before.
+"""Single-slot transactions and WATCH, executed on the slot's owner.
 
-A watch is kept by the node that has the key, on a connection that is the client's own. When that ends or the slot
-moves, the watch can't be trusted any more, and the transaction does not run: clients know that from keys that were
-changed.
+The key's owner keeps the watch, on a connection dedicated to the client. If that closes or the slot moves, the
+transaction is aborted as if a watched key had changed.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ def transaction(requests: Sequence[Words], slot: int) -> Plan:
 
 
 def watch(keys: Sequence[bytes], views: Views, watched: Callable[[NodeId], None]) -> Plan:
-    """Watch each key at its owner; ``watched`` is told who that is."""
+    """Watch each key on its owner, and call ``watched`` with that node."""
     left = list(keys)
     while left:
         view = views()
@@ -54,6 +53,6 @@ def watch(keys: Sequence[bytes], views: Views, watched: Callable[[NodeId], None]
 
 
 def watched_transaction(requests: Sequence[Words], node: NodeId, broken: bytes) -> Plan:
-    """One that runs only if nothing has changed at the node where the client watches; ``broken`` if it has."""
+    """Run a transaction on the node that holds the client's watches. Returns ``broken`` if they were invalidated."""
     (reply,) = yield (RemoteRequest(whole(requests), node=node, private=True),)
     return broken if is_refusal(reply) else reply

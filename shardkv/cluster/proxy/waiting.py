@@ -1,8 +1,7 @@
-"""Clients that wait for keys elsewhere (BLPOP and its kin, XREAD BLOCK).
+"""Blocking commands (BLPOP, XREAD BLOCK and the like) on keys of other nodes.
 
-For keys of one slot the client waits at the owner, as if it were connected there, and at the next one when the slot
-moves. No node can wait for the keys of others: there the plan looks from time to time which of them is there, and takes
-from the first. So nothing is taken twice, and nothing is in nobody's hands.
+For keys of one slot, the client blocks on the owner and follows the slot if it moves. For keys of several slots, the
+plan polls which keys exist and pops from the first. No element is popped twice or left undelivered.
 """
 
 from __future__ import annotations
@@ -17,14 +16,14 @@ from .division import Words
 from .plans import Views
 from .remote_requests import Pause, Plan, RemoteRequest, is_refusal, node_named
 
-#: Between two looks, in seconds: at first, and when there were as many as ``_EAGER``.
+#: Polling intervals in seconds: initially, and after ``_EAGER`` polls.
 _SOON: Final = 0.02
 _LATER: Final = 0.1
 _EAGER: Final = 100
 _ERROR: Final = ord("-")
 _ASK: Final = b"-ASK "
 
-#: Where a command has its timeout, and how many of them make a second; XREAD names it.
+#: The position of each command's timeout, and its units per second. XREAD uses a keyword instead.
 _PLACES: Final = {
     "blpop": (-1, 1),
     "brpop": (-1, 1),
@@ -36,12 +35,12 @@ _PLACES: Final = {
     "blmpop": (1, 1),
     "bzmpop": (1, 1),
 }
-#: What takes from one key without waiting, for those that take from the first of several.
+#: The non-blocking, single-key equivalent of each blocking pop.
 POPS: Final = {"blpop": b"LPOP", "brpop": b"RPOP", "bzpopmin": b"ZPOPMIN", "bzpopmax": b"ZPOPMAX"}
 
 
 class Timeout:
-    """The timeout of a request. ``clock`` counts seconds. What is no number is for the owner to refuse."""
+    """A request's timeout. ``clock`` returns seconds. An invalid timeout is left for the owner to reject."""
 
     __slots__ = ("_clock", "_place", "_scale", "_words", "until")
 
@@ -64,16 +63,16 @@ class Timeout:
 
     @property
     def waits(self) -> bool:
-        """Whether the request waits at all."""
+        """Whether the request blocks."""
         return bool(self._place)
 
     @property
     def over(self) -> bool:
-        """Whether it has waited for long enough."""
+        """Whether the timeout has expired."""
         return self.until is not None and self._clock() >= self.until
 
     def left(self) -> Words:
-        """The request with the time that is left."""
+        """The request with its remaining timeout."""
         if self.until is None:
             return self._words
         left = max(self.until - self._clock(), 0.001) * self._scale
@@ -83,7 +82,7 @@ class Timeout:
 
 
 def at_the_owner(timeout: Timeout, slot: int, views: Views, nothing: bytes, *, repeatable: bool) -> Plan:
-    """Wait where the keys are, for as long as they are there; ``nothing`` is the answer when time is up."""
+    """Block on the keys' current owner. ``nothing`` is the reply on timeout."""
     words = timeout.left()
     while True:
         owner = views().owner_of(slot)
@@ -104,7 +103,7 @@ def at_the_owner(timeout: Timeout, slot: int, views: Views, nothing: bytes, *, r
 
 
 def first_of(pop: bytes, keys: Sequence[bytes], timeout: Timeout, nothing: bytes) -> Plan:
-    """Take from the first of several keys that has something, as soon as one has."""
+    """Pop from the first non-empty key, as soon as there is one."""
     pause = pauses()
     while True:
         found = yield [RemoteRequest(((b"EXISTS", key),), key_slot(key), repeatable=True) for key in keys]
@@ -127,5 +126,5 @@ def first_of(pop: bytes, keys: Sequence[bytes], timeout: Timeout, nothing: bytes
 
 
 def pauses() -> Iterator[float]:
-    """How long to wait between two looks, in seconds."""
+    """The polling intervals, in seconds."""
     return chain(repeat(_SOON, _EAGER), repeat(_LATER))
