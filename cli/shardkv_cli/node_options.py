@@ -6,10 +6,10 @@ import platform
 from textwrap import wrap
 from typing import Any, Final
 
-from shardkv.commands.context.versions import REDIS_VERSION, SHARDKV_VERSION
 from shardkv.config import Config, Option
 from shardkv.config.reference import groups
 from shardkv.engine.modules.tables import load_config
+from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 
 _USAGE: Final = """\
 Usage: shardkv-node [FILE] [-] [--OPTION VALUE ...] ...

@@ -13,13 +13,13 @@ from functools import partial
 from threading import Condition, Event, RLock, Thread
 from typing import TYPE_CHECKING, Final, cast
 
-from shardkv.commands.context.world import Facts
 from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
 from shardkv.engine.modules.tables import load_config
 from shardkv.errors import ReplyError
 from shardkv.resp.encoder import encode
 from shardkv.resp.parser import RequestParser
+from shardkv.state.world import Facts
 
 from . import reuse
 from .clock import Clock
@@ -28,7 +28,7 @@ from .options import words_of
 from .timeouts import RealTimeouts
 
 if TYPE_CHECKING:
-    from shardkv.commands.context.session import Session
+    from shardkv.state.session import Session
 
 #: How often somebody who waits looks for what time has brought: expired keys, and the events of them.
 LOOK_SECONDS: Final = 0.05

@@ -17,14 +17,14 @@ from shardkv.errors import ReplyError
 
 if TYPE_CHECKING:
     from shardkv.cluster.orders import Order
-    from shardkv.commands.context.session import Session
     from shardkv.engine.engine import Engine
+    from shardkv.state.session import Session
 
     from .clock import Clock
 
 
 class LoneCluster:
-    """Implements ``shardkv.commands.context.ports.ClusterPort`` where there are no other nodes."""
+    """Implements ``shardkv.state.ports.ClusterPort`` where there are no other nodes."""
 
     lasting = True
     hesitates = False

@@ -8,11 +8,11 @@ from contextlib import suppress
 from random import Random
 from typing import Final
 
-from shardkv.commands.context.world import World
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.commands import TABLE
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
 from shardkv.persist.snapshots import SnapshotState
+from shardkv.state.world import World
 
 from .clock import monotonic
 

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Final
 from .clock import monotonic
 
 if TYPE_CHECKING:
-    from shardkv.commands.context.session import Blocked, Session
     from shardkv.engine.engine import Engine
+    from shardkv.state.session import Blocked, Session
 
 #: Seconds between two checks, and by how much they trail the engine's own deadlines.
 SLACK: Final = 0.01

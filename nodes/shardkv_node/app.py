@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.commands.context.versions import REDIS_VERSION, SHARDKV_VERSION
 from shardkv.config import Config, ConfigFault, Line, cmdline, conffile
 from shardkv.config.texts import doubt
 from shardkv.engine.engine import Engine
 from shardkv.engine.modules.tables import load_config, tables_of
+from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 
 from .clients.listeners import Listeners, ListenFault, listen_unix
 from .clients.reactor import Reactor

@@ -13,14 +13,14 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.commands.context.session import Session
-from shardkv.commands.context.world import Facts
 from shardkv.commands.keys.migrate import Outcome, Shipment
 from shardkv.config import Config, rewrite
 from shardkv.config.quoting import quote
 from shardkv.config.texts import read_text
 from shardkv.errors import ReplyError
 from shardkv.scripting.debugger import Conversation
+from shardkv.state.session import Session
+from shardkv.state.world import Facts
 
 from .clients.listeners import ListenFault
 from .clients.script_debugging import Line, debug_in_a_fork
@@ -54,7 +54,7 @@ _PYTHON, _COMPILER = platform.python_version(), platform.python_compiler()
 
 
 class NodeWorld:
-    """Implements ``shardkv.commands.context.world.World``. What has a type only is set once it exists.
+    """Implements ``shardkv.state.world.World``. What has a type only is set once it exists.
 
     ``farewells`` are called in order when the node is told to stop; one that raises OSError keeps it from stopping,
     unless the order says ``force``: then it must not.

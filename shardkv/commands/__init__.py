@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ..declaration.spec import TABLE as TABLE
 from .arrays import aggregating, searching, writing
 from .arrays import reading as array_reading
 from .clients import client, client_abilities, connection, listing, monitor, pubsub, tracking, transactions
@@ -39,4 +40,4 @@ from .zsets import algebra as zset_algebra
 from .zsets import blocking as zset_blocking
 from .zsets import geo, pops, ranges, zsets
 
-from .declaration import help  # isort: skip  # last: it gives every container declared above its HELP
+from . import help  # isort: skip  # last: it gives every container declared above its HELP

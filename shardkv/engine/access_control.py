@@ -14,18 +14,19 @@ from ..acl.rules import RuleFault
 from ..acl.selector import Reason
 from ..acl.user import User
 from ..acl.users import Users
+from ..commands import TABLE
 from ..commands.clients.listing import client_line
-from ..commands.declaration.flags import Flags
-from ..commands.declaration.rights import channels_of, keys_of, refusal_text
-from ..commands.declaration.spec import TABLE, Command
 from ..config.quoting import to_text
+from ..declaration.flags import Flags
+from ..declaration.rights import channels_of, keys_of, refusal_text
+from ..declaration.spec import Command
 from ..errors import ReplyError
 from .modules.resolver import ModuleError
 from .modules.tables import tables_of
 
 if TYPE_CHECKING:
-    from ..commands.context.session import Session
     from ..config import Config
+    from ..state.session import Session
     from .engine import Engine
 
 #: What EXEC says of a command that was allowed when it was queued.
@@ -52,7 +53,7 @@ _OPEN: Final = frozenset(command.name for command in TABLE.values() if command.f
 
 
 class Access:
-    """Implements ``shardkv.commands.context.ports.AccessPort``."""
+    """Implements ``shardkv.state.ports.AccessPort``."""
 
     def __init__(self, engine: Engine) -> None:
         """The users of ``user`` lines; raises RuleFault for one that makes none."""

@@ -11,10 +11,10 @@ from collections.abc import Callable
 from heapq import heapify, heappop, heappush
 from typing import TYPE_CHECKING, Any, Final
 
-from ..commands.context.session import Blocked, Session
 from ..errors import ReplyError
 from ..resp.encoder import respond
 from ..resp.replies import NO_REPLY
+from ..state.session import Blocked, Session
 from .replication.redirection import belongs_to_primary
 
 if TYPE_CHECKING:

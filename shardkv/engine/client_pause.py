@@ -8,9 +8,9 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, Final
 
-from ..commands.context.session import Session
-from ..commands.declaration.flags import Flags
-from ..commands.declaration.spec import Command
+from ..declaration.flags import Flags
+from ..declaration.spec import Command
+from ..state.session import Session
 
 if TYPE_CHECKING:
     from .scripting.scripts import Scripts

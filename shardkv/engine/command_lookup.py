@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from ..commands.declaration.spec import Command
-from ..commands.declaration.table import CommandTable
+from ..declaration.spec import Command
+from ..declaration.table import CommandTable
 from ..errors import ReplyError
 
 #: Spellings beyond the usual two that are remembered.

@@ -10,7 +10,7 @@ from ..errors import ReplyError
 from ..keyspace.database import Database
 
 if TYPE_CHECKING:
-    from ..commands.context.context import Context
+    from ..state.context import Context
     from .engine import Engine
 
 

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from hiredis import Reader
 
-from ..commands.context.session import Session
-from ..commands.context.world import Facts
 from ..commands.keys.migrate import Outcome, Shipment
 from ..config import Config
 from ..errors import ReplyError
+from ..state.session import Session
+from ..state.world import Facts
 from .engine import Engine
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class NoWorld:
-    """A ``shardkv.commands.context.world.World`` for an engine that has none: what needs a process is refused."""
+    """A ``shardkv.state.world.World`` for an engine that has none: what needs a process is refused."""
 
     def __init__(self) -> None:
         self.engine: Engine

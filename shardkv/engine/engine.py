@@ -15,12 +15,8 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from ..cluster.proxy.plans import OF_ALL_SHARDS
-from ..commands.context.context import Context
-from ..commands.context.ports import ClusterPort
-from ..commands.context.session import Session
-from ..commands.context.world import World
-from ..commands.declaration.spec import Command
-from ..commands.declaration.table import CommandTable
+from ..declaration.spec import Command
+from ..declaration.table import CommandTable
 from ..errors import ReplyError
 from ..keyspace.database import Database
 from ..keyspace.slots import SLOT_COUNT, key_slot
@@ -31,6 +27,10 @@ from ..persist.snapshots import SnapshotState
 from ..resp.encoder import respond
 from ..resp.replies import NO_REPLY, OK
 from ..scripting.failure import ScriptError
+from ..state.context import Context
+from ..state.ports import ClusterPort
+from ..state.session import Session
+from ..state.world import World
 from .access_control import Access
 from .blocking import Waiting
 from .client_pause import POSTPONED, Pause, Reason

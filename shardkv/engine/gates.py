@@ -13,12 +13,12 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ..cluster.proxy.plans import OF_ALL_SHARDS
-from ..commands.context.session import Session
-from ..commands.declaration.flags import Flags
-from ..commands.declaration.spec import NOT_QUEUED, Command
 from ..commands.server.protection import refusal_of
+from ..declaration.flags import Flags
+from ..declaration.spec import NOT_QUEUED, Command
 from ..errors import Loading, OutOfMemory, ReplyError
 from ..resp.replies import QUEUED
+from ..state.session import Session
 from .client_pause import POSTPONED
 from .replication.redirection import belongs_to_primary, redirection
 

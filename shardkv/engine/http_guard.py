@@ -6,8 +6,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from ..commands.context.session import Session
-    from ..commands.context.world import World
+    from ..state.session import Session
+    from ..state.world import World
 
 _HTTP_WORDS: Final = (b"post", b"host:")
 _WARNING_INTERVAL_MS: Final = 60_000

@@ -15,17 +15,18 @@ from collections.abc import Sequence
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from ..commands.context.session import Blocked, Session
-from ..commands.declaration.flags import Flags
-from ..commands.declaration.redaction import redacted
-from ..commands.declaration.spec import TABLE, Command
+from ..commands import TABLE
 from ..commands.server.hot_key_tracker import HotKeyTracker
+from ..declaration.flags import Flags
+from ..declaration.redaction import redacted
+from ..declaration.spec import Command
 from ..observation.commandlog import CommandLog
 from ..observation.latency import LatencyMonitor
 from ..observation.monitor_line import line
 from ..resp.encoder import encode
 from ..resp.replies import Reply
 from ..resp.sizes import reply_sizes, request_size
+from ..state.session import Blocked, Session
 
 if TYPE_CHECKING:
     from .engine import Engine

@@ -10,19 +10,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final
 
-from ..commands.context.session import NAME_BYTES, Session
-from ..commands.declaration.flags import Flags
+from ..declaration.flags import Flags
 from ..pubsub.channels import Channels, Way
 from ..pubsub.field_events import field_messages
 from ..pubsub.notify import Wanted, event_channel, key_channel, wanted
 from ..pubsub.tracking import InvalidationTable
 from ..resp.encoder import encode
 from ..resp.replies import Push
+from ..state.session import NAME_BYTES, Session
 
 if TYPE_CHECKING:
-    from ..commands.context.world import World
-    from ..commands.declaration.spec import Command
     from ..config import Config
+    from ..declaration.spec import Command
+    from ..state.world import World
 
 #: On a RESP2 connection with subscriptions an invalidation looks like a message of this channel.
 INVALIDATE_CHANNEL: Final = b"__redis__:invalidate"

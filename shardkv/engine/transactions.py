@@ -15,8 +15,8 @@ from .watch import has_expired
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from ..commands.context.session import Session
-    from ..commands.declaration.spec import Command
+    from ..declaration.spec import Command
+    from ..state.session import Session
     from .engine import Engine
     from .lane.inside import Inside
 

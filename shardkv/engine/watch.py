@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ..commands.context.session import NAME_BYTES, Session
 from ..keyspace.database import Database
 from ..keyspace.slots import key_slot
+from ..state.session import NAME_BYTES, Session
 from .observed_slots import ObservedSlots
 
 

@@ -3,13 +3,13 @@
 The names in ``__all__`` keep their meaning within a major version of shardkv.
 """
 
-from ..commands.context.context import Context
-from ..commands.declaration.flags import Flags
 from ..config.kinds import Flag, Integer, Text
 from ..config.schema import Option, Table
+from ..declaration.flags import Flags
 from ..errors import ReplyError, WrongType
 from ..persist.rdb.module_codec import Reader, Writer
 from ..resp.replies import OK, Simple
+from ..state.context import Context
 from ..values.corruption import Malformed
 from .declaration import Module
 from .keyspace import Keyspace

@@ -8,12 +8,12 @@ from functools import partial
 from inspect import iscoroutinefunction, unwrap
 from typing import Any, Final, TypeVar
 
-from ..commands.context.context import Context
-from ..commands.context.upgrades import RELEASED_MODULE, with_current_replicas
-from ..commands.declaration.flags import Flags, KeySpec, KeyUse
-from ..commands.declaration.grammar import Arg, key_specs_of
-from ..commands.declaration.spec import Command, make_command
 from ..config.schema import Table
+from ..declaration.flags import Flags, KeySpec, KeyUse
+from ..declaration.grammar import Arg, key_specs_of
+from ..declaration.spec import Command, make_command
+from ..state.context import Context
+from ..state.upgrades import RELEASED_MODULE, with_current_replicas
 from .isolation import Run, isolated, supervised
 from .service import Service
 from .signature import grammar_of

@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from traceback import format_exception
 from typing import Any, Final, TypeAlias
 
-from ..commands.context.context import Context
-from ..commands.declaration.flags import KeyUse
+from ..declaration.flags import KeyUse
 from ..errors import ReplyError
 from ..persist.rdb.payload import dump
 from ..resp.encoder import encode
 from ..resp.numbers import INT64_MAX, INT64_MIN
 from ..resp.replies import NO_REPLY, BigNumber, SetReply, Simple
+from ..state.context import Context
 from .value import Value
 
 Run: TypeAlias = Callable[[Context, list[bytes]], Any]

@@ -8,9 +8,9 @@ from functools import lru_cache
 from typing import Any, Final, TypeVar, cast
 
 from ..cluster.nodes import ALL_SLOTS, ranges_of
-from ..commands.context.host import Host
 from ..config.schema import Table
 from ..keyspace.slots import key_slot
+from ..state.host import Host
 
 T = TypeVar("T", bound=Table)
 

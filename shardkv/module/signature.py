@@ -8,8 +8,8 @@ from inspect import Parameter, signature
 from types import NoneType, UnionType
 from typing import Annotated, Any, Final, Literal, TypeAlias, Union, get_args, get_origin
 
-from ..commands.declaration.flags import CHANGE, READ, KeyUse
-from ..commands.declaration.grammar import Arg, Kind, flag, key, one_of
+from ..declaration.flags import CHANGE, READ, KeyUse
+from ..declaration.grammar import Arg, Kind, flag, key, one_of
 from ..errors import OutOfRange, ReplyError, SyntaxFault
 from ..resp.numbers import parse_float, parse_int
 

@@ -13,7 +13,7 @@ from ..persist.rdb.module_codec import Reader, Writer, module_id
 from ..values.memory_account import Accounted
 
 if TYPE_CHECKING:
-    from ..commands.context.context import Context
+    from ..state.context import Context
 
 #: The default size estimate looks at this many elements of each container, down to this depth.
 _SAMPLES: Final = 8

@@ -12,7 +12,7 @@ from shardkv_node.metrics.documents import cluster, node, slow_commands
 from shardkv_node.metrics.history import KEPT, History
 from shardkv_node.metrics.metrics import steps
 
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.commands import TABLE
 from tests.support.engine_client import EngineClient
 from tests.support.painted_cluster import paint, thirty_shards
 

@@ -15,7 +15,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.commands import TABLE
 from tests.compat.versions import described_elsewise, holds
 from tests.support.differential import agree
 from tests.support.engine_client import EngineClient, decode

@@ -12,8 +12,8 @@ from typing import Final
 import pytest
 
 import shardkv.commands
-from shardkv.commands.declaration.flags import AtIndex, AtKeyword, Doc, KeySpec, KeyUse, Range, Unknown
-from shardkv.commands.declaration.spec import Command
+from shardkv.declaration.flags import AtIndex, AtKeyword, Doc, KeySpec, KeyUse, Range, Unknown
+from shardkv.declaration.spec import Command
 from tests.support.command_tables import SERVER_COMMANDS
 
 FOLDER: Final = Path(__file__).parent

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from shardkv.commands.declaration.grammar import Arg
+from shardkv.declaration.grammar import Arg
 from tests.compat.machine.clients import may_wait, name_of
 from tests.compat.machine.draw import request
 from tests.compat.machine.profiles import Profile, redis_profiles, valkey_profile

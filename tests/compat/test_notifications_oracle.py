@@ -9,7 +9,7 @@ from typing import Final
 
 import pytest
 
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.commands import TABLE
 from tests.compat.test_pubsub_oracle import RESP2, RESP3, agree
 from tests.support.engine_client import EngineClient, decode_all
 from tests.support.oracle import Redis

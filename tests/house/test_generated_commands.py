@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from shardkv.commands.context.versions import SHARDKV_VERSION
 from shardkv.engine.info.reference import text
+from shardkv.state.versions import SHARDKV_VERSION
 from tests.support.command_tables import ALL_COMMANDS
 
 ROOT = Path(__file__).resolve().parents[2]

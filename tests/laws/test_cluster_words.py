@@ -16,7 +16,7 @@ from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.nodes import SLAVE, Node
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.view import ClusterView
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.commands import TABLE
 from shardkv.errors import ReplyError
 from tests.support.engine_client import EngineClient
 

@@ -13,9 +13,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.commands.declaration.flags import Flags
-from shardkv.commands.declaration.spec import Command
 from shardkv.commands.server.digest import digest_value
+from shardkv.declaration.flags import Flags
+from shardkv.declaration.spec import Command
 from tests.compat.machine.draw import request
 from tests.compat.machine.pools import ALL_KEYS, KEYS
 from tests.support.command_tables import SERVER_COMMANDS

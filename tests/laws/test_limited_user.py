@@ -15,10 +15,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.commands.declaration.flags import Flags
-from shardkv.commands.declaration.grammar import Arg
-from shardkv.commands.declaration.spec import Command
 from shardkv.commands.keys.migrate import Outcome
+from shardkv.declaration.flags import Flags
+from shardkv.declaration.grammar import Arg
+from shardkv.declaration.spec import Command
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import key_slot

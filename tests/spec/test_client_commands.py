@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.commands.context.session import Blocked
 from shardkv.engine.client_pause import Reason
+from shardkv.state.session import Blocked
 from tests.support.engine_client import EngineClient, refused
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.commands.context.versions import REDIS_VERSION
 from shardkv.config import Config
+from shardkv.state.versions import REDIS_VERSION
 from tests.support.engine_client import EngineClient, refused
 
 WRONG = "WRONGPASS invalid username-password pair or user is disabled."

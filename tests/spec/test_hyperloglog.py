@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.commands import TABLE
 from tests.support.engine_client import EngineClient, refused
 
 NO_SKETCH = "WRONGTYPE Key is not a valid HyperLogLog string value."

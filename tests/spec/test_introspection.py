@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.commands import TABLE
 from tests.support.command_tables import ALL_COMMANDS
 from tests.support.engine_client import EngineClient, refused
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.commands.context.versions import REDIS_VERSION, SHARDKV_VERSION
 from shardkv.errors import ReplyError
+from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 from tests.support.engine_client import BEGIN, EngineClient, decode_all, refused
 
 

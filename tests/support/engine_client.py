@@ -15,14 +15,14 @@ from typing import Any, TypeAlias
 
 import pytest
 
-from shardkv.commands.context.session import Session
-from shardkv.commands.context.world import Facts
 from shardkv.commands.keys.migrate import Outcome, Shipment
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
 from shardkv.scripting.debugger import Conversation
+from shardkv.state.session import Session
+from shardkv.state.world import Facts
 
 from .facts import some_facts
 from .wire_replies import NULL_ARRAY, Boolean, Double, Map, Members, Push, Refusal, Reply, Verbatim

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shardkv.commands.context.world import Facts
+from shardkv.state.world import Facts
 
 
 def some_facts(started: int) -> Facts:

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections import deque
 from typing import Any
 
-from shardkv.commands.context.session import Session
 from shardkv.config import Config
 from shardkv.engine.replication.primary_stream import StreamFault
 from shardkv.keyspace.database import Database
@@ -34,6 +33,7 @@ from shardkv.replication.replica import (
     Transferred,
 )
 from shardkv.resp.parser import RequestParser
+from shardkv.state.session import Session
 
 from .engine_client import EngineClient
 

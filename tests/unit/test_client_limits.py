@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.commands.context.session import NAME_BYTES, Session
 from shardkv.engine.memory.client_limits import ClientLimits
+from shardkv.state.session import NAME_BYTES, Session
 from tests.support.engine_client import EngineClient
 
 

@@ -9,7 +9,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from shardkv_node.metrics.metrics import PIECE, steps
 from shardkv_node.metrics.server import MetricsServer
 
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.commands import TABLE
 from tests.support.engine_client import EngineClient
 
 #: A step of a scrape holds clients up for as long as it takes; processor time, for the machine may be busy.

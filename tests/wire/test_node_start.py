@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from shardkv_cli.node import start
 
-from shardkv.commands.context.versions import REDIS_VERSION, SHARDKV_VERSION
+from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client

@@ -7,8 +7,8 @@ from enum import Enum, auto
 from typing import Final, TypeAlias
 
 from shardkv.acl.selector import WRITE
-from shardkv.commands.declaration.rights import keys_of
-from shardkv.commands.declaration.spec import Command
+from shardkv.declaration.rights import keys_of
+from shardkv.declaration.spec import Command
 from shardkv.engine.modules.tables import tables_with
 from shardkv.resp.parser import RequestParser
 from shardkv.resp.request_bytes import pack_request

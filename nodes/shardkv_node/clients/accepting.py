@@ -16,8 +16,8 @@ from .connection import Connection
 from .poller import READ, Poller
 
 if TYPE_CHECKING:
-    from shardkv.commands.context.session import Session
     from shardkv.engine.engine import Engine
+    from shardkv.state.session import Session
 
     from .tls import SecureSocket
 

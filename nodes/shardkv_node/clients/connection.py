@@ -11,8 +11,8 @@ from .poller import READ
 if TYPE_CHECKING:
     import socket
 
-    from shardkv.commands.context.session import Session
     from shardkv.resp.parser import RequestParser
+    from shardkv.state.session import Session
 
     from .tls import SecureSocket
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Protocol
 from shardkv.engine.lane import make_lane
 
 if TYPE_CHECKING:
-    from shardkv.commands.context.session import Session
     from shardkv.engine.engine import Engine
+    from shardkv.state.session import Session
 
     from .connection import Connection
     from .poller import Poller

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.commands.context.session import Session
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.resp.encoder import encode
+from shardkv.state.session import Session
 
 from ..process.clock import stopwatch, unix_ms
 from ..process.periodic import set_shortest_interval

@@ -1,6 +1,6 @@
-from shardkv.commands.context.session import Session
 from shardkv.engine.engine import Engine
 from shardkv.engine.lane.core import Lane
+from shardkv.state.session import Session
 
 from .connection import Connection
 from .fast_rounds import RoundsHost

@@ -21,7 +21,7 @@ from shardkv.engine.lane.borrowed cimport (
 from shardkv.engine.lane.core cimport Lane
 from shardkv.engine.lane.requests cimport Turn
 
-from shardkv.commands.context.session import Session
+from shardkv.state.session import Session
 from shardkv.engine.info.stats import Stats
 from shardkv.resp.parser import RequestParser
 

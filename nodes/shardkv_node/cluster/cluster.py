@@ -25,12 +25,12 @@ from shardkv.cluster.routing import exported_slots, imported_slots, readable_bit
 from shardkv.cluster.settings import Endpoint, Settings
 from shardkv.cluster.validation import sound_name
 from shardkv.cluster.view import ClusterView
-from shardkv.commands.context.session import Session
 from shardkv.config.texts import read_text
 from shardkv.engine.client_pause import Reason
 from shardkv.engine.cluster.proxying import Proxying
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
+from shardkv.state.session import Session
 
 from ..clients.listeners import listen_tcp
 from ..clients.reactor import Reactor
@@ -68,7 +68,7 @@ FOREVER_SECONDS = 1e9
 
 
 class ClusterNode:
-    """Implements ``shardkv.commands.context.ports.ClusterPort`` for the engine."""
+    """Implements ``shardkv.state.ports.ClusterPort`` for the engine."""
 
     def __init__(self, engine: Engine, reactor: Reactor, config: Config, log: Log, path: Path, tls: Tls) -> None:
         self._engine = engine

@@ -23,8 +23,8 @@ from .proxy_pool import Pool
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import NodeId
     from shardkv.cluster.view import ClusterView
-    from shardkv.commands.context.session import Session
     from shardkv.config import Config
+    from shardkv.state.session import Session
 
     from ..clients.reactor import Reactor
     from ..clients.tls import Tls

@@ -16,8 +16,8 @@ from .proxy_links import Link, LinkProtocol
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
     from shardkv.cluster.view import ClusterView
-    from shardkv.commands.context.session import Session
     from shardkv.config import Config
+    from shardkv.state.session import Session
 
     from ..clients.reactor import Reactor
     from ..clients.tls import Tls

@@ -9,9 +9,9 @@ import trio
 
 from shardkv.cluster.proxy.remote_requests import Plan, RemoteRequest
 from shardkv.cluster.view import ClusterView
-from shardkv.commands.context.session import Session
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
+from shardkv.state.session import Session
 
 from .proxy import RequestForwarder
 

@@ -22,13 +22,13 @@ from hiredis import ReplyError as TargetError
 
 from shardkv.cluster.nodes import ranges_of, slots_of
 from shardkv.cluster.orders import GiveSlots, OfferSlots, TakeSlots
-from shardkv.commands.context.session import Session
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import key_slot
 from shardkv.persist.rdb.faults import SaveError
 from shardkv.persist.rdb.payload import dump
+from shardkv.state.session import Session
 
 from ..process import clock
 

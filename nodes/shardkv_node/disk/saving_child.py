@@ -20,7 +20,7 @@ from typing import Final
 
 import trio
 
-from shardkv.commands.context.world import ChildFacts
+from shardkv.state.world import ChildFacts
 
 from ..process import clock
 from ..process.process import private_dirty_bytes

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, BinaryIO, Final, TypeAlias
 
 import trio
 
-from shardkv.commands.context.versions import REDIS_VERSION
 from shardkv.engine.engine import Engine
 from shardkv.keyspace.database import Database
 from shardkv.persist.aof.rewriting import CommandSnapshot
@@ -22,6 +21,7 @@ from shardkv.persist.loading import LoadProgress
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.writer import Snapshot
+from shardkv.state.versions import REDIS_VERSION
 
 from ..process import clock, process
 from ..process.periodic import repeat
@@ -172,7 +172,7 @@ class Snapshots:
         self._log("warning", f"Failed saving the DB to {self.path}: {error.strerror or error}")
 
     def emptied(self) -> bool:
-        """See ``shardkv.commands.context.world.World``."""
+        """See ``shardkv.state.world.World``."""
         if self._children.running is not None and self._children.running.kind == "rdb":
             self._children.end()
         if not self._config.save:
@@ -290,7 +290,7 @@ class Snapshots:
             raise LoadFault(f"The snapshot {self.path} cannot be loaded: {fault}") from None
 
     def reload(self, *, flush: bool, merge: bool) -> None:
-        """See ``shardkv.commands.context.world.World``. Raises LoadFault."""
+        """See ``shardkv.state.world.World``. Raises LoadFault."""
         engine = self._engine
         loader, found = load_aside(self.path, self._config, engine.now, engine.served)
         if not flush and not merge:

@@ -15,7 +15,7 @@ from typing import Final
 import h11
 import trio
 
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.commands import TABLE
 from shardkv.engine.engine import Engine
 
 from ..process import clock

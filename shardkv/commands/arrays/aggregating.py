@@ -8,12 +8,12 @@ from functools import reduce
 from operator import and_, countOf, or_, xor
 from typing import Final
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, one_of, value
 from ...errors import NotAFloat, ReplyError
 from ...resp.longdouble import Exact, add_exact, format_significant, parse_exact
 from ...resp.numbers import INT64_MAX, INT64_MIN
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, one_of, value
+from ...state.context import Context
 from .indexes import KEY, RANGE, array_command, parse_index, read_array
 
 _BITWISE: Final = {b"AND": and_, b"OR": or_, b"XOR": xor}

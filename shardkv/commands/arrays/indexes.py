@@ -6,14 +6,14 @@ import re
 from functools import partial
 from typing import Final
 
+from ...declaration.flags import READ
+from ...declaration.grammar import integer, key
+from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import BigNumber
+from ...state.context import Context
 from ...values.arrays import MAX_INDEX, ArrayValue
-from ..context.context import Context
-from ..declaration.flags import READ
-from ..declaration.grammar import integer, key
-from ..declaration.spec import command
 
 #: Raw, because indexes are unsigned and have an error of their own.
 array_command: Final = partial(command, group="array", since="8.8.0", raw=True)

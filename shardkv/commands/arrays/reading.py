@@ -8,13 +8,13 @@ from functools import reduce
 from itertools import islice
 from typing import Any, Final
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, integer, maybe
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int_or
 from ...resp.replies import BigNumber
+from ...state.context import Context
 from ...values.arrays import MAX_INDEX, ArrayValue
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, integer, maybe
 from ..server.digest import digests, mix
 from .indexes import KEY, RANGE, array_command, index_reply, parse_index, parse_limit, read_array
 

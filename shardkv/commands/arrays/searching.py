@@ -6,12 +6,12 @@ from collections.abc import Callable
 from itertools import islice
 from typing import Any, Final
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, integer, maybe, one_of, pattern, value
 from ...errors import ReplyError, SyntaxFault
+from ...state.context import Context
 from ...values.globs import glob
 from ...values.regex_search import regex
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, integer, maybe, one_of, pattern, value
 from .indexes import KEY, array_command, index_reply, parse_index, parse_limit, read_array
 
 _MAX_PREDICATES: Final = 250

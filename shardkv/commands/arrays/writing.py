@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import block, integer, key, value
 from ...errors import ReplyError
 from ...resp.numbers import parse_int_or
 from ...resp.replies import BigNumber
+from ...state.context import Context
+from ...state.upgrades import require_current_replicas
 from ...values.arrays import MAX_INDEX, ArrayValue
-from ..context.context import Context
-from ..context.upgrades import require_current_replicas
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import block, integer, key, value
 from .indexes import RANGE, array_command, index_reply, parse_index
 
 _UPDATE: Final = key("key", KeyUse.RW | KeyUse.UPDATE)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...declaration.flags import ALL_NODES_AGREE, Flags
+from ...declaration.grammar import flag, integer, maybe, one_of, value
+from ...declaration.spec import command, container
 from ...errors import NotAnInteger, ReplyError
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
-from ..context.context import Context
-from ..declaration.flags import ALL_NODES_AGREE, Flags
-from ..declaration.grammar import flag, integer, maybe, one_of, value
-from ..declaration.spec import command, container
+from ...state.context import Context
 from .connection import check_name
 
 _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE

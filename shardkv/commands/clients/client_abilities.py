@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.replies import OK, Simple
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, one_of, value
-from ..declaration.spec import command
+from ...state.context import Context
 
 _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 

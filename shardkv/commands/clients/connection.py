@@ -6,16 +6,16 @@ from typing import Any, Final
 
 from ...acl.users import DEFAULT
 from ...config.quoting import to_bytes
+from ...declaration.flags import Flags
+from ...declaration.grammar import block, integer, maybe, value
+from ...declaration.spec import command
 from ...errors import NotAnInteger, OutOfRange, ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, PONG, Reply, Simple
-from ..context.context import Context
-from ..context.host import Host
-from ..context.session import Session
-from ..context.versions import REDIS_VERSION
-from ..declaration.flags import Flags
-from ..declaration.grammar import block, integer, maybe, value
-from ..declaration.spec import command
+from ...state.context import Context
+from ...state.host import Host
+from ...state.session import Session
+from ...state.versions import REDIS_VERSION
 
 _OPEN = Flags.NO_AUTH | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE | Flags.FAST | Flags.ALLOW_BUSY
 _INT_MAX: Final = 2**31 - 1

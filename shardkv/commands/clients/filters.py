@@ -13,8 +13,8 @@ from typing import Final, TypeAlias
 from ...config.quoting import to_text
 from ...errors import NotAnInteger, ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
-from ..context.context import Context
-from ..context.session import Session
+from ...state.context import Context
+from ...state.session import Session
 
 Filter: TypeAlias = Callable[[Session], bool]
 

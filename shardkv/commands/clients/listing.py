@@ -6,15 +6,15 @@ from collections.abc import Iterable
 from typing import Final
 
 from ...config.quoting import to_text
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, integer, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import NotAnInteger, ReplyError
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, Verbatim
 from ...resp.sizes import request_size
-from ..context.context import Context
-from ..context.session import SESSION_BYTES, Session
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, integer, maybe, one_of, value
-from ..declaration.spec import command
+from ...state.context import Context
+from ...state.session import SESSION_BYTES, Session
 from .filters import chosen, flags_of, is_option
 
 _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...declaration.flags import Flags
+from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.replies import NO_REPLY, OK
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.spec import command
+from ...state.context import Context
 
 
 @command(

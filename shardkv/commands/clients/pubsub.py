@@ -6,16 +6,16 @@ from collections.abc import Iterable
 from typing import Final
 
 from ...cluster.orders import SendPublish
+from ...declaration.flags import AtIndex, Flags, KeySpec, KeyUse, Range
+from ...declaration.grammar import maybe, pattern, value
+from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...pubsub.channels import Way, own_names
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded, Push, Reply
+from ...state.context import Context
+from ...state.session import NAME_BYTES, Session
 from ...values.globs import glob
-from ..context.context import Context
-from ..context.session import NAME_BYTES, Session
-from ..declaration.flags import AtIndex, Flags, KeySpec, KeyUse, Range
-from ..declaration.grammar import maybe, pattern, value
-from ..declaration.spec import command, container
 
 _LISTEN: Final = Flags.PUBSUB | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _PUBLISH: Final = Flags.PUBSUB | Flags.LOADING | Flags.STALE | Flags.FAST | Flags.MAY_REPLICATE

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, integer, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...pubsub.tracking import Tracking
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, SetReply, Simple
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, integer, maybe, one_of, value
-from ..declaration.spec import command
+from ...state.context import Context
 from . import client as client  # declares the container CLIENT
 
 _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE

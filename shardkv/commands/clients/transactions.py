@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import key
+from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.replies import OK, Reply, Simple
-from ..context.context import Context
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import key
-from ..declaration.spec import command
+from ...state.context import Context
 
 _OPEN = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE | Flags.FAST | Flags.ALLOW_BUSY
 

@@ -11,15 +11,15 @@ from typing import Any
 
 from ...cluster import describe, orders
 from ...cluster.nodes import SLOTS
+from ...declaration.flags import Doc, Flags
+from ...declaration.grammar import block, flag, integer, maybe, one_of, value
+from ...declaration.spec import command, container
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.slots import key_slot
 from ...resp.replies import OK, Reply, Verbatim
-from ..context.context import Context
-from ..context.host import Host
-from ..context.ports import ClusterPort
-from ..declaration.flags import Doc, Flags
-from ..declaration.grammar import block, flag, integer, maybe, one_of, value
-from ..declaration.spec import command, container
+from ...state.context import Context
+from ...state.host import Host
+from ...state.ports import ClusterPort
 
 _ADMIN = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
 _STALE = Flags.STALE

@@ -12,14 +12,14 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from ...cluster.orders import slot_number
+from ...declaration.flags import AtIndex, Flags, KeySpec, KeyUse, Range
+from ...declaration.grammar import integer, maybe, pattern, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.slot_tags import tag_of_slot
 from ...keyspace.slots import SLOT_COUNT, key_slot
 from ...resp.numbers import parse_int
-from ..context.context import Context
-from ..declaration.flags import AtIndex, Flags, KeySpec, KeyUse, Range
-from ..declaration.grammar import integer, maybe, pattern, value
-from ..declaration.spec import command
+from ...state.context import Context
 from ..keys.scan import DEFAULT_COUNT, shown
 from ..keys.sort import pattern_slot
 from .cluster import cluster_port

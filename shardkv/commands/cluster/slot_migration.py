@@ -14,14 +14,14 @@ from typing import Final
 
 from ...cluster import orders
 from ...cluster.nodes import ranges_of
+from ...declaration.flags import Flags
+from ...declaration.grammar import block, flag, integer, maybe, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.slots import key_slot
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import block, flag, integer, maybe, value
-from ..declaration.spec import command
+from ...state.context import Context
 from .cluster import cluster_port, lasting
 
 _ADMIN: Final = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING

@@ -9,14 +9,14 @@ from typing import Final, TypeAlias
 
 from ...cluster import orders
 from ...cluster.nodes import ranges_of
+from ...declaration.flags import Flags
+from ...declaration.grammar import block, flag, integer, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.size_estimate import weight
 from ...observation.slot_stats import METRICS
 from ...resp.replies import Reply
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import block, flag, integer, maybe, one_of, value
-from ..declaration.spec import command
+from ...state.context import Context
 from .cluster import cluster_port, count_in_slot
 
 Metrics: TypeAlias = dict[bytes, Callable[[int], float]]

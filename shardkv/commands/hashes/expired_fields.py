@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
+from ...state.context import Context
+from ...state.host import Host
 from ...values.hashes import HashValue
-from ..context.context import Context
-from ..context.host import Host
 
 if TYPE_CHECKING:
     from ...keyspace.database import Database

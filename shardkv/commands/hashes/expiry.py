@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from ...declaration.flags import READ, Flags, KeyUse
+from ...declaration.grammar import Arg, block, flag, integer, key, maybe, one_of, unix_time, value
+from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.numbers import parse_int
+from ...state.context import Context
 from ...values.hashes import HashValue
-from ..context.context import Context
-from ..declaration.flags import READ, Flags, KeyUse
-from ..declaration.grammar import Arg, block, flag, integer, key, maybe, one_of, unix_time, value
-from ..declaration.spec import command
 from .expired_fields import find_hash, forget_if_empty, note_expiry, touch_fields, without_expired
 from .field_options import read_fields
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import block, flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError
+from ...state.context import Context
 from ...values.hashes import HashValue
-from ..context.context import Context
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import block, flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command
 from ..strings.options import TIMES
 from .expired_fields import find_hash, forget_if_empty, note_expiry, touch_fields
 from .expiry import FIELDS, field_names, field_time, set_times

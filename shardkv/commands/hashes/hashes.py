@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import CHANGE, READ, Doc, Flags, KeyUse
+from ...declaration.grammar import block, double, flag, integer, key, maybe, pattern, value
+from ...declaration.spec import command
 from ...errors import NotAFloat, ReplyError
 from ...resp.longdouble import incr_by_float, parse_long_double
 from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int
 from ...resp.replies import NO_REPLY, OK, Pairs, Simple
+from ...state.context import Context
 from ...values.hashes import HashValue
-from ..context.context import Context
-from ..declaration.flags import CHANGE, READ, Doc, Flags, KeyUse
-from ..declaration.grammar import block, double, flag, integer, key, maybe, pattern, value
-from ..declaration.spec import command
 from ..keys.element_scan import scan_options
 from ..keys.scan import parse_cursor
 from ..server.digest import ZERO, digests, mix, xor

@@ -7,15 +7,15 @@ from functools import partial
 from typing import Final
 
 from ...config import Config
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import key, value
+from ...declaration.spec import TABLE, command, container
 from ...errors import ReplyError
 from ...persist.rdb.payload import dump
 from ...resp.replies import OK, Simple
+from ...state.context import Context
+from ...state.session import NAME_BYTES, Session
 from ...values.hashes import HashValue
-from ..context.context import Context
-from ..context.session import NAME_BYTES, Session
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import key, value
-from ..declaration.spec import TABLE, command, container
 from .expired_fields import touch_fields
 
 _subcommand: Final = partial(command, group="hash", since="8.10.0")

@@ -9,7 +9,7 @@ from typing import Any, Final
 from ...errors import NotAFloat, ReplyError
 from ...resp.numbers import DECIMAL, INT64_MAX, parse_float
 from ...resp.replies import NullArray
-from ..context.context import Context
+from ...state.context import Context
 
 _OUT_OF_RANGE: Final = "ERR timeout is out of range"
 

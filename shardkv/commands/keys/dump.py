@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...declaration.flags import READ, Doc, Flags, KeyUse
+from ...declaration.grammar import flag, integer, key, maybe, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.extended_values import is_extended
 from ...persist.rdb.faults import RdbFault
@@ -12,12 +15,9 @@ from ...persist.rdb.payload import dump, load, unsealed
 from ...persist.rdb.versions import version_of
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import OK, Simple
+from ...state.context import Context
+from ...state.upgrades import RELEASED_MODULE, require_current_replicas
 from ...values.hashes import HashValue
-from ..context.context import Context
-from ..context.upgrades import RELEASED_MODULE, require_current_replicas
-from ..declaration.flags import READ, Doc, Flags, KeyUse
-from ..declaration.grammar import flag, integer, key, maybe, value
-from ..declaration.spec import command
 from ..hashes.expired_fields import note_expiry
 
 _GRAMMAR: Final = (

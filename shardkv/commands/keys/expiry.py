@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from ...declaration.flags import READ, Flags, KeyUse
+from ...declaration.grammar import flag, integer, key, maybe, one_of, unix_time
+from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int
-from ..context.context import Context
-from ..declaration.flags import READ, Flags, KeyUse
-from ..declaration.grammar import flag, integer, key, maybe, one_of, unix_time
-from ..declaration.spec import command
+from ...state.context import Context
 from ..strings.options import invalid_expiry
 from .keys import glance
 

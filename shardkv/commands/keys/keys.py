@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from ...declaration.flags import CHANGE, READ, Flags, KeyUse
+from ...declaration.grammar import flag, integer, key, maybe
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.slots import key_slot
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple
+from ...state.context import Context
 from ...values.stored import copied, type_name
 from ..clients.connection import has_one_database
-from ..context.context import Context
-from ..declaration.flags import CHANGE, READ, Flags, KeyUse
-from ..declaration.grammar import flag, integer, key, maybe
-from ..declaration.spec import command
 
 if TYPE_CHECKING:
     from ...keyspace.database import Database

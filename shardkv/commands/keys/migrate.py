@@ -10,16 +10,16 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
+from ...declaration.flags import AtIndex, AtKeyword, Flags, KeySpec, KeyUse, Range
+from ...declaration.grammar import block, flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...persist.rdb.packing import Packing
 from ...persist.rdb.payload import dump_packed
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, Simple
-from ..context.context import Context
-from ..context.session import Blocked
-from ..declaration.flags import AtIndex, AtKeyword, Flags, KeySpec, KeyUse, Range
-from ..declaration.grammar import block, flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command
+from ...state.context import Context
+from ...state.session import Blocked
 
 _USE: Final = KeyUse.RW | KeyUse.ACCESS | KeyUse.DELETE
 _DEFAULT_TIMEOUT: Final = 1000  # ms, for 0 and less

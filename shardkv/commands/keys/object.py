@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import key
+from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...resp.replies import Simple
+from ...state.context import Context
 from ...values.stored import encoding
-from ..context.context import Context
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import key
-from ..declaration.spec import command, container
 
 _NOT_LFU: Final = (
     "ERR An LFU maxmemory policy is not selected, access frequency not tracked. "

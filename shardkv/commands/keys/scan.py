@@ -6,16 +6,16 @@ import re
 from collections.abc import Callable
 from typing import Any, Final
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import integer, maybe, pattern, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.database import Database, glob_keys
 from ...keyspace.slots import SLOT_MASK, key_slot
 from ...resp.numbers import INT64_MIN, parse_int
+from ...state.context import Context
 from ...values.globs import glob, is_glob
 from ...values.stored import type_name
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import integer, maybe, pattern, value
-from ..declaration.spec import command
 
 DEFAULT_COUNT: Final = 10
 _CURSOR: Final = re.compile(rb"\s*[+-]?[0-9]+")

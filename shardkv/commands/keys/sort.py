@@ -9,18 +9,18 @@ from dataclasses import dataclass, field
 from operator import itemgetter
 from typing import Any, Final, TypeAlias
 
+from ...declaration.flags import READ, AtIndex, Flags, KeySpec, KeyUse, Range, Unknown
+from ...declaration.grammar import Arg, block, flag, integer, key, maybe, one_of, pattern
+from ...declaration.spec import command
 from ...errors import NotAFloat, ReplyError, SyntaxFault, WrongType
 from ...keyspace.slots import key_slot
 from ...resp.numbers import INT64_MAX, parse_int, parse_prefix_float
+from ...state.context import STRING_TYPES, Context
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
 from ...values.strings import string_bytes
 from ...values.zsets import ZSetValue
-from ..context.context import STRING_TYPES, Context
-from ..declaration.flags import READ, AtIndex, Flags, KeySpec, KeyUse, Range, Unknown
-from ..declaration.grammar import Arg, block, flag, integer, key, maybe, one_of, pattern
-from ..declaration.spec import command
 from ..hashes.expired_fields import without_expired
 from ..lists.lists import fill_of
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import block, double, flag, integer, maybe, one_of
+from ...declaration.spec import command
 from ...errors import SyntaxFault
 from ...resp.replies import NullArray
+from ...state.context import Context
 from ...values.lists import ListValue
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import block, double, flag, integer, maybe, one_of
-from ..declaration.spec import command
 from ..keys.blocking import deadline_of, now_or_later
 from .lists import fill_of, taken
 from .moves import DESTINATION, SOURCE, at_least_one, is_left, side

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import Doc, Flags
+from ...declaration.grammar import double, integer, key
+from ...declaration.spec import command
+from ...state.context import Context
 from ...values.lists import ListValue
-from ..context.context import Context
-from ..declaration.flags import Doc, Flags
-from ..declaration.grammar import double, integer, key
-from ..declaration.spec import command
 from ..keys.blocking import deadline_of, now_or_later
 from .lists import TAKE, fill_of, taken
 from .moves import COUNT, DESTINATION, SOURCE, is_left, move, pop_first, pop_request, side

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import READ, Flags, KeyUse
+from ...declaration.grammar import flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import OutOfRange, ReplyError, SyntaxFault
 from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int
 from ...resp.replies import OK, NullArray, Simple
+from ...state.context import Context
 from ...values.lists import ListValue
-from ..context.context import Context
-from ..declaration.flags import READ, Flags, KeyUse
-from ..declaration.grammar import flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command
 from ..server.digest import digests, mix
 
 _INSERT: Final = KeyUse.RW | KeyUse.INSERT

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import Doc, Flags, KeyUse
+from ...declaration.grammar import Arg, flag, integer, key, maybe, one_of
+from ...declaration.spec import command
 from ...errors import SyntaxFault
 from ...resp.numbers import parse_int_or
 from ...resp.replies import NullArray
+from ...state.context import Context
 from ...values.lists import ListValue
-from ..context.context import Context
-from ..declaration.flags import Doc, Flags, KeyUse
-from ..declaration.grammar import Arg, flag, integer, key, maybe, one_of
-from ..declaration.spec import command
 from .lists import TAKE, fill_of, taken
 
 SOURCE: Final = key("source", TAKE)

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import AtIndex, Flags, KeyNum, KeySpec, KeyUse
+from ...declaration.grammar import Arg, flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...persist.rdb.libraries import dump_libraries, read_libraries
 from ...resp.replies import OK, SetReply, Simple
 from ...scripting.shebang import flag_names
+from ...state.context import Context
 from ...values.corruption import Malformed
 from ...values.globs import glob
-from ..context.context import Context
-from ..declaration.flags import AtIndex, Flags, KeyNum, KeySpec, KeyUse
-from ..declaration.grammar import Arg, flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command, container
 
 _RUNS: Final = Flags.NOSCRIPT | Flags.SKIP_MONITOR | Flags.NO_MANDATORY_KEYS | Flags.STALE | Flags.SCRIPT_RUNNER
 _CALL: Final = _RUNS | Flags.MAY_REPLICATE

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import AtIndex, Flags, KeyNum, KeySpec, KeyUse
+from ...declaration.grammar import Arg, flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...resp.replies import OK, Simple
-from ..context.context import Context
-from ..declaration.flags import AtIndex, Flags, KeyNum, KeySpec, KeyUse
-from ..declaration.grammar import Arg, flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command, container
+from ...state.context import Context
 from ..server.debug import debug
 
 _RUNS: Final = Flags.NOSCRIPT | Flags.SKIP_MONITOR | Flags.NO_MANDATORY_KEYS | Flags.STALE | Flags.SCRIPT_RUNNER

@@ -9,14 +9,14 @@ from ...acl.rules import RuleFault, Unmatched, is_name
 from ...acl.selector import Selector
 from ...acl.users import DEFAULT, FileFault
 from ...config.quoting import to_bytes, to_text
+from ...declaration.flags import ALL_NODES_AGREE, Flags
+from ...declaration.grammar import flag, integer, maybe, one_of, value
+from ...declaration.rights import refusal_text
+from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, SetReply, Simple
-from ..context.context import Context
-from ..declaration.flags import ALL_NODES_AGREE, Flags
-from ..declaration.grammar import flag, integer, maybe, one_of, value
-from ..declaration.rights import refusal_text
-from ..declaration.spec import command, container
+from ...state.context import Context
 
 _OPEN: Final = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _ADMIN: Final = _OPEN | Flags.ADMIN

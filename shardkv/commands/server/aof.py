@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from ...declaration.flags import Flags
+from ...declaration.spec import command
 from ...errors import ReplyError
 from ...persist.aof.state import REWRITING_CHILD
 from ...resp.replies import OK, Simple
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.spec import command
+from ...state.context import Context
 from .debug import debug
 
 

@@ -7,12 +7,12 @@ from functools import partial
 from typing import Final
 
 from ...config.quoting import to_bytes
+from ...declaration.flags import Flags
+from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...persist.aof.backup import BackupPort
 from ...resp.replies import OK, Simple
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.spec import command, container
+from ...state.context import Context
 
 _subcommand: Final = partial(command, flags=Flags.ADMIN | Flags.NOSCRIPT, group="server", since="8.10.0")
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from functools import cache
 from typing import Any, Final
 
+from ...declaration.flags import AtIndex, AtKeyword, Doc, Flags, KeyNum, KeySpec, KeyUse, Range
+from ...declaration.grammar import Arg, Kind, maybe, one_of, value
+from ...declaration.key_use import keys_with_use
+from ...declaration.spec import CATEGORIES, Command, command, register
 from ...errors import ReplyError, SyntaxFault
 from ...resp.replies import SetReply, Simple
+from ...state.context import Context
 from ...values.globs import glob
-from ..context.context import Context
-from ..declaration.flags import AtIndex, AtKeyword, Doc, Flags, KeyNum, KeySpec, KeyUse, Range
-from ..declaration.grammar import Arg, Kind, maybe, one_of, value
-from ..declaration.key_use import keys_with_use
-from ..declaration.spec import CATEGORIES, Command, command, register
 
 _FLAGS = Flags.LOADING | Flags.STALE
 _UPPER_USES = KeyUse.RO | KeyUse.RW | KeyUse.OW | KeyUse.RM

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, integer, one_of
+from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...observation.commandlog import CommandLog, Entry
 from ...resp.numbers import parse_int_or
 from ...resp.replies import OK, Simple
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, integer, one_of
-from ..declaration.spec import command, container
+from ...state.context import Context
 
 _FLAGS = Flags.ADMIN | Flags.LOADING | Flags.STALE
 _SINCE = "8.1.0"

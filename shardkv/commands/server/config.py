@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from ...config.quoting import to_bytes
+from ...declaration.flags import ALL_NODES_AGREE, Flags
+from ...declaration.grammar import block, value
+from ...declaration.spec import command, container
 from ...errors import Loading, ReplyError, SyntaxFault
 from ...resp.replies import OK, Simple
-from ..context.context import Context
-from ..declaration.flags import ALL_NODES_AGREE, Flags
-from ..declaration.grammar import block, value
-from ..declaration.spec import command, container
+from ...state.context import Context
 from .protection import is_local
 
 _FLAGS = Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE

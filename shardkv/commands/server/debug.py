@@ -12,17 +12,17 @@ from dataclasses import dataclass
 from typing import Final, TypeAlias
 
 from ...config.kinds import memory
+from ...declaration.docstrings import docstring_of
+from ...declaration.flags import Doc, Flags
+from ...declaration.spec import command
 from ...errors import NotAnInteger, OutOfRange, ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ...resp.numbers import parse_float, parse_int
 from ...resp.replies import OK, BigNumber, Encoded, Push, Reply, SetReply, Simple, Verbatim
+from ...state.context import Context
 from ...values.stored import encoding
 from ...values.strings import string_bytes
-from ..context.context import Context
-from ..declaration.docstrings import docstring_of
-from ..declaration.flags import Doc, Flags
-from ..declaration.spec import command
 from .digest import ZERO, digest_all, digest_value
 from .protection import refusal_of
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from ...observation.hot_keys import Measurement
-    from ..context.host import Host
+    from ...state.host import Host
 
 
 class HotKeyTracker:

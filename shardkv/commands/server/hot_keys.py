@@ -9,15 +9,15 @@ from typing import Any, Final
 
 from ...cluster.nodes import ranges_of
 from ...cluster.orders import slot_number
+from ...declaration.flags import Flags
+from ...declaration.grammar import block, flag, integer, maybe
+from ...declaration.spec import command, container
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.slots import SLOT_COUNT
 from ...observation.hot_keys import Measurement, Metric
 from ...resp.numbers import parse_int_or
 from ...resp.replies import OK, Simple
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import block, flag, integer, maybe
-from ..declaration.spec import command, container
+from ...state.context import Context
 
 _subcommand: Final = partial(
     command, flags=Flags.ADMIN | Flags.NOSCRIPT, group="server", since="8.6.0", tips=("request_policy:special",)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import maybe, value
+from ...declaration.spec import Command, command, container
 from ...errors import ReplyError
 from ...resp.replies import Verbatim
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import maybe, value
-from ..declaration.spec import Command, command, container
+from ...state.context import Context
 
 _FLAGS = Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _SINCE = "2.8.13"

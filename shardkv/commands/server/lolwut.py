@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import integer, maybe
+from ...declaration.spec import command
 from ...resp.numbers import parse_int
 from ...resp.replies import Verbatim
-from ..context.context import Context
-from ..context.versions import REDIS_VERSION, SHARDKV_VERSION
-from ..declaration.flags import Flags
-from ..declaration.grammar import integer, maybe
-from ..declaration.spec import command
+from ...state.context import Context
+from ...state.versions import REDIS_VERSION, SHARDKV_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -5,14 +5,14 @@ from __future__ import annotations
 import sys
 from typing import Any, Final
 
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import integer, key, maybe
+from ...declaration.spec import command, container
 from ...errors import SyntaxFault
 from ...keyspace.size_estimate import weight
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple, Verbatim
-from ..context.context import Context
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import integer, key, maybe
-from ..declaration.spec import command, container
+from ...state.context import Context
 
 _SINCE: Final = "4.0.0"
 _ALL_SHARDS: Final = ("nondeterministic_output", "request_policy:all_shards", "response_policy:special")

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from ...config.quoting import to_text
+from ...declaration.flags import Flags
+from ...declaration.grammar import block, maybe, value
+from ...declaration.spec import command, container
 from ...errors import ReplyError, SyntaxFault
 from ...resp.replies import OK, Simple
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import block, maybe, value
-from ..declaration.spec import command, container
+from ...state.context import Context
 from .protection import refusal_of
 
 _FLAGS = Flags.ADMIN | Flags.NOSCRIPT

@@ -8,7 +8,7 @@ from ...errors import ReplyError
 
 if TYPE_CHECKING:
     from ...config import Config
-    from ..context.session import Session
+    from ...state.session import Session
 
 _LOCAL: Final = ("127.0.0.1:", "[::1]:", "::1:")
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
+from ...declaration.flags import Doc, Flags
+from ...declaration.grammar import block, flag, integer, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...replication.primary import Phase, Replica
 from ...replication.replica import READS, READS_EXTENDED
 from ...resp.numbers import parse_int, parse_int_or
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
-from ..context.context import Context
-from ..declaration.flags import Doc, Flags
-from ..declaration.grammar import block, flag, integer, maybe, one_of, value
-from ..declaration.spec import command
+from ...state.context import Context
 from .debug import debug
 
 _FOLLOW: Final = Flags.ADMIN | Flags.NO_ASYNC_LOADING | Flags.NOSCRIPT | Flags.STALE

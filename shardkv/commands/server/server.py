@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from ...config.quoting import to_bytes
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.database import Database
 from ...resp.replies import NO_REPLY, OK, Reply, Simple, Verbatim
+from ...state.context import Context
 from ..clients.connection import database_index
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, maybe, one_of, value
-from ..declaration.spec import command
 
 _FLUSH_TIPS = ("request_policy:all_shards", "response_policy:all_succeeded")
 _FLUSH_TYPE = maybe(one_of("flush-type", flag("ASYNC"), flag("SYNC")))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import integer, maybe
+from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...resp.replies import OK, Simple
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import integer, maybe
-from ..declaration.spec import command, container
+from ...state.context import Context
 from .commandlog import count_of, shown
 
 _FLAGS = Flags.ADMIN | Flags.LOADING | Flags.STALE

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, maybe, one_of
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...persist.snapshots import SNAPSHOT_CHILDREN
 from ...resp.replies import OK, Simple
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import flag, maybe, one_of
-from ..declaration.spec import command
+from ...state.context import Context
 from .debug import debug
 
 _RUNNING = "ERR Background save already in progress"

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from ...declaration.flags import READ, Flags, KeyUse
+from ...declaration.grammar import key
+from ...declaration.spec import command
 from ...resp.replies import SetReply
+from ...state.context import Context
 from ...values.intset import holds
 from ...values.sets import SetValue
-from ..context.context import Context
-from ..declaration.flags import READ, Flags, KeyUse
-from ..declaration.grammar import key
-from ..declaration.spec import command
 
 _KEYS: Final = key("key", READ, many=True)
 _DESTINATION: Final = key("destination", KeyUse.OW | KeyUse.UPDATE)

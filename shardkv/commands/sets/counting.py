@@ -6,14 +6,14 @@ from collections.abc import Iterator
 from itertools import chain, islice
 from typing import Final
 
+from ...declaration.flags import READ, Flags
+from ...declaration.grammar import flag, integer, key, maybe
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import INT64_MAX, parse_int_or
+from ...state.context import Context
 from ...values import hyperloglog
 from ...values.sets import SetValue
-from ..context.context import Context
-from ..declaration.flags import READ, Flags
-from ..declaration.grammar import flag, integer, key, maybe
-from ..declaration.spec import command
 from .algebra import difference, intersection
 
 _KEYS: Final = (integer("numkeys"), key("key", READ, many=True))

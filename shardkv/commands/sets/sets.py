@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import READ, Flags, KeyUse
+from ...declaration.grammar import integer, key, maybe, pattern, value
+from ...declaration.spec import command
 from ...errors import NotAnInteger, OutOfRange, ReplyError, SyntaxFault
 from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int
 from ...resp.replies import NO_REPLY, SetReply
+from ...state.context import Context
 from ...values.sets import SetValue
-from ..context.context import Context
-from ..declaration.flags import READ, Flags, KeyUse
-from ..declaration.grammar import integer, key, maybe, pattern, value
-from ..declaration.spec import command
 from ..keys.element_scan import scan_options
 from ..keys.scan import parse_cursor
 from ..server.digest import digests, xor

@@ -5,14 +5,14 @@ from __future__ import annotations
 from itertools import islice
 from typing import Any, Final
 
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import flag, integer, key, maybe, unix_time, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int_or
+from ...state.context import Context
 from ...values.stream_groups import NO_CONSUMER, Consumer, Delivery, Group
 from ...values.stream_ids import format_id
-from ..context.context import Context
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import flag, integer, key, maybe, unix_time, value
-from ..declaration.spec import command
 from .ids import group_of, notice, parse_id, parse_start, propagate_only
 
 _UPDATE: Final = key("key", KeyUse.RW | KeyUse.UPDATE)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import Arg, block, integer, key, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int_or
+from ...state.context import Context
 from ...values.stream_references import References, delete_entry
-from ..context.context import Context
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import Arg, block, integer, key, value
-from ..declaration.spec import command
 from .ids import find_stream, parse_id, read_stream
 from .trimming import CHOICES, REFERENCES
 

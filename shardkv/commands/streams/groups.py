@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...keyspace.lazy_free import SMALL
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple
+from ...state.context import Context
 from ...values.stream_groups import UNKNOWN, Group
 from ...values.streams import StreamValue
-from ..context.context import Context
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command, container
 from .ids import find_stream, no_group, notice, parse_id, wrong_subcommand
 
 _INSERT: Final = key("key", KeyUse.RW | KeyUse.INSERT)

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import block, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple
+from ...state.context import Context
+from ...state.upgrades import require_current_replicas
 from ...values.stream_producers import MAX_DURATION, MAX_SIZE, Producers
 from ...values.streams import StreamValue
-from ..context.context import Context
-from ..context.upgrades import require_current_replicas
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import block, integer, key, maybe, one_of, value
-from ..declaration.spec import command
 from .ids import find_stream, parse_id
 
 #: Grammar of XADD's option.

@@ -5,15 +5,15 @@ from __future__ import annotations
 from itertools import islice
 from typing import Any, Final
 
+from ...declaration.flags import READ, Flags
+from ...declaration.grammar import block, flag, integer, key, maybe, value
+from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...resp.numbers import parse_int
+from ...state.context import Context
 from ...values.stream_groups import UNKNOWN, Consumer, Group
 from ...values.stream_ids import format_id
 from ...values.streams import StreamValue
-from ..context.context import Context
-from ..declaration.flags import READ, Flags
-from ..declaration.grammar import block, flag, integer, key, maybe, value
-from ..declaration.spec import command, container
 from .idempotence import current_producers
 from .ids import entry_replies, no_group, read_stream, wrong_subcommand
 

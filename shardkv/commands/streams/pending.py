@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import READ, Flags, KeyUse
+from ...declaration.grammar import block, integer, key, maybe, value
+from ...declaration.spec import command
 from ...errors import SyntaxFault
 from ...resp.numbers import parse_int
 from ...resp.replies import NullArray
+from ...state.context import Context
 from ...values.stream_groups import NO_CONSUMER, Group
 from ...values.stream_ids import format_id
-from ..context.context import Context
-from ..declaration.flags import READ, Flags, KeyUse
-from ..declaration.grammar import block, integer, key, maybe, value
-from ..declaration.spec import command
 from .ids import group_of, parse_end, parse_id, parse_start, read_stream
 
 _UPDATE: Final = key("key", KeyUse.RW | KeyUse.UPDATE)

@@ -5,16 +5,16 @@ from __future__ import annotations
 from itertools import islice
 from typing import Any, Final
 
+from ...declaration.flags import READ, AtKeyword, Flags, KeySpec, Range
+from ...declaration.grammar import block, flag, integer, key, maybe, value
+from ...declaration.spec import command
 from ...errors import NotAnInteger, ReplyError, SyntaxFault, WrongType
 from ...resp.numbers import INT64_MAX, parse_int, parse_int_or
 from ...resp.replies import Named, NullArray
+from ...state.context import Context
 from ...values.stream_groups import Consumer, Group
 from ...values.stream_ids import MAX_ID, format_id
 from ...values.streams import StreamValue
-from ..context.context import Context
-from ..declaration.flags import READ, AtKeyword, Flags, KeySpec, Range
-from ..declaration.grammar import block, flag, integer, key, maybe, value
-from ..declaration.spec import command
 from .claims import consumer_of, replicate_claim, replicate_position
 from .idle_claims import claim_idle, next_look, parse_least_idle
 from .ids import entry_replies, no_group, parse_id, propagate_only, read_stream

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...declaration.flags import Flags, KeyUse
+from ...declaration.grammar import flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.numbers import parse_int, parse_int_or
+from ...state.context import Context
+from ...state.upgrades import require_current_replicas
 from ...values.stream_groups import MAX_DELIVERIES
 from ...values.stream_producers import DEFAULT_LIMITS
-from ..context.context import Context
-from ..context.upgrades import require_current_replicas
-from ..declaration.flags import Flags, KeyUse
-from ..declaration.grammar import flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command
 from .deleting import IDS
 from .idempotence import own_producers
 from .ids import group_of, parse_id

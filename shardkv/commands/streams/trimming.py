@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from ...declaration.grammar import Arg, block, flag, integer, maybe, one_of, value
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
+from ...state.context import Context
 from ...values.stream_ids import MAX_ID, format_id
 from ...values.stream_references import References, trim
 from ...values.streams import StreamValue
-from ..context.context import Context
-from ..declaration.grammar import Arg, block, flag, integer, maybe, one_of, value
 from .ids import parse_id, parse_new_id
 
 if TYPE_CHECKING:

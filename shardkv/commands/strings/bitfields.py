@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from ...declaration.flags import CHANGE, READ, Flags, KeyUse
+from ...declaration.grammar import block, flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
+from ...state.context import Context
 from ...values.bits import Overflow, as_unsigned, fitted, get_field, saturating, set_field
-from ..context.context import Context
-from ..declaration.flags import CHANGE, READ, Flags, KeyUse
-from ..declaration.grammar import block, flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command
 from .bitmaps import bit_offset, readable_bits, writable_bits
 
 _GET: Final = block("get-block", value("encoding"), integer("offset"), token="GET")

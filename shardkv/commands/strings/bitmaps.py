@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...declaration.flags import CHANGE, READ, Flags, KeyUse
+from ...declaration.grammar import block, flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import NotAnInteger, ReplyError, SyntaxFault
 from ...resp.numbers import INT64_MAX, parse_int
+from ...state.context import Context
 from ...values.bits import OPERATIONS, Text, bit_text, combine, count_bits, find_bit, get_bit, grown, set_bit
-from ..context.context import Context
-from ..declaration.flags import CHANGE, READ, Flags, KeyUse
-from ..declaration.grammar import block, flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command
 from .strings import held_string
 
 _UNIT: Final = one_of("unit", flag("BYTE"), flag("BIT"))

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
+from ...declaration.flags import CHANGE, Flags
+from ...declaration.grammar import double, flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import NotAFloat, ReplyError, SyntaxFault
 from ...resp.longdouble import Exact, add_exact, format_exact, parse_exact
 from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int_or
 from ...resp.replies import DoubleText
+from ...state.context import Context
 from ...values.strings import StringValue, string_bytes, string_integer
-from ..context.context import Context
-from ..declaration.flags import CHANGE, Flags
-from ..declaration.grammar import double, flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command
 from .options import TIMES, delete_expired, expiry_time
 
 #: For each option: the group of which only one may be given, and whether it takes a value.

@@ -6,9 +6,9 @@ from typing import Final
 
 from xxhash import xxh3_64_hexdigest
 
+from ...declaration.grammar import Arg, value
 from ...errors import ReplyError
 from ...values.strings import StringValue, string_bytes
-from ..declaration.grammar import Arg, value
 
 #: Grammar of the four comparisons.
 COMPARISONS: Final[tuple[Arg, ...]] = (

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...declaration.flags import READ, AtIndex, Flags, KeyNum, KeySpec, KeyUse
+from ...declaration.grammar import block, flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.numbers import parse_int_or
-from ..context.context import STRING_TYPES, Context
-from ..declaration.flags import READ, AtIndex, Flags, KeyNum, KeySpec, KeyUse
-from ..declaration.grammar import block, flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command
+from ...state.context import STRING_TYPES, Context
 from .comparisons import COMPARISONS, TOKENS, agrees, digest
 from .options import EXPIRATION, MSETEX_OPTIONS, read_options
 from .strings import held_string

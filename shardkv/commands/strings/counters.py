@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from ...declaration.flags import CHANGE, Flags
+from ...declaration.grammar import double, integer, key
+from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.longdouble import incr_by_float
 from ...resp.numbers import INT64_MAX, INT64_MIN
+from ...state.context import Context
 from ...values.strings import string_bytes, string_integer
-from ..context.context import Context
-from ..declaration.flags import CHANGE, Flags
-from ..declaration.grammar import double, integer, key
-from ..declaration.spec import command
 
 _COUNTS = Flags.WRITE | Flags.DENYOOM | Flags.FAST
 

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import READ, AtIndex, Doc, Flags, KeySpec, KeyUse, Range
+from ...declaration.grammar import key, maybe, value
+from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.replies import OK, Simple
+from ...state.context import Context
 from ...values.bits import bit_text, grown
 from ...values.hyperloglog import (
     NO_REGISTERS,
@@ -24,10 +28,6 @@ from ...values.hyperloglog import (
     new_sketch,
     registers_of,
 )
-from ..context.context import Context
-from ..declaration.flags import READ, AtIndex, Doc, Flags, KeySpec, KeyUse, Range
-from ..declaration.grammar import key, maybe, value
-from ..declaration.spec import command
 from .strings import held_string
 
 _NO_SKETCH: Final = "WRONGTYPE Key is not a valid HyperLogLog string value."

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...declaration.flags import READ, Flags, KeySpec, Range
+from ...declaration.flags import AtIndex as At
+from ...declaration.grammar import flag, integer, key, maybe
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
+from ...state.context import STRING_TYPES, Context
 from ...values.lcs import lcs, lcs_length
 from ...values.strings import string_bytes
-from ..context.context import STRING_TYPES, Context
-from ..declaration.flags import READ, Flags, KeySpec, Range
-from ..declaration.flags import AtIndex as At
-from ..declaration.grammar import flag, integer, key, maybe
-from ..declaration.spec import command
 
 
 @command(

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...declaration.grammar import Arg, flag, integer, one_of, unix_time
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import INT64_MAX, parse_int
-from ..context.context import Context
-from ..declaration.grammar import Arg, flag, integer, one_of, unix_time
+from ...state.context import Context
 from .comparisons import TOKENS
 
 #: Grammar of the four ways to say when.

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...declaration.flags import CHANGE, READ, Doc, Flags, KeyUse
+from ...declaration.grammar import block, flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError, WrongType
 from ...resp.replies import OK
+from ...state.context import STRING_TYPES, Context
 from ...values.strings import StringValue, extend, overwrite, string_bytes, string_length, substring
-from ..context.context import STRING_TYPES, Context
-from ..declaration.flags import CHANGE, READ, Doc, Flags, KeyUse
-from ..declaration.grammar import block, flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command
 from .comparisons import COMPARISONS, TOKENS, agrees
 from .options import (
     EXPIRATION,

@@ -6,15 +6,15 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
+from ...declaration.flags import READ, Flags, KeyUse
+from ...declaration.grammar import flag, integer, key, maybe, one_of
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault, WrongType
 from ...resp.numbers import parse_int
 from ...resp.replies import Pairs
+from ...state.context import Context
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
-from ..context.context import Context
-from ..declaration.flags import READ, Flags, KeyUse
-from ..declaration.grammar import flag, integer, key, maybe, one_of
-from ..declaration.spec import command
 from .bounds import weight_of
 from .ranges import store_scores
 

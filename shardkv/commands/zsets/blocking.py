@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import double, integer, key
+from ...declaration.spec import command
+from ...state.context import Context
 from ...values.zsets import ZSetValue
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import double, integer, key
-from ..declaration.spec import command
 from ..keys.blocking import deadline_of, now_or_later
 from ..lists.lists import TAKE
 from ..lists.moves import COUNT, pop_request

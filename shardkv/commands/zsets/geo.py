@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import READ, AtIndex, AtKeyword, Doc, Flags, KeySpec, KeyUse, Range
+from ...declaration.grammar import block, double, flag, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import SyntaxFault
 from ...resp.replies import NullArray
+from ...state.context import Context
 from ...values.geo import Found, distance, search
 from ...values.geohash import decode, letters, score_of
 from ...values.zsets import ZSetValue
-from ..context.context import Context
-from ..declaration.flags import READ, AtIndex, AtKeyword, Doc, Flags, KeySpec, KeyUse, Range
-from ..declaration.grammar import block, double, flag, key, maybe, one_of, value
-from ..declaration.spec import command
 from .geo_options import (
     COORDINATES,
     COUNT,

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from ...declaration.flags import KeyUse
+from ...declaration.grammar import Arg, block, double, flag, integer, key, maybe, one_of, value
 from ...errors import NotAFloat, ReplyError, SyntaxFault
 from ...resp.numbers import parse_float, parse_int
+from ...state.context import Context
 from ...values.geo import Circle, Rectangle, Shape
 from ...values.geohash import LATITUDES, LONGITUDES, Point, decode
 from ...values.zsets import ZSetValue
-from ..context.context import Context
-from ..declaration.flags import KeyUse
-from ..declaration.grammar import Arg, block, double, flag, integer, key, maybe, one_of, value
 
 #: Metres.
 _UNITS: Final = {b"M": 1.0, b"KM": 1000.0, b"FT": 0.3048, b"MI": 1609.34}

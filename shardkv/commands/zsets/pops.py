@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...declaration.flags import Flags
+from ...declaration.grammar import Arg, flag, integer, key, maybe, one_of
+from ...declaration.spec import command
 from ...errors import SyntaxFault
 from ...resp.replies import NullArray, Pairs
+from ...state.context import Context
 from ...values.zsets import Entry, ZSetValue
-from ..context.context import Context
-from ..declaration.flags import Flags
-from ..declaration.grammar import Arg, flag, integer, key, maybe, one_of
-from ..declaration.spec import command
 from ..lists.lists import TAKE, count_of
 from ..lists.moves import COUNT, pop_request
 from .zsets import removed

@@ -6,14 +6,14 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
+from ...declaration.flags import READ, Doc, Flags, KeyUse
+from ...declaration.grammar import block, double, flag, integer, key, maybe, one_of, value
+from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
 from ...resp.replies import Pairs
+from ...state.context import Context
 from ...values.zsets import Entry, ZSetValue
-from ..context.context import Context
-from ..declaration.flags import READ, Doc, Flags, KeyUse
-from ..declaration.grammar import block, double, flag, integer, key, maybe, one_of, value
-from ..declaration.spec import command
 from .bounds import LexRange, RankRange, ScoreRange, lex_range, score_range
 from .zsets import REMOVE, removed
 

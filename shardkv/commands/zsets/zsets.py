@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ...declaration.flags import CHANGE, READ, Flags, KeyUse
+from ...declaration.grammar import block, double, flag, integer, key, maybe, one_of, pattern, value
+from ...declaration.spec import command
 from ...errors import OutOfRange, ReplyError, SyntaxFault
 from ...resp.numbers import INT64_MAX, format_double, parse_float, parse_int
 from ...resp.replies import NO_REPLY, NullArray, Pairs
+from ...state.context import Context
 from ...values.zsets import ZSetValue
-from ..context.context import Context
-from ..declaration.flags import CHANGE, READ, Flags, KeyUse
-from ..declaration.grammar import block, double, flag, integer, key, maybe, one_of, pattern, value
-from ..declaration.spec import command
 from ..keys.element_scan import scan_options
 from ..keys.scan import parse_cursor
 from ..server.digest import ZERO, digests, mix, xor

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ...commands.context.session import Session
 from ...keyspace.slots import SLOT_COUNT, key_slot
+from ...state.session import Session
 
 if TYPE_CHECKING:
     from ...keyspace.database import Database

@@ -14,15 +14,15 @@ from ...cluster.proxy.remote_requests import Plan
 from ...cluster.proxy.scan import scan
 from ...cluster.proxy.transactions import transaction, watch, watched_transaction
 from ...cluster.proxy.waiting import POPS, Timeout, at_the_owner, first_of
-from ...commands.context.session import Session
-from ...commands.declaration.flags import Flags
-from ...commands.declaration.spec import Command
 from ...commands.hashes.importing import as_restore
 from ...commands.keys.blocking import deadline_of
 from ...commands.keys.scan import options_of, parse_cursor
+from ...declaration.flags import Flags
+from ...declaration.spec import Command
 from ...errors import SyntaxFault
 from ...keyspace.slots import key_slot
 from ...resp.encoder import NULL2, NULL3, NULL_ARRAY2
+from ...state.session import Session
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId

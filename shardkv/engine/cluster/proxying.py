@@ -16,19 +16,19 @@ from ...cluster.proxy.division import divide
 from ...cluster.proxy.pipelines import Piped, pipeline
 from ...cluster.proxy.remote_requests import Plan
 from ...cluster.proxy.waiting import Timeout
-from ...commands.context.session import Blocked, Session
-from ...commands.declaration.flags import Flags
-from ...commands.declaration.spec import Command
+from ...declaration.flags import Flags
+from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded, NullArray
+from ...state.session import Blocked, Session
 from ..gates import in_subscriber_mode, not_from_replicas, not_only_looking, not_paused, queued
 from .proxy_planner import STAYS, Planner
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
-    from ...commands.context.context import Context
+    from ...state.context import Context
     from ..engine import Engine
 
 #: What asks itself what its user may, where it runs.

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any
 
 from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...cluster.routing import Asker, refuse_waiting, route
-from ...commands.context.session import Blocked, Session
-from ...commands.declaration.spec import Command
+from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.replies import NO_REPLY
+from ...state.session import Blocked, Session
 from ..client_pause import POSTPONED, may_write
 from ..gates import writes
 

@@ -18,8 +18,8 @@ from ...resp.sizes import request_size
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from ...commands.context.session import Blocked, Session
-    from ...commands.declaration.spec import Command
+    from ...declaration.spec import Command
+    from ...state.session import Blocked, Session
     from ..engine import Engine
 
 _SLOTS: Final = 16384

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ...cluster.proxy.plans import OF_ALL_SHARDS
-from ...commands.declaration.spec import Command, CommandStats
+from ...declaration.spec import Command, CommandStats
 from ...observation.durations import FINE, FINE_SCALE
 from ...resp.encoder import NULL2, NULL3, respond
 from ...resp.replies import NO_REPLY
@@ -24,7 +24,7 @@ from .restore_asking import restore_asking
 from .strings import READERS, Twin, string_twins
 
 if TYPE_CHECKING:
-    from ...commands.context.session import Session
+    from ...state.session import Session
     from ..engine import Engine
 
 

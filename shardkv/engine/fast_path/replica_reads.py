@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from ...keyspace.slots import SLOT_COUNT
 
 if TYPE_CHECKING:
-    from ...commands.context.session import Session
+    from ...state.session import Session
     from ..engine import Engine
 
 _EVERYWHERE: Final = bytearray(b"\x01" * SLOT_COUNT)

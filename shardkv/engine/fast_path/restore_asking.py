@@ -5,11 +5,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...commands.context.context import STRING_TYPES
 from ...keyspace.slots import key_slot
 from ...persist.rdb.faults import RdbFault
 from ...persist.rdb.payload import load, unsealed
 from ...resp.encoder import OK_BYTES
+from ...state.context import STRING_TYPES
 from ...values.hashes import HashValue
 from .strings import Twin
 

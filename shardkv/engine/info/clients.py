@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-from ...commands.context.world import Facts
+from ...state.world import Facts
 
 if TYPE_CHECKING:
     from ..engine import Engine

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ...acl.selector import Reason
 from ...commands.clients.connection import mode_of
-from ...commands.context.versions import REDIS_VERSION, SHARDKV_VERSION
-from ...commands.context.world import Facts
 from ...commands.hashes.expired_fields import hashes_that_expire
 from ...pubsub.channels import Way
+from ...state.versions import REDIS_VERSION, SHARDKV_VERSION
+from ...state.world import Facts
 from .clients import clients
 from .memory import memory
 from .persistence import persistence

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Final
 
-from ...commands.context.world import Facts
 from ...keyspace.size_estimate import ENTRY, EXPIRY
+from ...state.world import Facts
 from ..memory.footprint import STARTUP
 
 if TYPE_CHECKING:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from ...commands.context.world import Facts
 from ...persist.aof.state import REWRITING_CHILD
 from ...persist.snapshots import SNAPSHOT_CHILDREN
+from ...state.world import Facts
 
 if TYPE_CHECKING:
     from ...persist.loading import LoadProgress

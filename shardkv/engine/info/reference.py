@@ -6,10 +6,10 @@ from __future__ import annotations
 import sys
 from typing import Final
 
-from ...commands.context.versions import REDIS_VERSION
-from ...commands.declaration.flags import Doc
-from ...commands.declaration.spec import GROUP_CATEGORY, Command
 from ...config.reference import conf, markdown
+from ...declaration.flags import Doc
+from ...declaration.spec import GROUP_CATEGORY, Command
+from ...state.versions import REDIS_VERSION
 from ..modules.tables import load_config, tables_with
 
 _TITLES: Final = {

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-from ...commands.context.world import Facts
 from ...replication.primary import Phase
 from ...replication.replica import ReplicaLink, State
+from ...state.world import Facts
 
 if TYPE_CHECKING:
     from ..engine import Engine

@@ -6,7 +6,7 @@ from collections import defaultdict, deque
 from dataclasses import dataclass, field
 from typing import Final
 
-from ...commands.declaration.spec import CommandStats
+from ...declaration.spec import CommandStats
 
 #: INFO keeps this many samples of each rate, one every 100 ms, as Redis does.
 SAMPLES: Final = 16

@@ -3,7 +3,7 @@
 
 from cpython.object cimport PyObject
 
-from ...commands.declaration.spec import TABLE
+from ...commands import TABLE
 from ...values.hashes import HashValue
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue

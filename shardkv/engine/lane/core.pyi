@@ -1,9 +1,9 @@
 from collections.abc import Callable
 from typing import Any
 
-from ...commands.context.session import Session
-from ...commands.declaration.spec import Command
+from ...declaration.spec import Command
 from ...errors import ReplyError
+from ...state.session import Session
 from ..engine import Engine
 
 class Lane:

@@ -29,10 +29,10 @@ from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.prefetch cimport Seek, prefetch
 
 from ...cluster.proxy.plans import OF_ALL_SHARDS
-from ...commands.context.context import Context
-from ...commands.context.upgrades import outdated_replica
-from ...commands.context.session import Session
-from ...commands.declaration.spec import CommandStats
+from ...state.context import Context
+from ...state.upgrades import outdated_replica
+from ...state.session import Session
+from ...declaration.spec import CommandStats
 from ...errors import ReplyError
 from ...observation.durations import FINE, FINE_SCALE
 from ...resp.encoder import encode, respond

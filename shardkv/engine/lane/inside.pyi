@@ -1,8 +1,8 @@
 from collections.abc import Callable
 from typing import Any
 
-from ...commands.context.session import Session
-from ...commands.declaration.spec import Command
+from ...declaration.spec import Command
+from ...state.session import Session
 from .core import Lane
 
 class Inside:

@@ -21,8 +21,8 @@ from ...keyspace.hash_slots cimport slot_of
 
 from hiredis import Reader
 
-from ...commands.declaration.flags import Flags
-from ...commands.context.session import Session
+from ...declaration.flags import Flags
+from ...state.session import Session
 
 cdef extern from "lua_calls.h":
     ctypedef struct lua_State

@@ -5,7 +5,7 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
 from libc.string cimport memcpy
 
-from ...commands.context.session import Session
+from ...state.session import Session
 from ...pubsub.channels import Channels
 from ..push_messages import Messages
 from ..replication.propagation import Propagation

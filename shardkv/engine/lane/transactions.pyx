@@ -3,8 +3,8 @@
 
 from cpython.object cimport PyObject
 
-from ...commands.context.session import Session
-from ...commands.declaration.spec import TABLE
+from ...state.session import Session
+from ...commands import TABLE
 from ...keyspace.database import Database
 from .borrowed cimport Py_None, PyByteArray_AS_STRING, slot_get, slot_offset, slot_set
 from .core cimport Known, Lane

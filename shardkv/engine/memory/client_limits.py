@@ -10,12 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
-from ...commands.context.session import SESSION_BYTES
+from ...state.session import SESSION_BYTES
 
 if TYPE_CHECKING:
-    from ...commands.context.session import Session
-    from ...commands.context.world import World
     from ...config import Config
+    from ...state.session import Session
+    from ...state.world import World
     from ..info.stats import Stats
 
 #: What a request that waits costs beside its bytes, and each of its words.

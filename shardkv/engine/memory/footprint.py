@@ -11,11 +11,11 @@ from collections.abc import Sized
 from sys import getsizeof
 from typing import TYPE_CHECKING, Final
 
-from ...commands.context.session import SESSION_BYTES
 from ...keyspace.key_usage import BUCKET_ENTRY
 from ...keyspace.key_usage import STARTUP as USES_STARTUP
 from ...keyspace.size_estimate import ENTRY
 from ...keyspace.slots import SLOT_COUNT
+from ...state.session import SESSION_BYTES
 
 if TYPE_CHECKING:
     from ...keyspace.database import Database

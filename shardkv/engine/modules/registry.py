@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from ...commands.declaration.table import CommandTable
 from ...config import Config
 from ...config.quoting import to_bytes
+from ...declaration.table import CommandTable
 from ...errors import ReplyError
 from ...module import Module
 from ...values.stored import CORE_TYPES

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Final, TypeVar
 
-from ...commands.context.host import Host
 from ...keyspace.feed import ChangeFeed
 from ...module import Keyspace, Malformed, Reader, Service
 from ...module.isolation import FAULTS, log_fault
 from ...persist.rdb.events import ModuleAux
 from ...persist.rdb.faults import Short
 from ...persist.rdb.module_codec import encode_aux, load_fields, not_loaded
+from ...state.host import Host
 
 T = TypeVar("T")
 

@@ -16,11 +16,11 @@ from ...acl.user import User
 from ...cluster.nodes import UNKNOWN_YET, bitmap_of
 from ...cluster.proxy.plans import Views, shard_slots
 from ...cluster.proxy.remote_requests import Pause, Plan, RemoteRequest
-from ...commands.context.context import Context
-from ...commands.declaration.flags import Flags
-from ...commands.declaration.spec import make_command
+from ...declaration.flags import Flags
+from ...declaration.spec import make_command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.encoder import encode_error
+from ...state.context import Context
 
 _PRIME: Final = (1 << 63) - 25
 _RETRY_SECONDS: Final = 0.02

@@ -9,12 +9,12 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
-from ...commands.context.context import Context
-from ...commands.context.session import Blocked
 from ...errors import ReplyError
 from ...module import AskShards, Steps
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded
+from ...state.context import Context
+from ...state.session import Blocked
 from ..client_pause import POSTPONED
 from ..gates import IN_SCRIPTS, agreed
 from .shards import ask_shards, replies_of

@@ -6,11 +6,12 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Any
 
-from ...commands.declaration.spec import TABLE, Command
-from ...commands.declaration.table import CommandTable
+from ...commands import TABLE
 from ...config import Config, ConfigFault
 from ...config.kinds import BadValue
 from ...config.schema import Line, Option
+from ...declaration.spec import Command
+from ...declaration.table import CommandTable
 from ...module import Module, Service, Value
 from .resolver import ModuleError, anchored, built_in, resolve
 from .shards import SHARD

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from ...cluster.in_sync import Copy
-from ...commands.declaration.spec import TABLE
+from ...commands import TABLE
 from ...replication.stream import GETACK
 from ..info.stats import Stats
 
 if TYPE_CHECKING:
-    from ...commands.context.session import Session
+    from ...state.session import Session
     from ..blocking import Waiting
     from .replication import Replication
 

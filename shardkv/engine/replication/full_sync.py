@@ -8,8 +8,8 @@ from ...errors import ReplyError
 from ...resp.replies import NO_REPLY
 
 if TYPE_CHECKING:
-    from ...commands.context.session import Session
     from ...replication.primary import Replica, Snapshot
+    from ...state.session import Session
     from ..engine import Engine
     from .replication import Replication
 

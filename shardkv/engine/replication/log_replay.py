@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from ...commands.context.session import Session
-from ...commands.declaration.spec import Command
+from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...resp.encoder import NULL2
+from ...state.session import Session
 
 if TYPE_CHECKING:
     from ..engine import Engine

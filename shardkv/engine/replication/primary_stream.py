@@ -22,7 +22,7 @@ from ...resp.encoder import NULL2
 from ...resp.parser import RequestParser
 
 if TYPE_CHECKING:
-    from ...commands.context.session import Session
+    from ...state.session import Session
     from ..engine import Engine
 
 _ALL_SERVED: Final = bytearray(b"\x01" * SLOT_COUNT)

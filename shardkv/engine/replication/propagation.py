@@ -20,7 +20,7 @@ from hiredis import Reader
 from ...keyspace.database import Database
 
 if TYPE_CHECKING:
-    from ...commands.context.context import Context
+    from ...state.context import Context
     from ..databases import Databases
 
 Sink: TypeAlias = Callable[[Database | None, list[bytes]], None]

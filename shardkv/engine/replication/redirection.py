@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...commands.context.session import Session
-from ...commands.declaration.flags import Flags
-from ...commands.declaration.spec import Command
+from ...declaration.flags import Flags
+from ...declaration.spec import Command
 from ...errors import ReplyError
+from ...state.session import Session
 
 if TYPE_CHECKING:
     from .replication import Endpoint

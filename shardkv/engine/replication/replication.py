@@ -17,7 +17,6 @@ from ...cluster.effects import AwaitCopies
 from ...cluster.events import CopyState
 from ...cluster.in_sync import Copy
 from ...cluster.nodes import FAIL
-from ...commands.context.session import Session
 from ...config import Config
 from ...errors import ReplyError
 from ...replication.history import History
@@ -34,6 +33,7 @@ from ...replication.primary import (
 from ...replication.replica import ReplicaLink, Settings, State, acknowledgement
 from ...replication.stream import GETACK, PING
 from ...resp.request_bytes import pack_request
+from ...state.session import Session
 from .acknowledgements import Acknowledgements
 from .answers import Answers
 from .failover import Failover

@@ -10,9 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 
-from ...commands.context.session import Session
-from ...commands.declaration.flags import Flags
-from ...commands.declaration.spec import Command
+from ...declaration.flags import Flags
+from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.encoder import INTEGER, NULL2
@@ -21,12 +20,13 @@ from ...scripting.convert import decoded
 from ...scripting.functions import Library
 from ...scripting.port import Answered
 from ...scripting.shebang import ScriptFlags
+from ...state.session import Session
 from ...values.corruption import DamagedValue
 from ..client_pause import POSTPONED
 from ..gates import IN_SCRIPTS, OUT_OF_MEMORY
 
 if TYPE_CHECKING:
-    from ...commands.context.context import Context
+    from ...state.context import Context
     from ..engine import Engine
     from ..fast_path.fast_path import Shortcut
 

@@ -19,9 +19,9 @@ from ...scripting.host import Sandbox
 from ...scripting.port import ScriptPort
 
 if TYPE_CHECKING:
-    from ...commands.context.context import Context
-    from ...commands.context.world import World
     from ...config import Config
+    from ...state.context import Context
+    from ...state.world import World
     from .calls import ScriptCalls
     from .scripts import Scripts
 

@@ -9,8 +9,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from ...commands.context.session import Session
-from ...commands.context.versions import REDIS_VERSION
 from ...errors import NotAnInteger, ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.numbers import parse_int
@@ -19,6 +17,8 @@ from ...scripting.cache import Script, ScriptCache, sha_of
 from ...scripting.functions import Function, Library, Registry
 from ...scripting.host import Sandbox
 from ...scripting.shebang import ScriptFlags, checked_name, library_name, named_flags, script_flags
+from ...state.session import Session
+from ...state.versions import REDIS_VERSION
 from ..lane import make_inside
 from ..replication.propagation import EVERYBODY
 from .calls import Running, RunningFunction, ScriptCalls, is_stale
@@ -26,8 +26,8 @@ from .debugging import ScriptDebugging
 from .timeouts import Overtime
 
 if TYPE_CHECKING:
-    from ...commands.context.context import Context
-    from ...commands.declaration.spec import Command
+    from ...declaration.spec import Command
+    from ...state.context import Context
     from ..engine import Engine
     from ..lane.inside import Inside
 
@@ -45,7 +45,7 @@ _FEW: Final = {b"%d" % count: count for count in range(10)}
 
 
 class Scripts:
-    """Implements ``shardkv.commands.context.ports.ScriptsPort`` and ``shardkv.scripting.port.ScriptPort``."""
+    """Implements ``shardkv.state.ports.ScriptsPort`` and ``shardkv.scripting.port.ScriptPort``."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine

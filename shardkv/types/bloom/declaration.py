@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final, TypeAlias
 
-from ...commands.declaration.flags import CHANGE, READ
-from ...commands.declaration.grammar import Arg, block, integer, key, value
+from ...declaration.flags import CHANGE, READ
+from ...declaration.grammar import Arg, block, integer, key, value
 from ...module import Context, Module
 from ...resp.replies import Reply
 from .bf.value import BloomFilter

@@ -7,8 +7,8 @@ from functools import cache
 from importlib import import_module
 from typing import Any, Final
 
-from ...commands.declaration.flags import CHANGE, READ, AtIndex, KeySpec, Range
-from ...commands.declaration.grammar import Arg, arity_of, block, flag, integer, key, maybe, one_of, value
+from ...declaration.flags import CHANGE, READ, AtIndex, KeySpec, Range
+from ...declaration.grammar import Arg, arity_of, block, flag, integer, key, maybe, one_of, value
 from ...module import Context, Flags, Module, ReplyError
 from ...resp.replies import Reply
 from .document import Document

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final, TypeVar
 
-from shardkv.commands.declaration.grammar import Arg, block, integer, maybe, value
+from shardkv.declaration.grammar import Arg, block, integer, maybe, value
 from shardkv.module import Flags, Module
 
 from .dictionaries import Dictionaries

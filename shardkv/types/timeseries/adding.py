@@ -7,8 +7,8 @@ import operator
 from collections.abc import Callable
 from typing import Final
 
-from ...commands.declaration import grammar
-from ...commands.declaration.flags import CHANGE
+from ...declaration import grammar
+from ...declaration.flags import CHANGE
 from ...errors import WrongType
 from ...module import Context, ReplyError
 from . import compaction, syntax

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from ...commands.declaration.flags import READ, Flags
-from ...commands.declaration.grammar import block, integer, key, maybe, value
+from ...declaration.flags import READ, Flags
+from ...declaration.grammar import block, integer, key, maybe, value
 from ...module import Context, ReplyError
 from ...resp.numbers import parse_int_or
 from ...resp.replies import Encoded, Reply

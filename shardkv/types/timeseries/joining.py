@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from ...commands.declaration import grammar
-from ...commands.declaration.flags import READ
+from ...declaration import grammar
+from ...declaration.flags import READ
 from ...module import Context
 from ...resp.replies import Reply
 from . import syntax

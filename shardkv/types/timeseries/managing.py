@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from ...commands.declaration.flags import CHANGE, Flags
-from ...commands.declaration.grammar import integer, key, maybe
+from ...declaration.flags import CHANGE, Flags
+from ...declaration.grammar import integer, key, maybe
 from ...module import Context
 from ...resp.replies import OK, Reply
 from . import compaction, syntax

@@ -6,7 +6,7 @@ from typing import Final
 
 import msgpack
 
-from ...commands.declaration.grammar import flag, integer, maybe, one_of, value
+from ...declaration.grammar import flag, integer, maybe, one_of, value
 from ...keyspace.slots import key_slot
 from ...module import AskShards, Context, ReplyError
 from ...resp.replies import Reply

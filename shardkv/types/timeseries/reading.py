@@ -6,8 +6,8 @@ from array import array
 from collections.abc import Generator
 from typing import Any, Final
 
-from ...commands.declaration import grammar
-from ...commands.declaration.flags import READ
+from ...declaration import grammar
+from ...declaration.flags import READ
 from ...module import Context
 from ...resp.replies import Encoded, Named, Reply, Simple
 from . import syntax

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from ...commands.declaration.grammar import Arg, block, double, flag, integer, maybe, one_of, value
+from ...declaration.grammar import Arg, block, double, flag, integer, maybe, one_of, value
 from .aggregation import NAMES
 from .options import POLICIES
 

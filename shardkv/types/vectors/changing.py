@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from ...commands.declaration.flags import Flags
-from ...commands.declaration.grammar import flag, integer, maybe, one_of, value
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, integer, maybe, one_of, value
 from ...errors import ReplyError
 from ...module import Context
 from ...resp.numbers import parse_int_or

@@ -7,8 +7,8 @@ from math import isinf
 from sys import byteorder
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from ...commands.declaration.flags import CHANGE
-from ...commands.declaration.grammar import key
+from ...declaration.flags import CHANGE
+from ...declaration.grammar import key
 from ...errors import NotAFloat, ReplyError
 from ...resp.numbers import parse_float, parse_int_or
 from .codes import singles

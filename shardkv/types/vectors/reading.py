@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from ...commands.declaration.flags import Flags
-from ...commands.declaration.grammar import flag, integer, maybe, value
+from ...declaration.flags import Flags
+from ...declaration.grammar import flag, integer, maybe, value
 from ...errors import ReplyError
 from ...module import Context
 from ...resp.numbers import parse_int_or

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
-from ...commands.declaration.flags import Flags
-from ...commands.declaration.grammar import double, flag, integer, maybe, one_of, value
+from ...declaration.flags import Flags
+from ...declaration.grammar import double, flag, integer, maybe, one_of, value
 from ...errors import NotAFloat, ReplyError
 from ...module import Context
 from ...resp.numbers import INT64_MAX, parse_float, parse_int_or

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from shardkv.commands.declaration.flags import Flags
-from shardkv.commands.declaration.spec import TABLE
+from shardkv.commands import TABLE
+from shardkv.declaration.flags import Flags
 
 from .replies import WALKS
 

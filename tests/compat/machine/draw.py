@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from random import Random
 from typing import Final
 
-from shardkv.commands.declaration.grammar import Arg, Kind
-from shardkv.commands.declaration.spec import Command
+from shardkv.declaration.grammar import Arg, Kind
+from shardkv.declaration.spec import Command
 
 from .pools import EQUAL_SCORES, WILD, scalar
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from random import Random
 from typing import Final
 
-from shardkv.commands.declaration.grammar import Arg, Kind
+from shardkv.declaration.grammar import Arg, Kind
 
 #: A sorted set whose scores are nearly always 0.
 EQUAL_SCORES: Final = b"e1"

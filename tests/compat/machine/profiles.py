@@ -7,7 +7,8 @@ from dataclasses import dataclass, field
 from typing import Final
 
 import shardkv.commands  # noqa: F401  (fills the table)
-from shardkv.commands.declaration.spec import TABLE, Command
+from shardkv.commands import TABLE
+from shardkv.declaration.spec import Command
 from tests.compat.versions import VECTOR_SETS, changes
 from tests.support.oracle import Redis, Redis88, Valkey, Version, redis_servers
 from tests.support.processes import Server

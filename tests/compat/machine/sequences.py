@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final
 
-from shardkv.commands.declaration.spec import Command
+from shardkv.declaration.spec import Command
 
 from .draw import request
 from .profiles import Profile

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Final, TypeAlias
 
-from ....commands.declaration.grammar import double, flag, integer, maybe, one_of, value
+from ....declaration.grammar import double, flag, integer, maybe, one_of, value
 from ....module import Context, Malformed, ReplyError
 from ....resp.numbers import parse_int_or
 from ....resp.replies import OK, Reply

@@ -6,8 +6,8 @@ from array import array
 from math import ceil, log10
 from typing import Final
 
-from ....commands.declaration.flags import CHANGE, READ
-from ....commands.declaration.grammar import double, integer, key, maybe
+from ....declaration.flags import CHANGE, READ
+from ....declaration.grammar import double, integer, key, maybe
 from ....module import Context, ReplyError
 from ....resp.numbers import parse_int_or
 from ....resp.replies import OK, Reply

@@ -5,8 +5,8 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from ....commands.declaration.flags import Flags
-from ....commands.declaration.grammar import flag, integer, maybe, value
+from ....declaration.flags import Flags
+from ....declaration.grammar import flag, integer, maybe, value
 from ....module import Context, Malformed, ReplyError
 from ....resp.numbers import parse_int_or
 from ....resp.replies import OK, Reply

@@ -5,8 +5,8 @@ from __future__ import annotations
 from math import ceil, floor, inf, isfinite, nan
 from typing import Final
 
-from ....commands.declaration.flags import CHANGE, READ
-from ....commands.declaration.grammar import double, flag, integer, key, maybe
+from ....declaration.flags import CHANGE, READ
+from ....declaration.grammar import double, flag, integer, key, maybe
 from ....module import Context, ReplyError
 from ....resp.numbers import parse_int_or
 from ....resp.replies import OK, Reply

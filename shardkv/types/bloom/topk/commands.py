@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from ....commands.declaration.grammar import block, double, flag, integer, maybe
+from ....declaration.grammar import block, double, flag, integer, maybe
 from ....module import Context, ReplyError
 from ....resp.numbers import parse_int_or
 from ....resp.replies import Reply

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from shardkv.commands.declaration.grammar import block, flag, integer, maybe, one_of, value
+from shardkv.declaration.grammar import block, flag, integer, maybe, one_of, value
 from shardkv.module import OK, Context, ReplyError
 from shardkv.resp.replies import Reply
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from shardkv.commands.declaration.grammar import flag, maybe, one_of, value
 from shardkv.config.kinds import BadValue
 from shardkv.config.schema import IMMUTABLE
+from shardkv.declaration.grammar import flag, maybe, one_of, value
 from shardkv.module import OK, Context, Flag, Integer, Option, ReplyError, Simple
 from shardkv.resp.replies import Reply
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import wraps
 from typing import Final
 
-from shardkv.commands.declaration.grammar import block, double, flag, integer, maybe, one_of, value
+from shardkv.declaration.grammar import block, double, flag, integer, maybe, one_of, value
 from shardkv.module import OK, Context, ReplyError
 from shardkv.resp.replies import Reply, SetReply
 

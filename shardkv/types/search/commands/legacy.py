@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from shardkv.commands.declaration.flags import KeyUse
-from shardkv.commands.declaration.grammar import double, flag, key, maybe, value
+from shardkv.declaration.flags import KeyUse
+from shardkv.declaration.grammar import double, flag, key, maybe, value
 from shardkv.module import OK, Context, ReplyError, Simple
 from shardkv.resp.replies import Reply
 from shardkv.values.hashes import HashValue

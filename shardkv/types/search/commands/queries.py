@@ -5,7 +5,7 @@ from __future__ import annotations
 from heapq import merge
 from typing import TYPE_CHECKING, Any, Final
 
-from shardkv.commands.declaration.grammar import block, flag, integer, maybe, one_of, value
+from shardkv.declaration.grammar import block, flag, integer, maybe, one_of, value
 from shardkv.module import Context, ReplyError
 from shardkv.resp.replies import Reply, SetReply
 

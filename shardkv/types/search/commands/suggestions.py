@@ -5,8 +5,8 @@ from __future__ import annotations
 from math import isnan
 from typing import Final
 
-from shardkv.commands.declaration.flags import CHANGE, READ
-from shardkv.commands.declaration.grammar import double, flag, integer, key, maybe, value
+from shardkv.declaration.flags import CHANGE, READ
+from shardkv.declaration.grammar import double, flag, integer, key, maybe, value
 from shardkv.module import Context, ReplyError
 from shardkv.resp.replies import Reply
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from ...errors import ReplyError
+from ..errors import ReplyError
 
 if TYPE_CHECKING:
-    from ...replication.primary import Replica
+    from ..replication.primary import Replica
     from .context import Context
     from .host import Host
 

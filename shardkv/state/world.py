@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Protocol, TypedDict
 
 if TYPE_CHECKING:
-    from ...scripting.debugger import Conversation
+    from ..scripting.debugger import Conversation
     from .session import Session
 
 

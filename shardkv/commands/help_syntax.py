@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from .grammar import Arg, Kind
-from .spec import Command
+from ..declaration.grammar import Arg, Kind
+from ..declaration.spec import Command
 
 #: Where Redis's HELP names arguments differently from its COMMAND DOCS. Test suites of clients compare these lines.
 _RENAMED: Final = {

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
-from ...resp.replies import Simple
-from .flags import Flags
+from ..declaration.flags import Flags
+from ..declaration.spec import TABLE, Command, register
+from ..resp.replies import Simple
 from .help_syntax import subcommand_lines
-from .spec import TABLE, Command, register
 
 #: The Redis version that added each HELP. Other containers use their own version.
 _SINCE: Final = {

@@ -18,8 +18,8 @@ from functools import cache
 from itertools import groupby
 from typing import Any, Final, TypeAlias
 
-from ...errors import SyntaxFault
-from ...resp.numbers import parse_float, parse_int
+from ..errors import SyntaxFault
+from ..resp.numbers import parse_float, parse_int
 from .grammar import Arg, Kind
 
 Body: TypeAlias = Callable[..., Any]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...acl.catalog import Catalog
+from ..acl.catalog import Catalog
 from .spec import CATEGORIES, Command
 
 

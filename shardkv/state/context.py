@@ -10,24 +10,24 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Sequence
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast, overload
 
-from ...acl.selector import READ, WRITE, Selector
-from ...errors import OutOfMemory, ReplyError, WrongType
-from ...keyspace.extended_values import EXTENDED_TYPES
-from ...keyspace.lazy_free import LONG
-from ...keyspace.slots import key_slot
-from ...resp.numbers import INT64_MAX, INT64_MIN
-from ...resp.replies import NO_REPLY
-from ...values.hashes import HashValue
-from ...values.stored import type_name
+from ..acl.selector import READ, WRITE, Selector
 from ..declaration.flags import Flags
 from ..declaration.spec import Command
+from ..errors import OutOfMemory, ReplyError, WrongType
+from ..keyspace.extended_values import EXTENDED_TYPES
+from ..keyspace.lazy_free import LONG
+from ..keyspace.slots import key_slot
+from ..resp.numbers import INT64_MAX, INT64_MIN
+from ..resp.replies import NO_REPLY
+from ..values.hashes import HashValue
+from ..values.stored import type_name
 from .host import Host
 from .session import Blocked, Session
 
 if TYPE_CHECKING:
     from random import Random
 
-    from ...keyspace.database import Database, Value
+    from ..keyspace.database import Database, Value
 
 V = TypeVar("V")
 #: Bytes of the shortest element that a reply can have: an empty string.

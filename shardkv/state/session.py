@@ -12,12 +12,12 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
-    from ...acl.selector import Selector
-    from ...acl.user import User
-    from ...keyspace.database import Database
-    from ...pubsub.tracking import Tracking
-    from ...replication.primary import Replica
+    from ..acl.selector import Selector
+    from ..acl.user import User
     from ..declaration.spec import Command
+    from ..keyspace.database import Database
+    from ..pubsub.tracking import Tracking
+    from ..replication.primary import Replica
 
 #: What a name costs beside its own bytes that a session watches, listens to or has invalidations for: its places in the
 #: tables of both sides.

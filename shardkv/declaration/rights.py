@@ -5,8 +5,8 @@ from __future__ import annotations
 from functools import cache
 from typing import Final
 
-from ...acl.selector import READ, WRITE, Reason, Use
-from ...config.quoting import to_text
+from ..acl.selector import READ, WRITE, Reason, Use
+from ..config.quoting import to_text
 from .flags import KeySpec, KeyUse
 from .key_use import depends_on_options, keys_with_use
 from .spec import Command

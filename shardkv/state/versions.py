@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from ... import __version__
+from .. import __version__
 
 REDIS_VERSION: Final = "8.10.0"
 SHARDKV_VERSION: Final = __version__

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, Any, Protocol
 if TYPE_CHECKING:
     from random import Random
 
-    from ...config import Config
-    from ...keyspace.database import Database
-    from ...observation.commandlog import CommandLog
-    from ...observation.latency import LatencyMonitor
-    from ...persist.aof.state import AofState
-    from ...persist.snapshots import SnapshotState
+    from ..commands.server.hot_key_tracker import HotKeyTracker
+    from ..config import Config
     from ..declaration.spec import Command
     from ..declaration.table import CommandTable
-    from ..server.hot_key_tracker import HotKeyTracker
+    from ..keyspace.database import Database
+    from ..observation.commandlog import CommandLog
+    from ..observation.latency import LatencyMonitor
+    from ..persist.aof.state import AofState
+    from ..persist.snapshots import SnapshotState
     from .context import Context
     from .ports import (
         AccessPort,

@@ -6,20 +6,20 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
-    from ...acl.log import RefusalLog
-    from ...acl.selector import Reason
-    from ...acl.user import User
-    from ...acl.users import Users
-    from ...cluster.migration_tasks import MigrationTask
-    from ...keyspace.database import Database
-    from ...observation.slot_stats import SlotStats
-    from ...pubsub.channels import Channels
-    from ...pubsub.tracking import InvalidationTable
-    from ...replication.history import History
-    from ...replication.primary import Primary, Replica
-    from ...replication.replica import ReplicaLink
-    from ...scripting.functions import Registry
+    from ..acl.log import RefusalLog
+    from ..acl.selector import Reason
+    from ..acl.user import User
+    from ..acl.users import Users
+    from ..cluster.migration_tasks import MigrationTask
     from ..declaration.spec import Command
+    from ..keyspace.database import Database
+    from ..observation.slot_stats import SlotStats
+    from ..pubsub.channels import Channels
+    from ..pubsub.tracking import InvalidationTable
+    from ..replication.history import History
+    from ..replication.primary import Primary, Replica
+    from ..replication.replica import ReplicaLink
+    from ..scripting.functions import Registry
     from .context import Context
     from .session import Blocked, Session
 

@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any, Final, TypeVar
 
-from ...errors import ReplyError
-from ...observation.durations import Durations
+from ..errors import ReplyError
+from ..observation.durations import Durations
 from .docstrings import docstring_of
 from .flags import SHOWN_FLAGS, AtIndex, Doc, Flags, KeyNum, KeySpec, KeyUse, Range
 from .grammar import Arg, arity_of, key_specs_of, syntax_of
