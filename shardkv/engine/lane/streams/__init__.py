@@ -1,0 +1,1 @@
+"""Paths of the lane for streams."""

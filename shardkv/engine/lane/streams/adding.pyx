@@ -1,0 +1,299 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""The path of XADD. Starting a node and trimming are rare, and use the value's own methods."""
+
+from cpython.object cimport PyObject
+from libc.string cimport memcmp, memcpy
+
+from xxhash import xxh3_128_digest
+
+from ....commands.streams.trimming import limit_of
+from ....values.stream_nodes import ENTRY_BYTES_MAX
+from ....values.stream_producers import content_id
+from ....values.streams import StreamValue
+from ..borrowed cimport (
+    Py_None, Py_SIZE, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
+    slot_add, slot_get, slot_int, slot_set, type_of,
+)
+from ..core cimport Lane
+from ..keyspace cimport used
+from ..packing cimport bear
+from ..output cimport LEFT, digits, say_bulk
+from ..requests cimport Request, Word, integer, is_word, word
+from .entries cimport (
+    ADDED, FIRST_ID, HELD, Id, LAST_ID, LENGTH, NODE, NODES, PRODUCERS, PyByteArray_CheckExact, PyByteArray_Resize,
+    PyTuple_GET_ITEM, STREAM, TOP, is_later, make_id, next_id, parse_id, read_id, text_of, write_id,
+)
+
+
+cdef enum:
+    TOLD = 64  #: words of an XADD that is propagated in other words than it came
+    PACKED_MOST = 1 << 15  #: bytes of an entry that is packed here
+
+cdef long long LARGEST_ENTRY = ENTRY_BYTES_MAX
+
+
+cdef inline long integer_size(long long number) noexcept nogil:
+    """The bytes of an integer in a listpack."""
+    if 0 <= number <= 127:
+        return 2
+    if -4096 <= number <= 4095:
+        return 3
+    if -32768 <= number <= 32767:
+        return 4
+    if -8388608 <= number <= 8388607:
+        return 5
+    return 6 if -2147483648LL <= number <= 2147483647LL else 10
+
+
+cdef long text_size(const char *text, Py_ssize_t size) noexcept:
+    """The bytes of a string in a listpack, where one that spells an integer is held as such."""
+    cdef Word whole
+    cdef long long number
+    cdef bint minus
+    cdef Py_ssize_t i
+    if 0 < size <= 20 and text[size - 1] < 58:
+        whole = word(text, size)
+        if integer(&whole, &number):
+            return integer_size(number)
+        minus = text[0] == c"-"
+        if size - minus == 19 and c"1" <= text[minus] <= c"9":
+            i = minus
+            while i < size and c"0" <= text[i] <= c"9":
+                i += 1
+            if i == size and memcmp(text + minus, b"9223372036854775808" if minus else b"9223372036854775807", 19) <= 0:
+                return 10
+    size += 1 if size < 64 else 2 if size < 4096 else 5
+    if size <= 127:
+        return size + 1
+    return size + (2 if size < 16383 else 3 if size < 2097151 else 4 if size < 268435455 else 5)
+
+
+cdef inline char *write_number(char *at, unsigned long long number) noexcept nogil:
+    cdef int size, i
+    if number < 0x80:
+        at[0] = <char>number
+        return at + 1
+    size = 0 if number < 1 << 8 else 1 if number < 1 << 16 else 2 if number < 1ULL << 32 else 3
+    at[0] = <char>(0xCC + size)
+    size = 1 << size
+    for i in range(size, 0, -1):
+        at[i] = <char>number
+        number >>= 8
+    return at + 1 + size
+
+
+cdef inline char *write_array(char *at, long count) noexcept nogil:
+    if count < 16:
+        at[0] = <char>(0x90 | count)
+        return at + 1
+    at[0] = <char>0xDC
+    at[1] = <char>(count >> 8)
+    at[2] = <char>count
+    return at + 3
+
+
+cdef inline char *write_text(char *at, Word *text) noexcept nogil:
+    if text.size < 256:
+        at[0] = <char>0xC4
+        at[1] = <char>text.size
+        at += 2
+    else:
+        at[0] = <char>0xC5
+        at[1] = <char>(text.size >> 8)
+        at[2] = <char>text.size
+        at += 3
+    memcpy(at, text.text, text.size)
+    return at + text.size
+
+
+cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except -1:
+    """``StreamValue.append``."""
+    cdef PyObject *nodes = slot_get(held, NODES)
+    cdef PyObject *node = NULL
+    cdef PyObject *data
+    cdef PyObject *fields
+    cdef PyObject *field
+    cdef Id first
+    cdef long long most_bytes
+    cdef long most, entries, written = 0, size, width = count // 2
+    cdef Py_ssize_t before
+    cdef bint same
+    cdef char *start
+    cdef char *at
+    cdef int i
+    cdef object shown = make_id(id)
+    options = lane.engine.config.__dict__  # the values themselves: an option's own look-up is a call
+    most = options["stream_node_max_entries"]
+    most_bytes = options["stream_node_max_bytes"]
+    if not 0 < most_bytes <= LARGEST_ENTRY:
+        most_bytes = LARGEST_ENTRY
+    for i in range(count):
+        written += words[i].size
+    if PyList_GET_SIZE(nodes):
+        node = PyList_GET_ITEM(nodes, PyList_GET_SIZE(nodes) - 1)
+        data = slot_get(node, NODE.data)
+        entries = slot_int(node, NODE.count)
+        if (
+            not PyByteArray_CheckExact(data)
+            or slot_int(node, NODE.size) + written >= most_bytes
+            or (most and entries + slot_int(node, NODE.deleted) >= most)
+        ):
+            node = NULL
+    if node == NULL or written > PACKED_MOST:
+        (<object>held).append(shown, [words[i].text[: words[i].size] for i in range(count)], most, most_bytes)
+        return 0
+    fields = slot_get(node, NODE.fields)
+    same = Py_SIZE(fields) == width
+    for i in range(width):
+        if not same:
+            break
+        field = PyTuple_GET_ITEM(fields, i)
+        same = PyBytes_GET_SIZE(field) == words[2 * i].size and memcmp(
+            PyBytes_AS_STRING(field), words[2 * i].text, words[2 * i].size
+        ) == 0
+    read_id(slot_get(node, NODE.first), &first)
+    size = 2 + integer_size(<long long>(id.ms - first.ms)) + integer_size(<long long>(id.seq - first.seq))
+    before = Py_SIZE(data)
+    PyByteArray_Resize(data, before + written + 5 * count + 32)
+    start = PyByteArray_AS_STRING(data) + before
+    at = write_array(start, 2 + width + (not same))
+    at = write_number(at, id.ms - first.ms)
+    at = write_number(at, id.seq)
+    if same:
+        size += integer_size(width + 3)
+    else:
+        size += integer_size(width) + integer_size(2 * width + 4)
+        at = write_array(at, width)
+        for i in range(width):
+            size += text_size(words[2 * i].text, words[2 * i].size)
+            at = write_text(at, &words[2 * i])
+    for i in range(width):
+        size += text_size(words[2 * i + 1].text, words[2 * i + 1].size)
+        at = write_text(at, &words[2 * i + 1])
+    written = at - start
+    PyByteArray_Resize(data, before + written)
+    if entries >= 127:
+        size += integer_size(entries + 1) - integer_size(entries)
+    slot_add(node, NODE.count, 1)
+    slot_add(node, NODE.size, size)
+    slot_set(node, NODE.last, shown)
+    slot_add(held, HELD, written)
+    slot_add(held, LENGTH, 1)
+    slot_add(held, ADDED, 1)
+    slot_set(held, LAST_ID, shown)
+    slot_set(held, TOP, shown)
+    if slot_int(held, LENGTH) == 1:
+        slot_set(held, FIRST_ID, shown)
+    return 0
+
+
+cdef bint is_duplicate(Lane lane, Request *request, bint named, int data_at, Id *id) except -1:
+    """If an idempotent XADD repeats an entry, ``id`` becomes that entry's. If not, ``id`` is recorded for it."""
+    cdef object producers = <object>slot_get(request.value, PRODUCERS), producer = text_of(&request.word[3])
+    cdef int at
+    cdef char[24] length
+    cdef char *end
+    if named:
+        iid = text_of(&request.word[4])
+    elif request.count == data_at + 2:  # ``content_id`` of one pair
+        end = digits(length, request.word[data_at].size)
+        end[0] = c":"
+        iid = xxh3_128_digest(length[: end + 1 - length] + text_of(&request.word[data_at]) + text_of(&request.word[data_at + 1]))
+    else:
+        iid = content_id([text_of(&request.word[at]) for at in range(data_at, request.count)])
+    if lane.now >= <long long>producers._next_sweep:
+        producers.expire(lane.now)
+    ids = (<dict>producers.by_name).get(producer)
+    first = None if ids is None else ids.get(iid)
+    if first is None:
+        if ids is None or len(ids) < producers.maxsize:
+            producers.record(producer, iid, make_id(id[0]))
+        else:  # the same where the oldest makes room, as it does for a busy producer
+            ids[iid] = make_id(id[0])
+            producers._bytes += len(iid) - len(ids.popitem(False)[0])
+            producers.added += 1
+        return False
+    producers.duplicates += 1
+    read_id(<PyObject *>first, id)
+    return True
+
+
+cdef int xadd(Lane lane, Request *request) except -1:
+    """XADD with ``*`` or a whole id; before it IDMP or IDMPAUTO, then MAXLEN without LIMIT."""
+    cdef PyObject *held = request.value
+    cdef PyObject *nodes
+    cdef Word[TOLD] told
+    cdef char[48] text
+    cdef char[24] length
+    cdef Id id, last
+    cdef long long most = -1
+    cdef int at = 2, i, star, threshold = 0, count = request.count
+    cdef bint roughly = False
+    if held != NULL and type_of(held) != STREAM:
+        return LEFT
+    cdef bint named = is_word(&request.word[2], b"IDMP", 4)
+    cdef bint idempotent = named or is_word(&request.word[2], b"IDMPAUTO", 8)
+    if idempotent:
+        at = 4 + named
+        if held == NULL or slot_get(held, PRODUCERS) == Py_None or not (request.word[3].size and request.word[4].size):
+            return LEFT
+    if count > at + 3 and is_word(&request.word[at], b"MAXLEN", 6):
+        at += 1
+        if request.word[at].size == 1 and (request.word[at].text[0] == c"~" or request.word[at].text[0] == c"="):
+            roughly = request.word[at].text[0] == c"~"
+            at += 1
+        if not integer(&request.word[at], &most) or most < 0:
+            return LEFT
+        threshold = at
+        at += 1
+    star = at
+    at += 1
+    if at >= count or (count - at) & 1 or (count > TOLD and PyList_GET_SIZE(<PyObject *>lane.sinks)):
+        return LEFT
+    last.ms = last.seq = 0
+    if held != NULL:
+        read_id(slot_get(held, LAST_ID), &last)
+    if not (request.word[star].size == 1 and request.word[star].text[0] == c"*"):
+        if idempotent or not parse_id(&request.word[star], &id, 0) or not is_later(id, last):
+            return LEFT
+    elif not lane.now:
+        return LEFT
+    elif <unsigned long long>lane.now > last.ms:
+        id.ms = lane.now
+        id.seq = 0
+    else:
+        id = next_id(last)
+        if not id.seq:
+            return LEFT
+    if idempotent and is_duplicate(lane, request, named, at, &id):
+        used(lane, request)
+        return say_bulk(lane, text, write_id(text, id) - text)
+    if held == NULL:
+        made = StreamValue()
+        held = <PyObject *>made
+        bear(lane, request, made)
+    append(lane, held, id, &request.word[at], count - at)
+    if 0 <= most < slot_int(held, LENGTH):
+        nodes = slot_get(held, NODES)
+        if not roughly:
+            (<object>held).trim_length(most)
+        elif slot_int(held, LENGTH) - slot_int(PyList_GET_ITEM(nodes, 0), NODE.count) >= most:
+            (<object>held).trim_length(most, approximately=True, limit=limit_of(lane.engine.config))
+    used(lane, request)
+    lane.dirtied(1)
+    at = write_id(text, id) - text
+    if PyList_GET_SIZE(<PyObject *>lane.sinks):
+        for i in range(count):
+            told[i] = request.word[i]
+        if request.word[star].text[0] == c"*":
+            told[star] = word(text, at)
+        if roughly:
+            told[threshold - 1] = word(b"=", 1)
+            told[threshold] = word(length, digits(length, slot_int(held, LENGTH)) - length)
+        lane.tell(told, count)
+    return say_bulk(lane, text, at)
+
+
+def install(Lane lane):
+    """Register the paths."""
+    lane.add_path("xadd", xadd)

@@ -1,0 +1,291 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""Stream IDs, and entries read in place from packed nodes (``values.stream_nodes``)."""
+
+from cpython.object cimport PyObject
+from libc.string cimport memcpy, memmove
+
+from ....values.stream_nodes import Node
+from ....values.streams import StreamValue
+from ..borrowed cimport (
+    PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
+    slot_get, slot_int, slot_offset,
+)
+from ..core cimport Lane
+from ..output cimport DONE, digits, room, say, say_bulk, say_number
+from ..requests cimport Word, integer, word
+
+
+STREAM = <PyObject *>StreamValue
+NODES = slot_offset(StreamValue, b"nodes")
+GROUPS = slot_offset(StreamValue, b"groups")
+PRODUCERS = slot_offset(StreamValue, b"producers")
+HELD = slot_offset(StreamValue, b"_held")
+TOP = slot_offset(StreamValue, b"_top")
+LENGTH = slot_offset(StreamValue, b"length")
+LAST_ID = slot_offset(StreamValue, b"last_id")
+FIRST_ID = slot_offset(StreamValue, b"first_id")
+MAX_DELETED = slot_offset(StreamValue, b"max_deleted_id")
+ADDED = slot_offset(StreamValue, b"entries_added")
+
+NODE.first = slot_offset(Node, b"first")
+NODE.last = slot_offset(Node, b"last")
+NODE.fields = slot_offset(Node, b"fields")
+NODE.count = slot_offset(Node, b"count")
+NODE.deleted = slot_offset(Node, b"deleted")
+NODE.data = slot_offset(Node, b"data")
+NODE.size = slot_offset(Node, b"size")
+
+
+# ---- ids
+
+
+cdef object shown_id(Id id):
+    cdef char[48] text
+    return text[: write_id(text, id) - text]
+
+
+cdef bint parse_id(Word *text, Id *id, unsigned long long sequence) noexcept:
+    """Reads an id in its canonical form; ``sequence`` completes one of milliseconds only. Others are for Python."""
+    cdef Word part
+    cdef long long number
+    cdef Py_ssize_t i = 0
+    while i < text.size and text.text[i] != c"-":
+        i += 1
+    part = word(text.text, i)
+    if not i or not integer(&part, &number):
+        return False
+    id.ms = number
+    id.seq = sequence
+    if i == text.size:
+        return True
+    part = word(text.text + i + 1, text.size - i - 1)
+    if not integer(&part, &number) or number < 0:
+        return False
+    id.seq = number
+    return True
+
+
+cdef bint parse_end(Word *text, Id *id, bint last) noexcept:
+    """Reads one end of an interval: an id, ``-`` or ``+``."""
+    if text.size == 1 and (text.text[0] == c"-" or text.text[0] == c"+"):
+        id.ms = id.seq = 0 if text.text[0] == c"-" else <unsigned long long>-1
+        return True
+    return parse_id(text, id, <unsigned long long>-1 if last else 0)
+
+
+# ---- entries as they are packed: [milliseconds, sequence, [field, ...] unless they are the node's, value, ...]
+
+
+cdef struct Entry:
+    Id id
+    const unsigned char *own  #: its own fields, NULL: the node's
+    const unsigned char *values
+    long count  #: of fields, and of values
+
+
+cdef inline const unsigned char *read_number(const unsigned char *at, unsigned long long *number) noexcept nogil:
+    cdef int size, i
+    cdef unsigned long long value = 0
+    if at[0] < 0x80:
+        number[0] = at[0]
+        return at + 1
+    size = 1 << (at[0] - 0xCC)
+    for i in range(1, size + 1):
+        value = value << 8 | at[i]
+    number[0] = value
+    return at + 1 + size
+
+
+cdef inline const unsigned char *read_text(const unsigned char *at, Word *text) noexcept nogil:
+    if at[0] == 0xC4:
+        text.size = at[1]
+        at += 2
+    elif at[0] == 0xC5:
+        text.size = at[1] << 8 | at[2]
+        at += 3
+    else:
+        text.size = <Py_ssize_t>at[1] << 24 | at[2] << 16 | at[3] << 8 | at[4]
+        at += 5
+    text.text = <const char *>at
+    return at + text.size
+
+
+cdef inline const unsigned char *read_array(const unsigned char *at, long *count) noexcept nogil:
+    """The place of the first element; NULL if no array begins here."""
+    if (at[0] & 0xF0) == 0x90:
+        count[0] = at[0] & 15
+        return at + 1
+    if at[0] == 0xDC:
+        count[0] = at[1] << 8 | at[2]
+        return at + 3
+    if at[0] == 0xDD:
+        count[0] = <long>at[1] << 24 | at[2] << 16 | at[3] << 8 | at[4]
+        return at + 5
+    return NULL
+
+
+cdef const unsigned char *read_entry(const unsigned char *at, Id first, Entry *entry) noexcept nogil:
+    """Reads an entry of a node that begins with ``first``; the place behind it."""
+    cdef Word text
+    cdef long i, own
+    cdef const unsigned char *fields
+    at = read_array(at, &entry.count)
+    at = read_number(at, &entry.id.ms)
+    at = read_number(at, &entry.id.seq)
+    entry.id.ms += first.ms
+    entry.count -= 2
+    entry.own = NULL
+    if entry.count:
+        fields = read_array(at, &own)
+        if fields != NULL:
+            entry.own = fields
+            entry.count -= 1
+            at = fields
+            for i in range(own):
+                at = read_text(at, &text)
+    entry.values = at
+    for i in range(entry.count):
+        at = read_text(at, &text)
+    return at
+
+
+cdef int say_entry(Lane lane, PyObject *fields, Entry *entry) except -1:
+    """``[id, [field, value, ...]]``; ``fields`` are the node's."""
+    cdef const unsigned char *own = entry.own
+    cdef const unsigned char *at = entry.values
+    cdef Word text
+    cdef PyObject *field
+    cdef long i
+    say(lane, b"*2\r\n", 4)
+    say_id(lane, entry.id)
+    say_number(lane, c"*", 2 * entry.count)
+    for i in range(entry.count):
+        if own != NULL:
+            own = read_text(own, &text)
+            say_bulk(lane, text.text, text.size)
+        else:
+            field = PyTuple_GET_ITEM(fields, i)
+            say_bulk(lane, PyBytes_AS_STRING(field), PyBytes_GET_SIZE(field))
+        at = read_text(at, &text)
+        say_bulk(lane, text.text, text.size)
+    return DONE
+
+
+cdef inline const unsigned char *packed(PyObject *node) noexcept:
+    """The entries of a node, NULL while it is kept in Redis's form."""
+    cdef PyObject *data = slot_get(node, NODE.data)
+    if PyBytes_CheckExact(data):
+        return <const unsigned char *>PyBytes_AS_STRING(data)
+    if PyByteArray_CheckExact(data):
+        return <const unsigned char *>PyByteArray_AS_STRING(data)
+    return NULL
+
+
+cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
+    """The place of the last node that does not begin behind an id, 0 if all do."""
+    cdef Py_ssize_t low = 0, high = PyList_GET_SIZE(nodes), middle
+    cdef Id first
+    middle = high - 1  # the newest entries are asked for most
+    while high - low > 1:
+        read_id(slot_get(PyList_GET_ITEM(nodes, middle), NODE.first), &first)
+        if below(id, first):
+            high = middle
+        else:
+            low = middle
+        middle = (low + high) >> 1
+    return low
+
+
+cdef long say_forwards(Lane lane, PyObject *held, Id start, Id end, long most, Id *found) except -2:
+    """Write the entries from ``start`` to ``end``, at most ``most``, without a header; how many there are, or -1, with
+    something written, if Python has to. ``found`` gets their ids unless it is NULL."""
+    cdef PyObject *nodes = slot_get(held, NODES)
+    cdef PyObject *node
+    cdef Py_ssize_t place
+    cdef long i, count = 0
+    cdef Entry entry
+    cdef Id first
+    cdef const unsigned char *at
+    if not PyList_GET_SIZE(nodes) or not most:
+        return 0
+    for place in range(node_of(nodes, start), PyList_GET_SIZE(nodes)):
+        node = PyList_GET_ITEM(nodes, place)
+        read_id(slot_get(node, NODE.first), &first)
+        if below(end, first):
+            break
+        at = packed(node)
+        if at == NULL:
+            return -1
+        for i in range(slot_int(node, NODE.count)):
+            at = read_entry(at, first, &entry)
+            if below(entry.id, start):
+                continue
+            if below(end, entry.id):
+                return count
+            if count == MANY:
+                return -1
+            say_entry(lane, slot_get(node, NODE.fields), &entry)
+            if found != NULL:
+                found[count] = entry.id
+            count += 1
+            if count == most:
+                return count
+    return count
+
+
+cdef long say_backwards(Lane lane, PyObject *held, Id start, Id end, long most) except -2:
+    """The same, the last ones first."""
+    cdef PyObject *nodes = slot_get(held, NODES)
+    cdef PyObject *node
+    cdef Py_ssize_t place
+    cdef long i, size, count = 0
+    cdef Entry entry
+    cdef Id first
+    cdef const unsigned char *at
+    cdef const unsigned char *places[MANY]
+    if not PyList_GET_SIZE(nodes) or not most:
+        return 0
+    place = node_of(nodes, end)
+    while place >= 0:
+        node = PyList_GET_ITEM(nodes, place)
+        read_id(slot_get(node, NODE.last), &first)
+        if below(first, start):
+            break
+        read_id(slot_get(node, NODE.first), &first)
+        at = packed(node)
+        size = slot_int(node, NODE.count)
+        if at == NULL or size > MANY:
+            return -1
+        for i in range(size):
+            places[i] = at
+            at = read_entry(at, first, &entry)
+        for i in range(size - 1, -1, -1):
+            read_entry(places[i], first, &entry)
+            if below(end, entry.id):
+                continue
+            if below(entry.id, start):
+                return count
+            if count == MANY:
+                return -1
+            say_entry(lane, slot_get(node, NODE.fields), &entry)
+            count += 1
+            if count == most:
+                return count
+        place -= 1
+    return count
+
+
+cdef int lead(Lane lane, size_t before, char sign, long count) except -1:
+    """Put a header in front of what was written since ``before``."""
+    cdef char[32] text
+    cdef size_t size, written = lane.size - before
+    text[0] = sign
+    size = digits(text + 1, count) - text
+    text[size] = c"\r"
+    text[size + 1] = c"\n"
+    size += 2
+    room(lane, size)
+    memmove(lane.out + before + size, lane.out + before, written)
+    memcpy(lane.out + before, text, size)
+    lane.size += size
+    return DONE
