@@ -1,1 +1,1 @@
-"""What the cluster needs of the world: the bus, nodes.conf, slots and keys on their way to other nodes."""
+"""The cluster's I/O: the bus, nodes.conf, and slot and key migration."""

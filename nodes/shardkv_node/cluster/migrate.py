@@ -1,7 +1,7 @@
-"""MIGRATE's way to the target: a connection that is kept for a while, requests in one go, their replies in order.
+"""Sends MIGRATE's pipelined requests to the target, over cached connections.
 
-What goes to a target whose connection is free leaves at once, from within the command: the target works while this
-node goes on (``migrate_connections``). All else, a first connection, a login, another database, is for a task.
+On an idle connection the command sends its requests directly, so the target works while this node continues
+(``migrate_connections``). Connecting, authenticating and switching databases run in a task.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
 
 def needed_before(shipment: Shipment, database: int) -> list[tuple[bytes, ...]]:
-    """What has to be said before the shipment's own requests, on a connection that has selected ``database``. It is
-    not sent in one go with the rest: what follows a refused SELECT would land in another database."""
+    """The requests that must precede a shipment on a connection with ``database`` selected. They are not pipelined with
+    it: after a failed SELECT, keys would land in the wrong database."""
     before: list[tuple[bytes, ...]] = [shipment.login] if shipment.login else []
     if shipment.database != database:
         before.append((b"SELECT", b"%d" % shipment.database))
@@ -32,15 +32,15 @@ def needed_before(shipment: Shipment, database: int) -> list[tuple[bytes, ...]]:
 
 
 def refusal_of(answers: Sequence[Any]) -> Outcome | None:
-    """The first error among the answers to that, if there is any."""
+    """The first error among the replies to those requests, if any."""
     return next((Outcome(refused=str(reply)) for reply in answers if isinstance(reply, ReplyError)), None)
 
 
 class Shipping:
-    """Carries out shipments; those to one target one after the other."""
+    """Sends shipments (the requests of one MIGRATE), sequentially per target."""
 
     def __init__(self, reactor: Reactor, tls: Callable[[], Tls | None]) -> None:
-        """``tls``: what targets are dialled by, if the nodes of the cluster speak TLS with each other."""
+        """``tls``: the TLS setup for connecting to targets, if the cluster uses TLS."""
         self._reactor = reactor
         self._tls = tls
         self._kept = KeptRoutes(reactor, self._begin)
@@ -48,9 +48,9 @@ class Shipping:
         self._under_way = 0
 
     def ship(self, shipment: Shipment, landed: Landed) -> None:
-        """Send it; ``landed`` is called once, when it is known how it went."""
+        """Send a shipment. ``landed`` is called once with the outcome."""
         if self._nursery is None:
-            landed(Outcome(fault="connecting to the client"))  # this node ends
+            landed(Outcome(fault="connecting to the client"))  # this node is shutting down
             return
         route = self._kept.take((shipment.host, shipment.port))
         if route is not None:
@@ -64,7 +64,7 @@ class Shipping:
 
     @property
     def kept(self) -> int:
-        """How many connections to targets are kept."""
+        """The number of cached connections."""
         return len(self._kept)
 
     async def run(self) -> None:
@@ -77,7 +77,7 @@ class Shipping:
                 self._nursery = None
 
     def _begin(self, shipment: Shipment, landed: Landed, kept: Route | None = None) -> None:
-        """A task for a shipment, on a connection that was kept (and that the reactor does not watch), or a new one."""
+        """Start a task for a shipment, on a new connection or a cached one that the reactor is not watching."""
         assert self._nursery is not None
         self._nursery.start_soon(self._carry, shipment, landed, kept)
         self._under_way += 1
@@ -86,7 +86,7 @@ class Shipping:
     async def _carry(self, shipment: Shipment, landed: Landed, kept: Route | None) -> None:
         outcome = await self._try(shipment, kept)
         if outcome is None:
-            # A kept connection turned out to be dead: the target may have closed it for being idle.
+            # A cached connection turned out to be dead: the target may have closed it for being idle.
             outcome = await self._try(shipment, None)
         self._under_way -= 1
         self._reactor.hurry("shipments", bool(self._under_way))
@@ -94,7 +94,7 @@ class Shipping:
         self._reactor.flush_woken()
 
     async def _try(self, shipment: Shipment, kept: Route | None) -> Outcome | None:
-        """How it went; None: not at all, on a connection that had been kept."""
+        """The outcome, or None if a cached connection turned out to be dead."""
         route = kept or await self._dial(shipment)
         if isinstance(route, Outcome):
             return route
@@ -104,7 +104,7 @@ class Shipping:
         except trio.TooSlowError:
             await trio.aclose_forcefully(route.stream)
             return Outcome(fault="reading from target instance")
-        except Exception:  # whatever the target does or says, the client gets an answer
+        except Exception:  # the client must get a reply, whatever the target does
             await trio.aclose_forcefully(route.stream)
             if not route.fresh:
                 return None

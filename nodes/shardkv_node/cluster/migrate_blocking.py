@@ -1,7 +1,6 @@
-"""MIGRATE inside a transaction or script: the whole node stands still until the target has answered.
+"""MIGRATE inside a transaction or script: the node blocks until the target has replied.
 
-Nobody may see a transaction half done, and a script can't be left in the middle. So does Redis, there and everywhere
-else; here it is the exception (``migrate`` is the rule).
+Transactions and scripts must be atomic. Redis blocks for every MIGRATE; here other calls use ``migrate``.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from .migrate_connections import outcome_of, packed
 
 
 def carry_now(shipment: Shipment, tls: Tls | None) -> Outcome:
-    """Send a shipment and wait for what the target says, each step for at most the shipment's timeout."""
+    """Send a shipment and wait for the replies. The shipment's timeout applies to each step."""
     try:
         host = shipment.host.decode("utf-8", "surrogateescape")
         connection: socket.socket = socket.create_connection((host, shipment.port), shipment.timeout)

@@ -1,8 +1,8 @@
-"""Connections to the targets of MIGRATE, kept for the next shipment.
+"""Cached connections to the targets of MIGRATE.
 
-The reactor watches them as it watches clients: what goes to a target whose connection is free leaves from within the
-command, and the answers are taken up in the reactor's own rounds. A task for each shipment would cost more than the
-shipment does. Connections by TLS are kept as well, but for the tasks of ``migrate``.
+The reactor polls them like clients: the command sends directly on an idle connection, and the reactor's rounds read the
+replies. A task per shipment would cost more than the shipment. TLS connections are cached too, but are used by the
+tasks of ``migrate``.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from ..clients.reactor import Reactor
     from ..clients.tls import Stream
 
-#: Connections to targets that are kept, and for how long without use (seconds), as Redis does.
+#: The number of cached connections and their idle timeout in seconds, as in Redis.
 KEPT_MAX: Final = 64
 KEPT_SECONDS: Final = 10.0
 RECEIVE: Final = 65536
@@ -55,13 +55,13 @@ class Route:
         """Send as much of the requests as the connection takes now; ``ask`` will send the rest."""
         self.unsent = packed(requests)
         if self.fd >= 0:
-            with suppress(OSError):  # ``ask`` meets it again
+            with suppress(OSError):  # ``ask`` gets the same error
                 sent = os.write(self.fd, self.unsent)
                 self.unsent = self.unsent[sent:]
 
     async def ask(self, requests: Sequence[tuple[bytes, ...]], *, begun: bool = False) -> list[Any]:
-        """Send requests, or what is left of those that were begun at once, and return their replies, errors as values.
-        Raises OSError, trio errors, and the reader's."""
+        """Send requests, or the remainder from ``send_at_once``, and return their replies, errors as values. Raises
+        OSError, trio errors, and the reader's."""
         unsent = self.unsent if begun else packed(requests)
         if unsent:
             await self.stream.send_all(unsent)
@@ -79,18 +79,18 @@ class Route:
 
 
 def packed(requests: Sequence[tuple[bytes, ...]]) -> bytes:
-    """Requests as they are sent."""
+    """The encoded requests."""
     return b"".join([pack_command(request) for request in requests])  # type: ignore[arg-type]  # stub: a tuple of one
 
 
 def outcome_of(answers: Sequence[Any]) -> Outcome:
-    """The answers to the shipment's own requests."""
+    """The outcome, from the replies to the shipment's own requests."""
     return Outcome(errors=tuple([str(reply) if isinstance(reply, ReplyError) else None for reply in answers]))
 
 
 @dataclass(slots=True, eq=False)
 class _Waiting:
-    """A shipment that has been sent: what has been answered of it, and until when (trio's clock) the rest may take."""
+    """A sent shipment, its replies so far, and its deadline on trio's clock."""
 
     shipment: Shipment
     landed: Landed
@@ -99,10 +99,10 @@ class _Waiting:
 
 
 class KeptRoutes:
-    """Those that are free, by target, and those on which the reactor waits for answers."""
+    """The cached connections: idle ones by target, and those awaiting replies."""
 
     def __init__(self, reactor: Reactor, anew: Callable[[Shipment, Landed], None]) -> None:
-        """``anew``: carries out a shipment whose connection turned out to be dead."""
+        """``anew``: resends a shipment whose connection turned out to be dead."""
         self._reactor = reactor
         self._anew = anew
         self._free: dict[Target, list[Route]] = {}
@@ -114,17 +114,17 @@ class KeptRoutes:
         return sum(map(len, self._free.values())) + len(self._waiting)
 
     def take(self, target: Target) -> Route | None:
-        """A free connection, if there is one. It goes to ``wait`` next, or to ``keep`` after ``let_go``."""
+        """An idle connection, if there is one. Pass it to ``wait``, or to ``let_go`` and later ``keep``."""
         routes = self._free.get(target)
         return routes.pop() if routes else None
 
     def let_go(self, route: Route) -> None:
-        """The reactor is to watch it no more."""
+        """Remove a connection from the reactor."""
         if route.fd >= 0:
             self._reactor.dismiss(route.fd)
 
     def keep(self, target: Target, route: Route) -> bool:
-        """Keep a connection on which nothing is to come; False if there are enough."""
+        """Cache an idle connection; False if the cache is full."""
         if len(self) >= KEPT_MAX:
             return False
         self._free.setdefault(target, []).append(route)
@@ -133,7 +133,7 @@ class KeptRoutes:
         return True
 
     def wait(self, route: Route, shipment: Shipment, landed: Landed) -> None:
-        """All of a shipment was sent at once, on a connection from ``take``: its answers come by the reactor."""
+        """Let the reactor read the replies to a shipment that was fully sent on a connection from ``take``."""
         until = trio.current_time() + shipment.timeout
         self._waiting[route] = _Waiting(shipment, landed, until)
         if until < self._looks_at:
@@ -159,7 +159,7 @@ class KeptRoutes:
 
     @staticmethod
     def _answered(route: Route, waiting: _Waiting, data: bytes) -> bool:
-        """Take what a target says; False if that is no answer."""
+        """Process data from a target; False if it is not a valid reply."""
         reader = route.reader
         try:
             reader.feed(data)
@@ -179,7 +179,7 @@ class KeptRoutes:
         route.stream.socket.close()
 
     async def run(self) -> None:
-        """Give up what takes too long, and close what is not used, until cancelled."""
+        """Time out shipments and close idle connections, until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._close_idle)
             while True:

@@ -1,9 +1,8 @@
-"""nodes.conf on disk: written whole, synced, and not waited for by anybody who serves clients.
+"""Writes and fsyncs nodes.conf without blocking clients.
 
-A sync can take a fifth of a second on a busy disk. So a thread does it, one write at a time; what changes meanwhile
-goes with the next, all of it in one. What nobody waits for may wait a little itself, for company; what somebody waits
-for goes to the thread at once, and its end is noticed like a client's request: two turns of trio's scheduler for each
-would cost as much as the disk.
+An fsync can take 0.2 s on a busy disk, so a thread does it, one write at a time. Changes made meanwhile are combined
+into the next write. Non-urgent changes are delayed briefly for batching. Urgent ones go to the thread at once, and the
+reactor polls for completion: two turns of trio's scheduler per write would cost as much as the disk.
 """
 
 from __future__ import annotations
@@ -47,19 +46,19 @@ class NodesFile:
         self._reactor = reactor
         self._asked = 0
         self._view: ClusterView
-        self._due = 0  #: the number of the last view that is to wait no more
+        self._due = 0  #: the number of the last view that must be written without delay
         self._running = False
         self._changed = trio.Event()
         self._jobs: SimpleQueue[tuple[int, ClusterView] | None] = SimpleQueue()
-        self._given = 0  #: the number of the view that the thread has, while it has one
+        self._given = 0  #: the number of the view being written, if any
         self._writing = Lock()
         self._stored = 0  #: guarded by the lock
-        self._refused = ""  #: why the disk takes none, as the log has it
+        self._refused = ""  #: the write error last logged
         self.written = 0
 
     def write(self, view: ClusterView, *, urgent: bool) -> int:
-        """Write a view soon, as soon as can be if it is ``urgent``, before it returns while ``run`` does not; its
-        number."""
+        """Schedule a view to be written, without delay if ``urgent``, and return its number. Synchronous while ``run``
+        is not active."""
         self._asked, self._view = self._asked + 1, view
         if not self._running:
             self.settle()
@@ -70,13 +69,13 @@ class NodesFile:
         return self._asked
 
     def settle(self) -> None:
-        """Write at once what is to be written, if the disk takes it. Not for use from within an effect."""
+        """Try to write any pending view synchronously. Not for use from within an effect."""
         if self.written < self._asked and self._store(self._asked, self._view):
             self._note(self._asked)
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Write in the background until cancelled; one that is cancelled leaves nothing half done. Where the system has
-        no thread to give, each change is written at once, while everybody waits."""
+        """Write in the background until cancelled, leaving no partial write. If no thread can be started, each change
+        is written synchronously."""
         ends = tells = -1
         try:
             ends, tells = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC) if hasattr(os, "pipe2") else os.pipe()
@@ -94,7 +93,7 @@ class NodesFile:
         self._reactor.attend(ends, lambda: self._ended(ends))
         self._running = True
         if self.written < self._asked:
-            self._changed.set()  # the disk has refused it so far
+            self._changed.set()  # earlier writes failed
         task_status.started()
         try:
             while True:
@@ -104,7 +103,7 @@ class NodesFile:
                 self.hurry()
         finally:
             self._running = False
-            self._reactor.dismiss(ends)  # the world that effects were held back from is gone
+            self._reactor.dismiss(ends)  # the targets of the held effects are shut down
             self._jobs.put(None)
             thread.join()
             close(ends)
@@ -127,12 +126,12 @@ class NodesFile:
             os.write(tells, b"\0")
 
     def _ended(self, ends: int) -> None:
-        """The thread has done what it was given."""
+        """Handle the completion of the thread's write."""
         with suppress(BlockingIOError):
             os.read(ends, 64)
         number, self._given = self._given, 0
         if self._stored < number:
-            self._changed.set()  # the disk has refused it: once more, a little later
+            self._changed.set()  # the write failed: retry shortly
             return
         self._note(number)
         if not self._given and self.written < self._due:
@@ -144,8 +143,8 @@ class NodesFile:
             self._lasts()
 
     def _store(self, number: int, view: ClusterView) -> bool:
-        """Whether a view is on disk now, or a later one. While the disk refuses nobody is told of what binds this node,
-        so it gives no promise that it could forget."""
+        """Write a view; True if it or a later one is on disk. While writes fail, commitments are not announced, so a
+        crash cannot lose one."""
         with self._writing:
             if number <= self._stored:
                 return True

@@ -1,9 +1,8 @@
-"""Carries out plans for clients that know this node only (``cluster-proxy``): what is asked, and of whom, is decided in
-``shardkv.cluster.proxy``.
+"""Runs the plans of ``cluster-proxy``. ``shardkv.cluster.proxy`` decides what is sent to which node.
 
-An errand that nobody can take, since slots move or a primary has died, waits here until somebody can, for two node
-timeouts and ten seconds. One that may have been carried out by a node that is gone is not sent again if it writes: then
-the client's connection ends, as if it had been to that node.
+A request that no node can serve, during a migration or failover, is retried for up to two node timeouts plus ten
+seconds. A write that a failed node may have executed is not resent; the client is disconnected, as if it had been
+connected to that node.
 """
 
 from __future__ import annotations
@@ -29,22 +28,22 @@ if TYPE_CHECKING:
     from ..clients.reactor import Reactor
     from ..clients.tls import Tls
 
-#: How often it is looked whether somebody can take what waits, in seconds.
+#: Seconds between retries of waiting requests.
 LOOK_SECONDS: Final = 0.02
-#: What a node has not taken yet; more waits here.
+#: The most unsent bytes per link. Further requests wait here.
 BACKLOG_MAX: Final = 64 * 1024 * 1024
-#: What elections may take, however short the node timeout is, in seconds.
+#: Seconds allowed for elections, however short the node timeout is.
 ELECTIONS_SECONDS: Final = 10.0
 #: Redirections that are followed at once; then the cluster gets time to agree.
 AT_ONCE: Final = 3
-_NOT_UNDERSTOOD: Final = b"-ERR cluster-proxy: another node has said something else than expected\r\n"
+_NOT_UNDERSTOOD: Final = b"-ERR cluster-proxy: unexpected reply from another node\r\n"
 _UNBLOCKED: Final = b"-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
 _DOWN: Final = b"-CLUSTERDOWN The cluster is down\r\n"
 
 
 @dataclass(slots=True, eq=False)
 class _Job:
-    """One request of a client. ``done`` gets the reply, or None: the client can't know any more what became of it."""
+    """One client request. ``done`` gets the reply, or None if the outcome is unknown."""
 
     plan: Plan
     session: Session
@@ -53,21 +52,21 @@ class _Job:
     replies: list[bytes] = field(default_factory=list)
     open: int = 0
     over: bool = False
-    alone: bool = False  #: the client is gone: no more is done than what is owed
-    until: float | None = None  #: when it has paused for too long
+    alone: bool = False  #: the client has disconnected: only ``owed`` requests are sent
+    until: float | None = None  #: the deadline for pauses
     waits_at: Link | None = None  #: its own connection
-    nothing: bytes = b""  #: it waits here, and this is the answer if it is to wait no longer
-    unblocked: bytes = b""  #: the answer, for it is to wait no longer
+    nothing: bytes = b""  #: while it is blocked on this node: the reply if it is unblocked
+    unblocked: bytes = b""  #: the reply, once it has been unblocked
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
 class _PendingRequest(Delivery):
-    """One of a job's errands."""
+    """One of a job's remote requests."""
 
     job: _Job
-    place: int  #: of its reply among those of the step
+    place: int  #: the index of its reply in the step
     redirected: int = 0
-    until: float | None = None  #: when it will have been refused for too long
+    until: float | None = None  #: the deadline for retries
     refusal: bytes = _DOWN
 
 
@@ -82,7 +81,7 @@ class RequestForwarder:
         tls: Callable[[], Tls | None],
         log: Callable[[str, str], None],
     ) -> None:
-        self.watching: dict[Session, dict[NodeId, None]] = {}  #: clients for whom other nodes watch keys
+        self.watching: dict[Session, dict[NodeId, None]] = {}  #: clients with watches on other nodes
         self._reactor = reactor
         reactor.send_errands = self._flush
         self._config = config
@@ -91,19 +90,19 @@ class RequestForwarder:
         self._log = log
         self._jobs: dict[Session, _Job] = {}
         self._later: list[tuple[float, Callable[[], None]]] = []
-        self._given: dict[Link, None] = {}  #: those with something to send
+        self._given: dict[Link, None] = {}  #: links with data to send
         self._wake = trio.Event()
 
-    # ---- what the engine asks for
+    # ---- for the engine
 
     def carry(self, session: Session, plan: Plan, done: Callable[[bytes | None], None]) -> None:
-        """Carry out a plan for a client; ``done`` is called once, unless the client leaves before."""
+        """Run a plan for a client. ``done`` is called once, unless the client disconnects first."""
         job = self._jobs[session] = _Job(plan, session, LinkProtocol(session.resp3, session.db.index), done)
         self._go_on(job, None)
         self._reactor.note_errand(session)
 
     def leave(self, session: Session) -> None:
-        """A client is gone, and what it waits for elsewhere is not to be had any more."""
+        """Cancel a disconnected client's waits on other nodes."""
         job = self._jobs.pop(session, None)
         if job is not None:
             job.alone = True
@@ -111,22 +110,22 @@ class RequestForwarder:
         self._pool.leave(session)
 
     def forget(self, session: Session, node: NodeId) -> None:
-        """A node is to forget what it remembers of a client (WATCH)."""
+        """Clear a client's WATCH state on a node."""
         link = self._pool.kept(session, node)
         if link is not None:
             link.give(Delivery(RemoteRequest(((b"UNWATCH",),), repeatable=True), _ignore))
             link.flush()
 
     def remembers(self, session: Session, node: NodeId) -> bool:
-        """Whether a client's own connection to a node is still there."""
+        """Whether a client's dedicated connection to a node is still open."""
         return self._pool.kept(session, node) is not None
 
     def unblock(self, session: Session, *, error: bool) -> bool:
-        """Have the node at which a client waits end that. False if it waits at none."""
+        """Unblock a client on the node where it is blocked. False if it is not blocked."""
         job = self._jobs.get(session)
         if job is None:
             return False
-        if job.nothing:  # it waits here, if it is not just looking
+        if job.nothing:  # blocked on this node, except while it polls
             job.unblocked = _UNBLOCKED if error else job.nothing
             if not job.open:
                 self._end(job, job.unblocked)
@@ -151,7 +150,7 @@ class RequestForwarder:
         except StopIteration as end:
             self._end(job, end.value)
             return
-        except Exception as fault:  # whatever another node says, it costs only the client that has asked
+        except Exception as fault:  # a bad reply must only affect the requesting client
             self._log("warning", f"{job.session.last_command} by cluster-proxy: {type(fault).__name__}: {fault}")
             self._end(job, _NOT_UNDERSTOOD)
             return
@@ -189,14 +188,13 @@ class RequestForwarder:
 
     @property
     def _patience(self) -> float:
-        """For how long somebody is looked for who can serve: a failover takes a node timeout and an election, and if
-        nobody wins that, another one."""
+        """How long to retry. A failover takes a node timeout and an election, or two if the first has no winner."""
         return 2 * self._config.cluster_node_timeout / 1000 + ELECTIONS_SECONDS
 
-    # ---- errands
+    # ---- remote requests
 
     def _send(self, remote: _PendingRequest) -> None:
-        """Give an errand to the node that it belongs to now."""
+        """Send a request to the node that is now responsible for it."""
         asked = remote.remote
         if remote.job.alone and not asked.owed:
             remote.job.over = True
@@ -223,7 +221,7 @@ class RequestForwarder:
         self._given[link] = None
 
     def _returned(self, delivery: Delivery, replies: list[bytes] | None) -> None:
-        """An errand has its replies, or its connection is gone."""
+        """Handle a request's replies, or the loss of its connection."""
         assert isinstance(delivery, _PendingRequest)
         job, remote = delivery.job, delivery.remote
         if job.over:
@@ -263,7 +261,7 @@ class RequestForwarder:
             self._flush()
 
     def _refused(self, remote: _PendingRequest) -> None:
-        """Nobody can take an errand now. One for a certain node is the plan's again."""
+        """Retry a request that no node can serve now. One for a specific node returns to the plan instead."""
         if remote.remote.node is not None:
             self._wait(partial(self._give_back, remote), 0)
             return
@@ -284,7 +282,7 @@ class RequestForwarder:
             self._answered(remote, b"")
 
     def _flush(self) -> None:
-        """Send what the connections were given."""
+        """Send the data queued on the links."""
         while self._given:
             given, self._given = self._given, {}
             for link in given:
@@ -294,13 +292,13 @@ class RequestForwarder:
     # ---- time
 
     def _wait(self, then: Callable[[], None], seconds: float) -> None:
-        """Go on after so many seconds, or a little later."""
+        """Continue after at least ``seconds``."""
         if not self._later:
             self._wake.set()
         self._later.append((trio.current_time() + max(seconds, LOOK_SECONDS), then))
 
     async def run(self) -> None:
-        """Try again what waits, until cancelled."""
+        """Retry waiting requests until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._pool.run)
             while True:
@@ -321,11 +319,11 @@ class RequestForwarder:
 
 
 def _not_let_in(reply: bytes) -> bytes:
-    """What a client is told when another node has refused this one."""
+    """The client's error when another node has refused this node's connection."""
     if reply.startswith(b"-ERR max number of clients"):
         return b"-ERR cluster-proxy: another node takes no more connections: " + reply[1:]
     return b"-ERR cluster-proxy: another node refuses masteruser and masterauth of this one: " + reply[1:]
 
 
 def _ignore(delivery: Delivery, replies: list[bytes] | None) -> None:
-    """Nobody waits for these replies."""
+    """Discard the replies."""
