@@ -240,7 +240,7 @@ def test_memory_stats_names_each_database(kv: EngineClient) -> None:
     stats = dict(zip(reply[::2], reply[1::2], strict=True))
     assert stats["keys.count"] == 2
     assert {"db.0", "db.3"} <= stats.keys()
-    assert "next to no data" in kv("MEMORY", "DOCTOR")
+    assert "too little data" in kv("MEMORY", "DOCTOR")
     assert kv("MEMORY", "PURGE") == "OK"
     assert "blocks in use" in kv("MEMORY", "MALLOC-STATS")
 

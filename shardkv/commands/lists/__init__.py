@@ -1,1 +1,1 @@
-"""Commands of lists."""
+"""List commands."""

@@ -1,4 +1,4 @@
-"""LMOVEM and BLMOVEM: several elements go from one list to another at once."""
+"""LMOVEM and BLMOVEM: move several elements between lists at once."""
 
 from __future__ import annotations
 
@@ -96,6 +96,8 @@ def lmovem(ctx: Context, words: list[bytes]) -> Any:
     raw=True,
 )
 def blmovem(ctx: Context, words: list[bytes]) -> Any:
-    """Moves elements from one list to another as LMOVEM does. Blocks until there is one, or with EXACTLY enough."""
+    """Moves elements from one list to another as LMOVEM does. Blocks until an element is available, or with EXACTLY
+    until enough are.
+    """
     move = _Move(words, words[6:])
     return now_or_later(ctx, (move.source,), ListValue, deadline_of(ctx, words[5]), move.attempt)

@@ -1,4 +1,4 @@
-"""List commands that wait until there is something to take."""
+"""Blocking list commands."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .lists import TAKE, fill_of, taken
 from .moves import COUNT, DESTINATION, SOURCE, is_left, move, pop_first, pop_request, side
 
 _TIMEOUT: Final = double("timeout")
-_DOUBLE: Final = {"6.0.0": "The timeout may have a fraction."}
+_DOUBLE: Final = {"6.0.0": "The timeout may be fractional."}
 _WAITS: Final = Flags.WRITE | Flags.BLOCKING
 
 
@@ -44,7 +44,7 @@ def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
     since="2.0.0",
     complexity="O(N) for N keys",
     history=_DOUBLE,
-    raw=True,  # the timeout has error texts of its own
+    raw=True,  # the timeout has its own errors
 )
 def blpop(ctx: Context, words: list[bytes]) -> Any:
     """Removes and returns the first element of the first list that is not empty. Blocks until there is one."""
@@ -60,7 +60,7 @@ def blpop(ctx: Context, words: list[bytes]) -> Any:
     since="2.0.0",
     complexity="O(N) for N keys",
     history=_DOUBLE,
-    raw=True,  # the timeout has error texts of its own
+    raw=True,  # the timeout has its own errors
 )
 def brpop(ctx: Context, words: list[bytes]) -> Any:
     """Removes and returns the last element of the first list that is not empty. Blocks until there is one."""
@@ -78,7 +78,7 @@ def _move(ctx: Context, words: list[bytes], said: tuple[bytes, ...], *, from_lef
         return element
 
     if ctx.inside:
-        # Where nothing may block the answer is a plain null; when time is up it is a null array.
+        # Inside a transaction or script the empty reply is a null; after a timeout it is a null array.
         return attempt(ctx)
     return now_or_later(ctx, (source,), ListValue, deadline, attempt)
 
@@ -93,7 +93,7 @@ def _move(ctx: Context, words: list[bytes], said: tuple[bytes, ...], *, from_lef
     flags=_WAITS | Flags.DENYOOM,
     group="list",
     since="6.2.0",
-    raw=True,  # the timeout has error texts of its own
+    raw=True,  # the timeout has its own errors
 )
 def blmove(ctx: Context, words: list[bytes]) -> Any:
     """Pops an element from one list, pushes it to another and returns it. Blocks until there is one."""
@@ -113,7 +113,7 @@ def blmove(ctx: Context, words: list[bytes]) -> Any:
     doc_flags=Doc.DEPRECATED,
     replaced_by="`BLMOVE` with the `RIGHT` and `LEFT` arguments",
     deprecated_since="6.2.0",
-    raw=True,  # the timeout has error texts of its own
+    raw=True,  # the timeout has its own errors
 )
 def brpoplpush(ctx: Context, words: list[bytes]) -> Any:
     """Pops the last element of a list, pushes it to the head of another and returns it. Blocks until there is one."""
@@ -130,8 +130,8 @@ def brpoplpush(ctx: Context, words: list[bytes]) -> Any:
     flags=_WAITS,
     group="list",
     since="7.0.0",
-    complexity="O(N+M) for N keys and M elements taken",
-    raw=True,  # the timeout has error texts of its own
+    complexity="O(N+M) for N keys and M elements popped",
+    raw=True,  # the timeout has its own errors
 )
 def blmpop(ctx: Context, words: list[bytes]) -> Any:
     """Pops elements from the first list that is not empty. Blocks until there is one."""

@@ -1,4 +1,4 @@
-"""List commands on one key. What moves elements between keys is in ``moves``, what waits in ``blocking``."""
+"""Single-key list commands. Multi-key commands are in ``moves``, blocking ones in ``blocking``."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _POP_COUNT: Final = {"6.2.0": "Takes a `count`."}
 
 
 def fill_of(ctx: Context) -> int:
-    """The limit of a list's node, as it stands now."""
+    """The current list-max-listpack-size."""
     fill: int = ctx.host.config.list_max_listpack_size
     return fill
 
@@ -45,10 +45,10 @@ def _digest(digest: bytes, held: ListValue) -> bytes:
 
 
 def _pushed(ctx: Context, name: bytes, held: ListValue, event: str, count: int) -> int:
-    """What follows from ``count`` elements more; the length."""
+    """Record a push of ``count`` elements and return the new length."""
     size = len(held)
     if size == count > 1:
-        held.rest()  # packed at once, what is made leaves no memory behind that is full of holes
+        held.rest()  # pack a new list at once, to avoid fragmenting memory
     ctx.touch(name, event, count)
     return size
 
@@ -140,8 +140,9 @@ def rpushx(ctx: Context, name: bytes, *elements: bytes) -> int:
     raw=True,
 )
 def linsert(ctx: Context, words: list[bytes]) -> int:
-    """Inserts an element before or after the first that equals a pivot; returns the new length, or -1 without the
-    pivot."""
+    """Inserts an element before or after the first that equals a pivot; returns the new length, or -1 if the pivot is
+    not found.
+    """
     _, name, where, pivot, element = words
     where = where.upper()
     if where not in (b"BEFORE", b"AFTER"):
@@ -167,7 +168,7 @@ def linsert(ctx: Context, words: list[bytes]) -> int:
     group="list",
     since="1.0.0",
     complexity="O(N) for N elements up to the index, O(1) at the ends",
-    raw=True,  # the key is looked for before the index is read
+    raw=True,  # the key is looked up before the index is parsed
 )
 def lset(ctx: Context, words: list[bytes]) -> Simple:
     """Sets the value of the element of a list at an index."""
@@ -176,7 +177,7 @@ def lset(ctx: Context, words: list[bytes]) -> Simple:
     if held is None:
         raise ReplyError("ERR no such key")
     place = parse_int(index)
-    held.make_room((element,), fill_of(ctx))  # as Redis does, before it looks whether there is such an index
+    held.make_room((element,), fill_of(ctx))  # as in Redis, before the index is checked
     size = len(held)
     if place < 0:
         place += size
@@ -187,7 +188,7 @@ def lset(ctx: Context, words: list[bytes]) -> Simple:
     return OK
 
 
-# ---- taking
+# ---- removing
 
 
 def count_of(word: bytes) -> int:
@@ -230,9 +231,9 @@ def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
     flags=Flags.WRITE | Flags.FAST,
     group="list",
     since="1.0.0",
-    complexity="O(N) for N elements taken",
+    complexity="O(N) for N elements popped",
     history=_POP_COUNT,
-    raw=True,  # the count has an error text of its own
+    raw=True,  # the count has its own error
 )
 def lpop(ctx: Context, words: list[bytes]) -> Any:
     """Removes and returns the first elements of a list. An empty list is deleted."""
@@ -246,9 +247,9 @@ def lpop(ctx: Context, words: list[bytes]) -> Any:
     flags=Flags.WRITE | Flags.FAST,
     group="list",
     since="1.0.0",
-    complexity="O(N) for N elements taken",
+    complexity="O(N) for N elements popped",
     history=_POP_COUNT,
-    raw=True,  # the count has an error text of its own
+    raw=True,  # the count has its own error
 )
 def rpop(ctx: Context, words: list[bytes]) -> Any:
     """Removes and returns the last elements of a list. An empty list is deleted."""
@@ -263,7 +264,7 @@ def rpop(ctx: Context, words: list[bytes]) -> Any:
     flags=Flags.WRITE,
     group="list",
     since="1.0.0",
-    complexity="O(N+M) for N elements of which M go",
+    complexity="O(N+M) for N elements of which M are removed",
     raw=True,
 )
 def lrem(ctx: Context, words: list[bytes]) -> int:
@@ -290,7 +291,7 @@ def lrem(ctx: Context, words: list[bytes]) -> int:
     flags=Flags.WRITE,
     group="list",
     since="1.0.0",
-    complexity="O(N) for N elements that go",
+    complexity="O(N) for N elements removed",
     raw=True,
 )
 def ltrim(ctx: Context, words: list[bytes]) -> Simple:
@@ -300,17 +301,17 @@ def ltrim(ctx: Context, words: list[bytes]) -> Simple:
     held = ctx.find(name, ListValue)
     if held is not None:
         start, end = span(start, stop, len(held))
-        # As in Redis this counts as a change even when nothing goes.
+        # As in Redis this counts as a change even when nothing is removed.
         gone = held.trim(start, end, fill_of(ctx))
         taken(ctx, name, held, "ltrim", gone)
     return OK
 
 
-# ---- looking
+# ---- reading
 
 
 def span(start: int, stop: int, size: int) -> tuple[int, int]:
-    """A range of indexes, both ends included and negative ones from the end, as a half-open range inside ``size``."""
+    """Convert an inclusive index range (negative: from the end) to a half-open range within ``size``."""
     if start < 0:
         start = max(0, start + size)
     if stop < 0:
@@ -335,7 +336,7 @@ def llen(ctx: Context, name: bytes) -> int:
     group="list",
     since="1.0.0",
     complexity="O(N) for N elements up to the index, O(1) at the ends",
-    raw=True,  # the key is looked for before the index is read
+    raw=True,  # the key is looked up before the index is parsed
 )
 def lindex(ctx: Context, words: list[bytes]) -> bytes | None:
     """Returns the element of a list at an index."""
@@ -381,8 +382,8 @@ def lrange(ctx: Context, words: list[bytes]) -> list[bytes]:
     flags=Flags.READONLY,
     group="list",
     since="6.0.6",
-    complexity="O(N) for N elements looked at",
-    raw=True,  # each option has error texts of its own
+    complexity="O(N) for N elements scanned",
+    raw=True,  # each option has its own errors
 )
 def lpos(ctx: Context, words: list[bytes]) -> Any:
     """Returns the index of the elements of a list that match a value."""
@@ -427,7 +428,7 @@ def _lpos_options(words: list[bytes]) -> tuple[int, int | None, int]:
 
 
 def _at_least_zero(word: bytes, option: str) -> int:
-    """A number that must not be negative; what is no number at all is told so as well."""
+    """Parse a non-negative number. A non-number gets the same error as a negative one."""
     try:
         number = parse_int(word)
     except ReplyError:

@@ -1,4 +1,4 @@
-"""List commands on several keys: elements go from one list to another, or come from the first that has any."""
+"""Multi-key list commands: LMOVE, RPOPLPUSH and LMPOP."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def move(ctx: Context, source: bytes, destination: bytes, *, from_left: bool, to
     held = ctx.find(source, ListValue)
     if held is None:
         return None
-    ctx.find(destination, ListValue)  # another type is refused before anything is taken
+    ctx.find(destination, ListValue)  # check the type before popping
     fill = fill_of(ctx)
     if source == destination:
         element = held.rotate(fill, from_left=from_left, to_left=to_left)
@@ -94,7 +94,7 @@ def at_least_one(word: bytes, what: str) -> int:
 
 
 def pop_request(words: list[bytes], at: int, first: bytes, last: bytes) -> tuple[list[bytes], bool, int]:
-    """The request ``numkeys key [key ...] <first | last> [COUNT count]`` from word ``at``: keys, whether first, count.
+    """Parse ``numkeys key [key ...] <first | last> [COUNT count]`` from word ``at`` into (keys, is first, count).
 
     Raises ReplyError.
     """
@@ -116,7 +116,7 @@ def pop_request(words: list[bytes], at: int, first: bytes, last: bytes) -> tuple
 
 
 def pop_first(ctx: Context, names: list[bytes], count: int, *, left: bool) -> list[Any] | None:
-    """Take from the first list that exists; its key and the elements, or None if none does."""
+    """Pop from the first list that exists. Returns its key and the elements, or None."""
     for name in names:
         held = ctx.find(name, ListValue)
         if held is not None:
@@ -136,7 +136,7 @@ def pop_first(ctx: Context, names: list[bytes], count: int, *, left: bool) -> li
     flags=Flags.WRITE,
     group="list",
     since="7.0.0",
-    complexity="O(N+M) for N keys and M elements taken",
+    complexity="O(N+M) for N keys and M elements popped",
     raw=True,
 )
 def lmpop(ctx: Context, words: list[bytes]) -> Any:

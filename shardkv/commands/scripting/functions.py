@@ -1,4 +1,4 @@
-"""Functions: FCALL, and FUNCTION for the libraries that they live in."""
+"""FCALL, and FUNCTION for managing libraries."""
 
 from __future__ import annotations
 
@@ -77,12 +77,12 @@ container("FUNCTION", group="scripting", since="7.0.0", doc="A container for fun
     flags=_WRITES | Flags.DENYOOM,
     group="scripting",
     since="7.0.0",
-    complexity="O(1) (considering compilation time is redundant)",
+    complexity="O(1), not counting compilation",
     tips=_ALL_SHARDS,
-    raw=True,  # the option stands before the argument
+    raw=True,  # the option comes before the argument
 )
 def function_load(ctx: Context, words: list[bytes]) -> bytes:
-    """Loads a library of functions; its name."""
+    """Loads a library of functions and returns its name."""
     *options, code = words[2:]
     replace = False
     for word in options:
@@ -143,7 +143,7 @@ def function_flush(ctx: Context, words: list[bytes]) -> Simple:
     raw=True,  # errors of its own
 )
 def function_list(ctx: Context, words: list[bytes]) -> list[Any]:
-    """Tells of all libraries, or of those whose name matches."""
+    """Lists all libraries, or those whose name matches a pattern."""
     pattern, with_code = _list_options(words[2:])
     shown = []
     for library in ctx.host.scripts.registry.libraries.values():
@@ -190,7 +190,7 @@ def _list_options(words: list[bytes]) -> tuple[bytes | None, bool]:
     complexity="O(N) where N is the number of functions",
 )
 def function_dump(ctx: Context) -> bytes:
-    """Returns all libraries in one string."""
+    """Returns all libraries as a payload for FUNCTION RESTORE."""
     return dump_libraries(ctx.host.scripts.library_codes())
 
 
@@ -231,7 +231,7 @@ def function_restore(ctx: Context, words: list[bytes]) -> Simple:
     tips=("nondeterministic_output", "request_policy:all_shards", "response_policy:special"),
 )
 def function_stats(ctx: Context) -> dict[bytes, Any]:
-    """Tells of the function that is running, and how many there are."""
+    """Returns the running function and the numbers of libraries and functions."""
     scripts = ctx.host.scripts
     running = scripts.running
     shown: dict[bytes, Any] | None = None

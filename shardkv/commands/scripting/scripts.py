@@ -1,4 +1,4 @@
-"""Scripts: EVAL and its kin, and SCRIPT. How a script runs is told in ``engine/scripting/scripts.py``."""
+"""The EVAL family and SCRIPT. Script execution is described in ``engine/scripting/scripts.py``."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def _grammar(first: str) -> tuple[Arg, ...]:
     group="scripting",
     since="2.6.0",
     complexity=_COMPLEXITY,
-    keys=_CHANGES,  # they stand behind their number
+    keys=_CHANGES,  # the keys follow numkeys
     raw=True,
 )
 def eval_(ctx: Context, words: list[bytes]) -> Any:
@@ -102,7 +102,7 @@ _ALL_NODES: Final = ("request_policy:all_nodes", "response_policy:all_succeeded"
     flags=Flags.NOSCRIPT | Flags.STALE,
     group="scripting",
     since="2.6.0",
-    complexity="O(N) with N being the length in bytes of the script body.",
+    complexity="O(N) for a script of N bytes",
     tips=_ALL_NODES,
 )
 def script_load(ctx: Context, script: bytes) -> bytes:
@@ -116,7 +116,7 @@ def script_load(ctx: Context, script: bytes) -> bytes:
     flags=Flags.NOSCRIPT,
     group="scripting",
     since="2.6.0",
-    complexity="O(N) with N being the number of scripts to check (so checking a single script is an O(1) operation).",
+    complexity="O(N) for N digests",
     tips=("request_policy:all_shards", "response_policy:agg_logical_and"),
 )
 def script_exists(ctx: Context, *shas: bytes) -> list[int]:
@@ -142,7 +142,7 @@ def script_show(ctx: Context, sha: bytes) -> bytes:
     flags=Flags.NOSCRIPT,
     group="scripting",
     since="2.6.0",
-    complexity="O(N) with N being the number of scripts in cache",
+    complexity="O(N) for N cached scripts",
     tips=_ALL_NODES,
     history={"6.2.0": "Added the `ASYNC` and `SYNC` flushing mode modifiers."},
     raw=True,  # errors of its own
@@ -177,7 +177,7 @@ def script_kill(ctx: Context) -> Simple:
     raw=True,  # an error of its own
 )
 def script_debug(ctx: Context, words: list[bytes]) -> Simple:
-    """Lets the scripts of this client run under the debugger, or no longer."""
+    """Turns the Lua debugger on or off for this connection."""
     mode = words[2].upper()
     if mode not in (b"YES", b"SYNC", b"NO"):
         raise ReplyError("ERR Use SCRIPT DEBUG YES/SYNC/NO")

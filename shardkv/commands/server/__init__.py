@@ -1,1 +1,1 @@
-"""Commands for whoever runs the server: CONFIG, ACL, INFO, SAVE, SLOWLOG, DEBUG and their like."""
+"""Server administration commands: CONFIG, ACL, INFO, SAVE, SLOWLOG, DEBUG and others."""

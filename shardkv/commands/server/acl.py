@@ -1,4 +1,4 @@
-"""ACL: users and their rights, as operators see them."""
+"""ACL: manages users and their permissions."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ from ...state.context import Context
 _OPEN: Final = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _ADMIN: Final = _OPEN | Flags.ADMIN
 
-#: Entries that ACL LOG shows unless it is told otherwise.
+#: Default number of entries that ACL LOG returns.
 _SHOWN: Final = 10
-#: Random bits of ACL GENPASS: the usual number, and the most.
+#: Default and maximum number of bits for ACL GENPASS.
 _BITS: Final = 256
 _BITS_MAX: Final = 4096
 
@@ -37,7 +37,7 @@ _BAD_BITS: Final = (
     "ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096"
 )
 
-container("ACL", group="server", since="6.0.0", doc="A container for the commands on users and their rights.")
+container("ACL", group="server", since="6.0.0", doc="A container for commands that manage users and permissions.")
 
 
 def _too_many(words: list[bytes], most: int) -> None:
@@ -56,7 +56,7 @@ def _too_many(words: list[bytes], most: int) -> None:
     flags=_ADMIN,
     group="server",
     since="6.0.0",
-    complexity="O(N). Where N is the number of rules provided.",
+    complexity="O(N) for N rules",
     history={
         "6.2.0": "Added Pub/Sub channel patterns.",
         "7.0.0": "Added selectors and key based permissions.",
@@ -64,7 +64,7 @@ def _too_many(words: list[bytes], most: int) -> None:
     tips=ALL_NODES_AGREE,
 )
 def acl_setuser(ctx: Context, name: bytes, *rules: bytes) -> Simple:
-    """Makes a user, or changes one, by rules in their order: all of them or, if one is refused, none."""
+    """Creates or changes a user. The rules apply in order; if one is invalid, none is applied."""
     if not is_name(name):
         raise ReplyError("ERR Usernames can't contain spaces or null characters")
     access = ctx.host.access
@@ -84,11 +84,11 @@ def acl_setuser(ctx: Context, name: bytes, *rules: bytes) -> Simple:
     flags=_ADMIN,
     group="server",
     since="6.0.0",
-    complexity="O(1) amortized time considering the typical user.",
+    complexity="O(1) amortized for a typical user",
     tips=ALL_NODES_AGREE,
 )
 def acl_deluser(ctx: Context, *names: bytes) -> int:
-    """Deletes users and closes their connections; returns how many there were."""
+    """Deletes users and closes their connections; returns how many existed."""
     if DEFAULT in names:
         raise ReplyError("ERR The 'default' user cannot be removed")
     return ctx.host.access.remove(names)
@@ -108,7 +108,7 @@ def _described(selector: Selector) -> dict[bytes, bytes]:
     flags=_ADMIN,
     group="server",
     since="6.0.0",
-    complexity="O(N). Where N is the number of password, command and pattern rules that the user has.",
+    complexity="O(N) for a user with N rules",
     history={
         "6.2.0": "Added Pub/Sub channel patterns.",
         "7.0.0": "Added selectors and changed the format of key and channel patterns from a list to their rule "
@@ -116,7 +116,7 @@ def _described(selector: Selector) -> dict[bytes, bytes]:
     },
 )
 def acl_getuser(ctx: Context, name: bytes) -> dict[bytes, Any] | None:
-    """Returns all that is known of a user, nil if there is none of that name."""
+    """Returns a user's flags, password hashes and permissions, or nil if the user does not exist."""
     user = ctx.host.access.users.get(name)
     if user is None:
         return None
@@ -133,7 +133,7 @@ def acl_getuser(ctx: Context, name: bytes) -> dict[bytes, Any] | None:
     flags=_ADMIN,
     group="server",
     since="6.0.0",
-    complexity="O(N). Where N is the number of configured users.",
+    complexity="O(N) for N users",
 )
 def acl_list(ctx: Context) -> list[bytes]:
     """Returns the users as lines of an ACL file."""
@@ -145,7 +145,7 @@ def acl_list(ctx: Context) -> list[bytes]:
     flags=_ADMIN,
     group="server",
     since="6.0.0",
-    complexity="O(N). Where N is the number of configured users.",
+    complexity="O(N) for N users",
 )
 def acl_users(ctx: Context) -> list[bytes]:
     """Returns the names of all users."""
@@ -154,12 +154,12 @@ def acl_users(ctx: Context) -> list[bytes]:
 
 @command("ACL WHOAMI", flags=_OPEN, group="server", since="6.0.0")
 def acl_whoami(ctx: Context) -> bytes:
-    """Returns the name of the user that the connection is."""
+    """Returns the name of the connection's user."""
     user = ctx.session.user
     return DEFAULT if user is None else user.name
 
 
-# ---- what commands there are, and who may run them
+# ---- categories and permission checks
 
 
 @command(
@@ -169,7 +169,7 @@ def acl_whoami(ctx: Context) -> bytes:
     group="server",
     since="6.0.0",
     complexity="O(1) since the categories and commands are a fixed set.",
-    raw=True,  # too many words have a text of their own
+    raw=True,  # extra arguments have their own error
 )
 def acl_cat(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the categories of commands, or the commands of one."""
@@ -193,7 +193,7 @@ def acl_cat(ctx: Context, words: list[bytes]) -> list[bytes]:
     complexity="O(1).",
 )
 def acl_dryrun(ctx: Context, name: bytes, *request: bytes) -> Simple | bytes:
-    """Tells whether a user may carry out a request, without doing it."""
+    """Checks whether a user may run a command, without running it."""
     access = ctx.host.access
     user = access.users.get(name)
     if user is None:
@@ -210,12 +210,12 @@ def acl_dryrun(ctx: Context, name: bytes, *request: bytes) -> Simple | bytes:
     return to_bytes(refusal_text(user.name, asked, words, *refused, verbose=True))
 
 
-# ---- secrets and refusals
+# ---- passwords and the ACL log
 
 
 @command("ACL GENPASS", maybe(integer("bits")), flags=_OPEN, group="server", since="6.0.0", raw=True)
 def acl_genpass(ctx: Context, words: list[bytes]) -> bytes:
-    """Returns a password that cannot be guessed, as hexadecimal digits of so many random bits."""
+    """Returns a secure random password in hexadecimal, with the given number of bits (default 256)."""
     _too_many(words, 3)
     bits = parse_int(words[2]) if len(words) == 3 else _BITS
     if not 0 < bits <= _BITS_MAX:
@@ -247,10 +247,10 @@ def _shown(entry: Entry, now: int) -> dict[bytes, Any]:
     since="6.0.0",
     complexity="O(N) with N being the number of entries shown.",
     history={"7.2.0": "Added entry ID, timestamp created, and timestamp last updated."},
-    raw=True,  # too many words have a text of their own
+    raw=True,  # extra arguments have their own error
 )
 def acl_log(ctx: Context, words: list[bytes]) -> Reply:
-    """Returns the newest refusals, or forgets all of them."""
+    """Returns the most recent ACL denials, or clears the log."""
     _too_many(words, 3)
     log = ctx.host.access.log
     if len(words) == 3 and words[2].upper() == b"RESET":
@@ -268,10 +268,10 @@ def acl_log(ctx: Context, words: list[bytes]) -> Reply:
     flags=_ADMIN,
     group="server",
     since="6.0.0",
-    complexity="O(N). Where N is the number of configured users.",
+    complexity="O(N) for N users",
 )
 def acl_load(ctx: Context) -> Simple:
-    """Reads the users from the ACL file: all of them or, if a line is wrong, none."""
+    """Reloads the users from the ACL file. If any line is invalid, nothing changes."""
     host = ctx.host
     path = host.config.aclfile
     if not path:
@@ -291,7 +291,7 @@ def acl_load(ctx: Context) -> Simple:
     flags=_ADMIN,
     group="server",
     since="6.0.0",
-    complexity="O(N). Where N is the number of configured users.",
+    complexity="O(N) for N users",
     tips=ALL_NODES_AGREE,
 )
 def acl_save(ctx: Context) -> Simple:

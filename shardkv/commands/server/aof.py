@@ -1,4 +1,4 @@
-"""The log of writes by hand: BGREWRITEAOF, and DEBUG LOADAOF."""
+"""BGREWRITEAOF and DEBUG LOADAOF."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from .debug import debug
     complexity="O(1)",
 )
 def bgrewriteaof(ctx: Context) -> Simple:
-    """Rewrites the append-only file (AOF) in the background, as short as it can be."""
+    """Rewrites the append-only file (AOF) in the background to compact it."""
     host = ctx.host
     active = host.world.saving_child
     if active == REWRITING_CHILD:
         raise ReplyError("ERR Background append only file rewriting already in progress")
     if active is not None or ctx.inside:
-        # What a transaction has done up to here must not be in the new base without the rest of it.
+        # The new base file must not contain a partial transaction.
         host.aof.scheduled = True
         host.aof.failures = 0
         return Simple("Background append only file rewriting scheduled")
@@ -40,7 +40,7 @@ def bgrewriteaof(ctx: Context) -> Simple:
 
 @debug("LOADAOF", "", 0, 0)
 def load_log(ctx: Context) -> Simple:
-    """Empty all databases and load the log of writes, with what was written up to now."""
+    """Flush pending writes to the AOF, empty all databases and reload the AOF."""
     ctx.host.world.reload_log()
     ctx.host.world.log("warning", "Append Only File loaded by DEBUG LOADAOF")
     return OK

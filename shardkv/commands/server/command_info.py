@@ -1,4 +1,4 @@
-"""COMMAND: the table of commands, told to clients. Everything here is read off the declarations."""
+"""COMMAND: introspection, generated from the command declarations."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _BY: Final = (
     "For the optional BY/GET keyword. It is marked 'unknown' because the key names derive from the content of the key "
     "we sort"
 )
-#: What Redis remarks about the key specs of some commands, by their place.
+#: Redis's notes on key specs, by command and spec index.
 _NOTES: Final[dict[str, dict[int, str]]] = {
     "bitfield": {0: "This command allows both access and modification of the key"},
     "eval": {0: f"{_WORST}RW and UPDATE"},
@@ -78,9 +78,9 @@ def _spec_reply(spec: KeySpec) -> dict[bytes, Any]:
 
 @cache
 def info_entry(entry: Command) -> list[Any]:
-    """A command as COMMAND INFO shows it: ten items, the last one the same of its subcommands.
+    """A command's COMMAND INFO entry: ten items, of which the last lists its subcommands.
 
-    Made once: every client of a cluster asks for all of them when it connects, and others wait meanwhile.
+    Cached, because every cluster client requests all entries when it connects.
     """
     categories = [name for name in CATEGORIES if name in entry.categories]
     categories += sorted(entry.categories.difference(CATEGORIES))
@@ -100,7 +100,7 @@ def info_entry(entry: Command) -> list[Any]:
 
 
 def _named(ctx: Context, name: bytes) -> Command | None:
-    """A command by its name, subcommands as ``config|get``, in either case."""
+    """Look up a command by name, ignoring case. Subcommands are written as ``config|get``."""
     return ctx.host.table.get(name.decode("latin-1").lower())
 
 
@@ -109,7 +109,7 @@ def command_(ctx: Context) -> list[Any]:
     return [info_entry(entry) for entry in ctx.host.table.top]
 
 
-# COMMAND is a command of its own and a container as well, which no decorator says.
+# COMMAND is both a command and a container, which the decorators cannot express.
 register(
     "COMMAND",
     command_,
@@ -125,7 +125,7 @@ register(
 
 @command("COMMAND COUNT", flags=_FLAGS, group="server", since="2.8.13", acl=("connection",))
 def command_count(ctx: Context) -> int:
-    """Returns how many commands there are, subcommands not counted."""
+    """Returns the number of commands, not counting subcommands."""
     return len(ctx.host.table.top)
 
 
@@ -235,7 +235,7 @@ def command_docs(ctx: Context, *names: bytes) -> dict[bytes, Any]:
     complexity="O(N) where N is the total number of Redis commands",
     acl=("connection",),
     tips=("nondeterministic_output_order",),
-    raw=True,  # a keyword with a second keyword behind it
+    raw=True,  # FILTERBY is followed by another keyword
 )
 def command_list(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the names of all commands, or of those of a module, an ACL category, or that match a pattern."""
@@ -259,7 +259,7 @@ def command_list(ctx: Context, words: list[bytes]) -> list[bytes]:
 
 
 def _asked(ctx: Context, words: list[bytes]) -> tuple[Command, list[bytes]]:
-    """The command inside a GETKEYS request, and its words. Raises ReplyError where keys cannot be told."""
+    """The command inside a GETKEYS request, and its words. Raises ReplyError if its keys cannot be determined."""
     inner = words[2:]
     entry = ctx.host.look_up(inner)
     if entry is None:
@@ -286,11 +286,11 @@ def _or_none(entry: Command, found: list[Any]) -> list[Any]:
     since="2.8.13",
     complexity="O(N) where N is the number of arguments to the command",
     acl=("connection",),
-    arity=-3,  # Redis documents no arguments here, yet wants a command
+    arity=-3,  # Redis documents no arguments here, but requires a command
     raw=True,
 )
 def command_getkeys(ctx: Context, words: list[bytes]) -> list[bytes]:
-    """Returns the keys of a whole command."""
+    """Returns the keys of the given command line."""
     entry, inner = _asked(ctx, words)
     return _or_none(entry, [inner[position] for position in entry.key_positions(inner)])
 
@@ -306,6 +306,6 @@ def command_getkeys(ctx: Context, words: list[bytes]) -> list[bytes]:
     raw=True,
 )
 def command_getkeysandflags(ctx: Context, words: list[bytes]) -> list[Any]:
-    """Returns the keys of a whole command, each with how it would be used."""
+    """Returns the keys of the given command line with their access flags."""
     entry, inner = _asked(ctx, words)
     return _or_none(entry, [[inner[at], SetReply(use_names(use))] for at, use in keys_with_use(entry, inner)])

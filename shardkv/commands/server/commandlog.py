@@ -17,7 +17,12 @@ _FLAGS = Flags.ADMIN | Flags.LOADING | Flags.STALE
 _SINCE = "8.1.0"
 _TYPE = one_of("type", flag("slow"), flag("large-request"), flag("large-reply"))
 
-container("COMMANDLOG", group="server", since=_SINCE, doc="Tells which commands stood out.")
+container(
+    "COMMANDLOG",
+    group="server",
+    since=_SINCE,
+    doc="A container for the logs of slow commands, large requests and large replies.",
+)
 
 
 def shown(entry: Entry) -> list[Any]:
@@ -46,10 +51,10 @@ def _log(ctx: Context, kind: bytes) -> CommandLog:
     since=_SINCE,
     complexity="O(N) where N is the number of entries returned",
     tips=("request_policy:all_nodes", "nondeterministic_output"),
-    raw=True,  # any fault of the count has one answer
+    raw=True,  # all invalid counts get the same error
 )
 def commandlog_get(ctx: Context, words: list[bytes]) -> list[Any]:
-    """Tells the latest entries of a log, the newest first; -1: all."""
+    """Returns the latest entries of a command log, newest first. A count of -1 returns all."""
     count = count_of(words[2])
     return [shown(entry) for entry in _log(ctx, words[3]).newest(count)]
 
@@ -64,7 +69,7 @@ def commandlog_get(ctx: Context, words: list[bytes]) -> list[Any]:
     raw=True,
 )
 def commandlog_len(ctx: Context, words: list[bytes]) -> int:
-    """Tells how many entries a log has."""
+    """Returns the number of entries in a command log."""
     return len(_log(ctx, words[2]))
 
 
@@ -79,6 +84,6 @@ def commandlog_len(ctx: Context, words: list[bytes]) -> int:
     raw=True,
 )
 def commandlog_reset(ctx: Context, words: list[bytes]) -> Simple:
-    """Forgets the entries of a log."""
+    """Clears a command log."""
     _log(ctx, words[2]).reset()
     return OK

@@ -1,4 +1,4 @@
-"""CONFIG: options while the node runs."""
+"""CONFIG: reads and changes options at runtime."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .protection import is_local
 
 _FLAGS = Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 
-container("CONFIG", group="server", since="2.0.0", doc="A container for commands on the options of the node.")
+container("CONFIG", group="server", since="2.0.0", doc="A container for configuration commands.")
 
 
 @command(
@@ -22,7 +22,7 @@ container("CONFIG", group="server", since="2.0.0", doc="A container for commands
     flags=_FLAGS,
     group="server",
     since="2.0.0",
-    complexity="O(N) when N is the number of configuration parameters provided",
+    complexity="O(N) for N options",
     history={"7.0.0": "Added the ability to pass multiple pattern parameters in one call"},
 )
 def config_get(ctx: Context, *patterns: bytes) -> dict[bytes, bytes]:
@@ -36,12 +36,12 @@ def config_get(ctx: Context, *patterns: bytes) -> dict[bytes, bytes]:
     flags=_FLAGS,
     group="server",
     since="2.0.0",
-    complexity="O(N) when N is the number of configuration parameters provided",
+    complexity="O(N) for N options",
     history={"7.0.0": "Added the ability to set multiple parameters in one call."},
     tips=("request_policy:all_nodes", "response_policy:all_succeeded"),
 )
 def config_set(ctx: Context, *words: bytes) -> Simple:
-    """Gives options new values: all of them or, if one cannot be had, none."""
+    """Sets options: all of them, or none if one is rejected."""
     if len(words) % 2:
         raise SyntaxFault
     host, config = ctx.host, ctx.host.config
@@ -69,7 +69,7 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
 
 @command("CONFIG REWRITE", flags=_FLAGS, group="server", since="2.8.0", tips=ALL_NODES_AGREE)
 def config_rewrite(ctx: Context) -> Simple:
-    """Writes the options as they are now into the file that the node was started with."""
+    """Writes the current options to the config file that the node was started with."""
     world = ctx.host.world
     if not world.facts()["config_file"]:
         raise ReplyError("ERR The server is running without a config file")
@@ -82,6 +82,6 @@ def config_rewrite(ctx: Context) -> Simple:
 
 @command("CONFIG RESETSTAT", flags=_FLAGS, group="server", since="2.0.0", tips=ALL_NODES_AGREE)
 def config_resetstat(ctx: Context) -> Simple:
-    """Puts the counters that INFO shows back to zero."""
+    """Resets the counters that INFO reports."""
     ctx.host.reset_stats()
     return OK

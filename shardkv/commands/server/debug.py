@@ -1,4 +1,4 @@
-"""DEBUG: tools for tests and for those who look inside. The option ``enable-debug-command`` opens it.
+"""DEBUG: testing and inspection tools, enabled by ``enable-debug-command``.
 
 DEBUG is one command, not a container, so its subcommands have a small table of their own; other areas add theirs
 with ``debug``.
@@ -34,7 +34,7 @@ _LRU_MASK: Final = 2**24 - 1
 
 @dataclass(frozen=True, slots=True)
 class Subcommand:
-    """A subcommand of DEBUG: its words, how many there may be (``most`` None: any number), and what runs it."""
+    """A DEBUG subcommand: its syntax, argument count limits (``most`` None: unlimited) and function."""
 
     syntax: str
     doc: str
@@ -64,12 +64,12 @@ def debug(name: str, syntax: str, least: int, most: int | None) -> Callable[[Ver
     since="1.0.0",
     complexity="Depends on subcommand.",
     doc_flags=Doc.SYSCMD,
-    arity=-2,  # no container: what follows is looked up here
+    arity=-2,  # not a container: subcommands are looked up here
     raw=True,
 )
 def debug_(ctx: Context, words: list[bytes]) -> Reply:
-    """A container for tools that look inside the node."""
-    refusal = refusal_of("debug", ctx.host.config, ctx.session)  # the gate before this is passed by on the fast way
+    """A container for testing and inspection commands."""
+    refusal = refusal_of("debug", ctx.host.config, ctx.session)  # the fast path skips the gate
     if refusal is not None:
         raise refusal
     found = _SUBCOMMANDS.get(words[1].upper())
@@ -99,7 +99,7 @@ def sleep(ctx: Context, word: bytes) -> Simple:
     try:
         seconds = parse_float(word)
     except ReplyError:
-        seconds = 0.0  # as strtod has it
+        seconds = 0.0  # like strtod
     if seconds > 0:
         ctx.host.world.sleep(seconds)
     return OK
@@ -107,15 +107,14 @@ def sleep(ctx: Context, word: bytes) -> Simple:
 
 @debug("DELAY-CLIENTS", "<milliseconds>", 1, 1)
 def delay_clients(ctx: Context, word: bytes) -> Simple:
-    """Have clients wait <milliseconds> before each round in which they are served, as on a slow network. 0: no
-    longer."""
+    """Wait <milliseconds> before each round of serving clients, to simulate a slow network. 0 turns it off."""
     ctx.host.world.delay_clients(_positive(word) / 1000)
     return OK
 
 
 @debug("SET-ACTIVE-EXPIRE", "<0|1>", 1, 1)
 def set_active_expire(ctx: Context, word: bytes) -> Simple:
-    """Setting it to 0 keeps expired keys until somebody asks for them; 1 looks for them in the background again."""
+    """0 disables active expiration, so that keys expire only on access; 1 enables it again."""
     number = _LEADING_NUMBER.match(word)
     ctx.host.expiring.active = number is not None and int(number[1]) != 0
     return OK
@@ -126,8 +125,9 @@ def set_active_expire(ctx: Context, word: bytes) -> Simple:
 
 @debug("OBJECT", "<key>", 1, 1)
 def object_(ctx: Context, key: bytes) -> Simple:
-    """Show how the value at <key> is held, even if it has expired. The length is that of a string saved without
-    compression."""
+    """Show the internals of the value at <key>, even if it has expired. A string's serialized length is
+    uncompressed.
+    """
     value = ctx.db.get(key)
     if value is None:
         raise ReplyError("ERR no such key")
@@ -140,7 +140,7 @@ def object_(ctx: Context, key: bytes) -> Simple:
 
 
 def _saved_length(value: bytes | int | bytearray) -> int:
-    """The bytes of a string in an RDB file: integers in 1, 2 or 4 bytes, others as they are, with the length before."""
+    """The size of a string in an RDB file: 1, 2 or 4 bytes for an integer, otherwise its length plus a prefix."""
     text = string_bytes(value)
     try:
         number = parse_int(text)
@@ -169,7 +169,7 @@ def digest_values(ctx: Context, *keys: bytes) -> list[Simple]:
 
 @debug("QUICKLIST-PACKED-THRESHOLD", "<size>", 1, 1)
 def quicklist_packed_threshold(ctx: Context, size: bytes) -> Simple:
-    """Accepted for tests that choose from what <size> on an element has a node of its own: lists have no nodes here."""
+    """Accepted for compatibility with tests. <size> has no effect, because lists have no quicklist nodes."""
     count = memory(size.decode("latin-1"))
     if count is None or count >= 1 << 32:
         raise ReplyError("ERR argument must be a memory value bigger than 1 and smaller than 4gb")
@@ -178,8 +178,9 @@ def quicklist_packed_threshold(ctx: Context, size: bytes) -> Simple:
 
 @debug("POPULATE", "<count> [<prefix>] [<size>]", 1, 3)
 def populate(ctx: Context, count: bytes, prefix: bytes = b"key", size: bytes = b"0") -> Simple:
-    """Create <count> strings named <prefix>:<number> where there are none, of <size> bytes if given.
-    Nothing is propagated, and slots that other nodes serve get keys as well."""
+    """Create <count> strings named <prefix>:<number>, of <size> bytes if given. Existing keys are kept. Nothing is
+    propagated, and slot ownership is ignored.
+    """
     keys, length = _positive(count), _positive(size)
     db = ctx.db
     for number in range(keys):
@@ -201,12 +202,12 @@ def _positive(word: bytes) -> int:
     return number
 
 
-# ---- talking
+# ---- replies and logging
 
 
 @debug("ERROR", "<string>", 1, 1)
 def error(ctx: Context, text: bytes) -> Reply:
-    """Answer with <string> as an error. Good for the tests of clients."""
+    """Reply with <string> as an error, for testing clients."""
     raise ReplyError(text.decode("utf-8", "surrogateescape"))
 
 
@@ -234,15 +235,16 @@ _PROTOCOL: Final[dict[bytes, Reply]] = {
 
 @debug("PROTOCOL", "<type>", 1, 1)
 def protocol(ctx: Context, word: bytes) -> Reply:
-    """Answer with a value of <type>: string, integer, double, bignum, null, array, set, map, attrib, push,
-    verbatim, true or false."""
+    """Reply with a value of <type>: string, integer, double, bignum, null, array, set, map, attrib, push, verbatim,
+    true or false.
+    """
     kind = word.lower()
     if kind in _PROTOCOL:
         return _PROTOCOL[kind]
     resp3 = ctx.session.resp3
     if kind == b"attrib":
         reply = encode(b"Some real reply following the attribute", resp3)
-        # No command of Redis has attributes, so the encoder has no kind for them.
+        # No other command returns attributes, so the encoder has no type for them.
         return (
             Encoded(b"|1\r\n" + encode(b"key-popularity", True) + encode([b"key:123", 90], True) + reply)
             if resp3
@@ -265,7 +267,8 @@ def protocol(ctx: Context, word: bytes) -> Reply:
 
 @debug("PARTITION", "[<node-id> ...]", 0, None)
 def partition(ctx: Context, *nodes: bytes) -> Simple:
-    """Let nothing pass between this node and others of its cluster, by the bus or the replication link, until the next
-    DEBUG PARTITION. Without nodes: let everything pass again."""
+    """Drop all bus and replication traffic to and from the given nodes until the next DEBUG PARTITION. Without nodes,
+    end the partition.
+    """
     ctx.host.world.part_from(frozenset(node.decode("latin-1") for node in nodes))
     return OK

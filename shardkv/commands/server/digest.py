@@ -1,8 +1,7 @@
-"""DEBUG DIGEST: forty digits that two servers with equal data agree on, whatever the order of their keys.
+"""DEBUG DIGEST: a 40-digit hash of the dataset that does not depend on key order.
 
-The algorithm is that of redis-server (debug.c), so the data of two different servers can be compared by one command.
-There are two steps: *mix* is for what has an order (a digest, then something, hashed together), *xor* for what has
-none. A type of value adds itself by ``digests``.
+The algorithm matches redis-server's (debug.c), so digests of the two servers are comparable. *mix* adds ordered data by
+hashing it with the digest so far; *xor* adds unordered data. Value types register with ``digests``.
 """
 
 from __future__ import annotations
@@ -18,17 +17,17 @@ from ...values.strings import string_bytes
 Feed: TypeAlias = Callable[[bytes, Any], bytes]
 
 ZERO: Final = bytes(20)
-#: What an expiry adds: that there is one, not when, for the clocks of two servers differ.
+#: Only the presence of a TTL is hashed, because clocks differ between servers.
 _EXPIRES: Final = b"!!expire!!"
 
 
 def xor(digest: bytes, data: bytes) -> bytes:
-    """Add something whose place does not matter."""
+    """Add data whose order does not matter."""
     return (int.from_bytes(digest) ^ int.from_bytes(sha1(data).digest())).to_bytes(20)
 
 
 def mix(digest: bytes, data: bytes) -> bytes:
-    """Add something that comes after all that was added before."""
+    """Add data whose order matters."""
     return sha1(xor(digest, data)).digest()
 
 
@@ -43,7 +42,7 @@ def _feed_module_value(digest: bytes, value: Any) -> bytes:
     return xor(digest, total)
 
 
-#: For each core type of value: Redis's number of the type, and what adds a value to a digest.
+#: For each core value type: Redis's type number and the function that digests a value.
 _TYPES: Final[dict[type, tuple[int, Feed]]] = dict.fromkeys((bytes, int, bytearray), (0, _feed_string))
 
 

@@ -24,7 +24,7 @@ class HotKeyTracker:
         return self.latest is not None and self.latest.stopped is None
 
     def running(self, now: int) -> Measurement | None:
-        """The measurement that runs. One whose DURATION is over is stopped."""
+        """The running measurement, if any. It is stopped here once its DURATION is over."""
         latest = self.latest
         if latest is not None and latest.stopped is None and latest.until is not None and now >= latest.until:
             self.stop(latest.until)
@@ -36,7 +36,7 @@ class HotKeyTracker:
         self._host.refresh_calm()
 
     def stop(self, now: int) -> None:
-        """End the measurement that runs, and keep its results."""
+        """Stop the running measurement and keep its results."""
         assert self.latest is not None
         self.latest.stopped, self.latest.cpu_at_stop = now, self.process_cpu()
         self._host.refresh_calm()

@@ -100,7 +100,7 @@ def _own_slots(ctx: Context) -> int:
 
 @_subcommand("HOTKEYS STOP")
 def hotkeys_stop(ctx: Context) -> Simple | None:
-    """Stops the measurement and keeps its results. Returns null if none runs."""
+    """Stops the measurement and keeps its results. Returns null if none is running."""
     if not ctx.host.hot_keys.running(ctx.now):
         return None
     ctx.host.hot_keys.stop(ctx.now)

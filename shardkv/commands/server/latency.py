@@ -1,4 +1,4 @@
-"""LATENCY: what held the node up, and how long the calls of each command take."""
+"""LATENCY: latency spikes and per-command latency histograms."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ _FLAGS = Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _SINCE = "2.8.13"
 _ALL_NODES = ("nondeterministic_output", "request_policy:all_nodes", "response_policy:special")
 
-container("LATENCY", group="server", since=_SINCE, doc="Tells what held the node up.")
+container("LATENCY", group="server", since=_SINCE, doc="A container for latency monitoring commands.")
 
 
 @command("LATENCY LATEST", flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
 def latency_latest(ctx: Context) -> list[Any]:
-    """Tells of each event the last time that it took long, for how many milliseconds, and the longest of all."""
+    """Returns for each event the time and duration of its latest spike, and its longest spike, in milliseconds."""
     return [[event.encode("utf-8", "surrogateescape"), *numbers] for event, *numbers in ctx.host.latency.latest()]
 
 
 @command("LATENCY HISTORY", value("event"), flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
 def latency_history(ctx: Context, event: bytes) -> list[Any]:
-    """Tells when an event took long, and for how many milliseconds."""
+    """Returns the times of an event's latency spikes and their durations in milliseconds."""
     return [list(moment) for moment in ctx.host.latency.history(_name(event))]
 
 
@@ -39,13 +39,13 @@ def latency_history(ctx: Context, event: bytes) -> list[Any]:
     tips=("request_policy:all_nodes", "response_policy:agg_sum"),
 )
 def latency_reset(ctx: Context, *events: bytes) -> int:
-    """Forgets these events, or all, and tells how many there were."""
+    """Clears the history of the given events, or of all, and returns how many were cleared."""
     return ctx.host.latency.reset(*map(_name, events))
 
 
 @command("LATENCY GRAPH", value("event"), flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
 def latency_graph(ctx: Context, event: bytes) -> Verbatim:
-    """Draws when an event took long."""
+    """Draws a graph of an event's latency spikes."""
     drawn = ctx.host.latency.graph(_name(event), ctx.now // 1000)
     if drawn is None:
         raise ReplyError(f"ERR No samples available for event '{_name(event)}'")
@@ -54,7 +54,7 @@ def latency_graph(ctx: Context, event: bytes) -> Verbatim:
 
 @command("LATENCY DOCTOR", flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
 def latency_doctor(ctx: Context) -> Verbatim:
-    """Tells in words what held the node up, and what may help."""
+    """Returns a readable report on latency spikes, with advice."""
     return Verbatim(ctx.host.latency.report(ctx.host.config.latency_monitor_threshold).encode())
 
 
@@ -68,7 +68,7 @@ def latency_doctor(ctx: Context) -> Verbatim:
     tips=_ALL_NODES,
 )
 def latency_histogram(ctx: Context, *names: bytes) -> dict[bytes, Any]:
-    """Tells of these commands, or all that were called, how many calls took up to how many microseconds."""
+    """Returns the latency histograms of the given commands, or of all that were called, in microseconds."""
     table, counted = ctx.host.table, ctx.host.stats.by_command
     asked = [found for name in names for found in _with_subcommands(table.get(_name(name).lower()))]
     shown: dict[bytes, Any] = {}

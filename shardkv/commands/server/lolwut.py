@@ -1,7 +1,6 @@
-"""LOLWUT: a small picture that is new every time.
+"""LOLWUT: draws a random picture.
 
-Ours is what the project is about: a field of keys, shared out among shards. Points are thrown at random, and each
-place of the field belongs to the nearest.
+The picture is a Voronoi diagram that represents a keyspace divided among shards.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from random import Random
 
-#: Columns, rows and shards: what is drawn without being told, and the most that is.
+#: Default and maximum numbers of columns, rows and shards.
 _USUAL: Final = (66, 18, 6)
 _MOST: Final = (200, 100, 26)
 #: A letter on a terminal is about twice as high as it is wide.
@@ -29,7 +28,7 @@ _SHADES: Final = ".:-=+*#%@oxsvnzuc~^<>(){}/"
 
 
 def draw(rng: Random, columns: int, rows: int, shards: int) -> str:
-    """The picture: ``rows`` lines; a shard has a shade of its own and a capital letter, the borders stay blank."""
+    """Draw ``rows`` lines. Each shard has its own shade and a capital letter; borders are blank."""
     points = [(rng.randrange(columns), rng.randrange(rows)) for _ in range(shards)]
     lines = []
     for y in range(rows):
@@ -52,13 +51,13 @@ def _place(points: Sequence[tuple[int, int]], x: int, y: int) -> str:
     flags=Flags.READONLY | Flags.FAST,
     group="server",
     since="5.0.0",
-    raw=True,  # further words are the picture's measures, and what is no measure is let pass
+    raw=True,  # further arguments are dimensions; invalid ones are ignored
 )
 def lolwut(ctx: Context, words: list[bytes]) -> Verbatim:
-    """Draws something, and tells the version."""
+    """Returns a random picture and the server version."""
     given = words[1:]
     if len(given) >= 2 and given[0].upper() == b"VERSION":
-        parse_int(given[1])  # all versions have the same picture here, but a number it has to be
+        parse_int(given[1])  # the version is validated but does not change the picture
         given = given[2:]
     measures = list(_USUAL)
     for place, word in enumerate(given[:3]):

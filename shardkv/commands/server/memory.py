@@ -1,4 +1,4 @@
-"""MEMORY: where the memory goes."""
+"""MEMORY: memory usage reports."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from ...state.context import Context
 
 _SINCE: Final = "4.0.0"
 _ALL_SHARDS: Final = ("nondeterministic_output", "request_policy:all_shards", "response_policy:special")
-#: Elements that are looked at, unless SAMPLES says otherwise.
+#: Default for SAMPLES.
 _SAMPLES: Final = 5
-#: Below this nothing is worth an opinion.
+#: MEMORY DOCTOR gives no advice below this size.
 _TINY: Final = 16 * 1024 * 1024
 
-container("MEMORY", group="server", since=_SINCE, doc="Tells where the memory goes.")
+container("MEMORY", group="server", since=_SINCE, doc="A container for memory usage commands.")
 
 
 @command(
@@ -32,10 +32,12 @@ container("MEMORY", group="server", since=_SINCE, doc="Tells where the memory go
     group="server",
     since=_SINCE,
     complexity="O(N) where N is the number of samples",
-    raw=True,  # the key is looked up after the options, each of which may be said again
+    raw=True,  # options may repeat, and are parsed before the key is looked up
 )
 def memory_usage(ctx: Context, words: list[bytes]) -> int | None:
-    """Tells about how many bytes a key takes; of a large collection so many elements are looked at (0: all)."""
+    """Returns the approximate size of a key in bytes. SAMPLES is how many elements of a collection are measured (0:
+    all).
+    """
     samples = _SAMPLES
     for place in range(3, len(words), 2):
         if words[place].upper() != b"SAMPLES" or place + 1 == len(words):
@@ -52,34 +54,34 @@ def memory_usage(ctx: Context, words: list[bytes]) -> int | None:
 
 @command("MEMORY STATS", group="server", since=_SINCE, tips=_ALL_SHARDS)
 def memory_stats(ctx: Context) -> dict[bytes, Any]:
-    """Tells where the node's memory goes."""
+    """Returns a breakdown of the node's memory usage."""
     return ctx.host.memory_stats()
 
 
 @command("MEMORY DOCTOR", group="server", since=_SINCE, tips=_ALL_SHARDS)
 def memory_doctor(ctx: Context) -> Verbatim:
-    """Tells in words whether something is odd about the node's memory."""
+    """Returns a readable report on memory problems."""
     return Verbatim(_opinion(ctx.host.memory_stats()).encode())
 
 
 def _opinion(stats: dict[bytes, Any]) -> str:
     used, peak, clients = stats[b"total.allocated"], stats[b"peak.allocated"], stats[b"clients.normal"]
     if used - stats[b"startup.allocated"] < _TINY:
-        return "This node holds next to no data; ask again when there is some.\n"
+        return "This node has too little data for a memory report.\n"
     found = []
     if peak > used * 3 // 2:
         found.append(
-            f"It has taken {peak / used:.1f} times as much before. Memory that is free again goes back to the system "
-            "only when all around it is free, too; MEMORY PURGE gives back what it can."
+            f"Peak memory was {peak / used:.1f} times the current usage. Fragmentation can keep freed memory from "
+            "returning to the system; MEMORY PURGE releases what it can."
         )
     if clients > used // 4:
-        found.append("Clients' buffers take more than a quarter of it; CLIENT LIST tells whose (omem, qbuf).")
-    return "\n".join(found) + "\n" if found else "Nothing about this node's memory is odd.\n"
+        found.append("Client buffers use more than a quarter of the memory; see omem and qbuf in CLIENT LIST.")
+    return "\n".join(found) + "\n" if found else "No memory problems found.\n"
 
 
 @command("MEMORY MALLOC-STATS", group="server", since=_SINCE, tips=_ALL_SHARDS)
 def memory_malloc_stats(ctx: Context) -> Verbatim:
-    """Tells what the allocator knows."""
+    """Returns allocator statistics."""
     return Verbatim(b"allocator: pymalloc\nblocks in use: %d\n" % sys.getallocatedblocks())
 
 
@@ -90,6 +92,6 @@ def memory_malloc_stats(ctx: Context) -> Verbatim:
     tips=("request_policy:all_shards", "response_policy:all_succeeded"),
 )
 def memory_purge(ctx: Context) -> Simple:
-    """Gives memory that is free back to the system."""
+    """Releases free memory to the operating system."""
     ctx.host.world.purge_memory()
     return OK

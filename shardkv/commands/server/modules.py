@@ -28,7 +28,7 @@ def module_list(ctx: Context) -> list[Any]:
 
 @command("MODULE LOAD", value("path"), maybe(value("arg", many=True)), flags=_LOADING, group="server", since="4.0.0")
 def module_load(ctx: Context, path: bytes, *args: bytes) -> Simple:
-    """Loads a Python module. The arguments are pairs of one of its options and a value."""
+    """Loads a Python module. The arguments are option-value pairs."""
     return _load(ctx, path, args)
 
 
@@ -75,6 +75,6 @@ def _load(ctx: Context, path: bytes, arguments: Sequence[bytes]) -> Simple:
 
 
 def _check_allowed(ctx: Context) -> None:
-    refusal = refusal_of("module", ctx.host.config, ctx.session)  # the gate is passed by on the fast way
+    refusal = refusal_of("module", ctx.host.config, ctx.session)  # the fast path skips the gate
     if refusal is not None:
         raise refusal

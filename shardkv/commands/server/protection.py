@@ -1,4 +1,4 @@
-"""Who may use what can take a node down (DEBUG, MODULE): nobody, local clients, or everybody, as options say."""
+"""Restricts DEBUG and MODULE according to ``enable-debug-command`` and ``enable-module-command``."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _LOCAL: Final = ("127.0.0.1:", "[::1]:", "::1:")
 
 
 def is_local(session: Session) -> bool:
-    """Whether a client is on this host; one without an address is inside this very process."""
+    """Whether a client is on this host; one without an address is in this process."""
     return session.unix_socket or not session.address or session.address.startswith(_LOCAL)
 
 

@@ -1,4 +1,4 @@
-"""Commands of replication: who follows whom, how a replica comes to its data, and who waits for how many of them."""
+"""Replication commands: roles, synchronization, WAIT and FAILOVER."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _PORT_MAX: Final = 65535
 _ADDRESS_MAX: Final = 512
 
 
-# ---- who follows whom
+# ---- roles
 
 
 def _follow(ctx: Context, host: bytes, port: bytes) -> Simple:
@@ -60,7 +60,7 @@ _ADDRESS: Final = one_of(
     group="server",
     since="5.0.0",
     arity=3,  # two words in either form
-    raw=True,  # NO ONE is told from an address by its words
+    raw=True,  # takes either an address or NO ONE
 )
 def replicaof(ctx: Context, words: list[bytes]) -> Simple:
     """Makes this node a replica of another one, or a primary."""
@@ -86,10 +86,10 @@ def slaveof(ctx: Context, words: list[bytes]) -> Simple:
 
 @command(
     "ROLE", flags=Flags.NOSCRIPT | Flags.LOADING | Flags.STALE | Flags.FAST, group="server", since="2.8.12",
-    acl=("admin", "dangerous"),  # who replicates from where is for operators
+    acl=("admin", "dangerous"),  # the replication topology is for operators
 )  # fmt: skip
 def role(ctx: Context) -> Reply:
-    """Tells whether this node is a primary, with its replicas, or a replica, with its primary, and how far it is."""
+    """Returns the node's role and replication offset, with its replicas or its primary."""
     replication = ctx.host.replication
     replication.flush()
     if replication.address is not None:
@@ -106,12 +106,12 @@ def role(ctx: Context) -> Reply:
     return [b"master", replication.history.offset, replicas]
 
 
-# ---- how a replica comes to its data
+# ---- synchronization
 
 
 @command("SYNC", flags=_SYNC, group="server", since="1.0.0")
 def sync(ctx: Context) -> Any:
-    """Makes this connection a replica's: a snapshot comes, and then all writes."""
+    """Starts replication on this connection: a snapshot, followed by all writes."""
     _refuse_filtered(ctx)
     return ctx.host.replication.syncs.synchronize(ctx.session, None, -1)
 
@@ -124,10 +124,10 @@ def sync(ctx: Context) -> Any:
     group="server",
     since="2.8.0",
     arity=-3,  # FAILOVER may follow
-    raw=True,  # as is FAILOVER no word of the documented grammar
+    raw=True,  # FAILOVER is not in the documented grammar
 )
 def psync(ctx: Context, words: list[bytes]) -> Any:
-    """Makes this connection a replica's, which goes on from an offset of a history if that is possible."""
+    """Starts replication on this connection, resuming from a replication ID and offset if possible."""
     replication = ctx.host.replication
     replication_id = words[1].decode("ascii", "backslashreplace")
     if len(words) > 3 and words[3].lower() == b"failover":
@@ -137,14 +137,14 @@ def psync(ctx: Context, words: list[bytes]) -> Any:
 
 
 def _refuse_filtered(ctx: Context) -> None:
-    """A part of a snapshot is sent by its mark only, as in Redis. Raises ReplyError."""
+    """As in Redis, a filtered snapshot requires the EOF capability. Raises ReplyError."""
     replica = ctx.session.replica
     if replica is not None and (replica.without_data or replica.without_functions) and not replica.takes_mark:
         raise ReplyError("ERR Filtered replica requires EOF capability")
 
 
 def _take_over(ctx: Context, replication_id: str) -> None:
-    """The primary of this node hands its place over. Raises ReplyError."""
+    """Handle PSYNC FAILOVER, with which the primary promotes this node. Raises ReplyError."""
     replication = ctx.host.replication
     ctx.host.world.log("warning", f"Failover request received for replid {replication_id}.")
     if not replication.following:
@@ -165,7 +165,7 @@ def _take_over(ctx: Context, replication_id: str) -> None:
     doc_flags=Doc.SYSCMD,
 )
 def replconf(ctx: Context, words: list[bytes]) -> Any:
-    """What replicas and primaries tell each other beside the data: ports, abilities, offsets."""
+    """An internal command with which replicas and primaries exchange ports, capabilities and offsets."""
     if len(words) % 2 == 0:
         raise SyntaxFault
     replication = ctx.host.replication
@@ -185,7 +185,7 @@ def replconf(ctx: Context, words: list[bytes]) -> Any:
 
 
 def _acknowledged(ctx: Context, words: list[bytes], at: int) -> Any:
-    """ACK offset [FACK offset | COPY node/life]. Never answered, whoever says it."""
+    """ACK offset [FACK offset | COPY node/life]. It never gets a reply."""
     if ctx.session.is_replica:
         try:
             offset = parse_int(words[at + 1])
@@ -211,7 +211,7 @@ def _set_address(replica: Replica, text: bytes) -> None:
 
 
 def _set_ability(replica: Replica, text: bytes) -> None:
-    """What is not known here is passed over: it came later."""
+    """Unknown capabilities come from newer versions and are ignored."""
     replica.takes_mark = replica.takes_mark or text.lower() == b"eof"
     replica.speaks_psync2 = replica.speaks_psync2 or text.lower() == b"psync2"
     replica.reads_redis = replica.reads_redis or text.lower() == READS
@@ -246,7 +246,7 @@ _SETTERS: Final[dict[bytes, Callable[[Replica, bytes], None]]] = {
 }
 
 
-# ---- who waits for them
+# ---- WAIT and WAITAOF
 
 
 @command(
@@ -256,7 +256,7 @@ _SETTERS: Final[dict[bytes, Callable[[Replica, bytes], None]]] = {
     flags=Flags.BLOCKING,
     group="generic",
     since="3.0.0",
-    acl=("connection",),  # Redis counts it among the connection's own commands
+    acl=("connection",),  # Redis puts it in @connection
     drop_acl=("keyspace",),
     tips=("request_policy:all_shards", "response_policy:agg_min"),
 )
@@ -318,7 +318,7 @@ def waitaof(ctx: Context, local: int, count: int, timeout: bytes) -> Any:
 
 
 def wait_timeout(word: bytes) -> int:
-    """Milliseconds, 0 for ever. Raises ReplyError."""
+    """Parse a timeout in milliseconds; 0 means none. Raises ReplyError."""
     try:
         number = parse_int(word)
     except ReplyError:
@@ -328,7 +328,7 @@ def wait_timeout(word: bytes) -> int:
     return number
 
 
-# ---- handing over
+# ---- FAILOVER
 
 
 @command(
@@ -339,8 +339,8 @@ def wait_timeout(word: bytes) -> int:
     flags=Flags.ADMIN | Flags.NOSCRIPT | Flags.STALE,
     group="server",
     since="6.2.0",
-    arity=-1,  # all of it may be left out
-    raw=True,  # the options come in any order, FORCE apart from TO
+    arity=-1,  # all arguments are optional
+    raw=True,  # options come in any order; FORCE need not follow TO
 )
 def failover(ctx: Context, words: list[bytes]) -> Simple:
     """Starts a coordinated failover from this primary to one of its replicas."""
@@ -376,7 +376,7 @@ def failover(ctx: Context, words: list[bytes]) -> Simple:
 
 @debug("REPLICATE", "<word> [<word> ...]", 1, None)
 def replicate(ctx: Context, *words: bytes) -> Simple:
-    """Send the command of these words to the replicas without running it here: the data will differ."""
+    """Send a command to the replicas without running it here, which makes their data diverge."""
     if ctx.host.replication.history.backlog is not None and not ctx.host.replication.following:
         ctx.host.replication.feed(None, list(words))
     return OK

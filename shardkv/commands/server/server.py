@@ -1,4 +1,4 @@
-"""Server commands: whole databases, the time, what the node tells of itself, and its end."""
+"""Server commands: DBSIZE, FLUSHDB, FLUSHALL, SWAPDB, TIME, INFO and SHUTDOWN."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ _FLUSH_TYPE = maybe(one_of("flush-type", flag("ASYNC"), flag("SYNC")))
     flags=Flags.READONLY | Flags.FAST,
     group="server",
     since="1.0.0",
-    acl=("keyspace",),  # about keys, though it stands with the server commands
+    acl=("keyspace",),  # a keyspace command, although in the server group
     tips=("request_policy:all_shards", "response_policy:agg_sum"),
 )
 def dbsize(ctx: Context) -> int:
-    """Returns the number of keys in the database, with those that have expired and are not deleted yet."""
+    """Returns the number of keys in the database, including expired keys that are not yet deleted."""
     return ctx.db.shown
 
 
@@ -39,7 +39,7 @@ def dbsize(ctx: Context) -> int:
     acl=("keyspace", "dangerous"),
     tips=_FLUSH_TIPS,
     history={"4.0.0": "Added the `ASYNC` flushing mode modifier.", "6.2.0": "Added the `SYNC` flushing mode modifier."},
-    raw=True,  # the option cannot be said twice
+    raw=True,  # the option cannot be repeated
 )
 def flushdb(ctx: Context, words: list[bytes]) -> Simple:
     """Deletes all keys of the database."""
@@ -47,7 +47,7 @@ def flushdb(ctx: Context, words: list[bytes]) -> Simple:
     gone = ctx.db.size
     _tell_flushed(ctx, words, ctx.db)
     ctx.db.clear()
-    ctx.dirty += max(gone, 1)  # goes to the replicas in any case: they may hold keys that are gone here
+    ctx.dirty += max(gone, 1)  # always propagate: replicas may have keys that this node lacks
     return OK
 
 
@@ -61,7 +61,7 @@ def flushdb(ctx: Context, words: list[bytes]) -> Simple:
     acl=("keyspace", "dangerous"),
     tips=_FLUSH_TIPS,
     history={"4.0.0": "Added the `ASYNC` flushing mode modifier.", "6.2.0": "Added the `SYNC` flushing mode modifier."},
-    raw=True,  # the option cannot be said twice
+    raw=True,  # the option cannot be repeated
 )
 def flushall(ctx: Context, words: list[bytes]) -> Simple:
     """Deletes all keys of all databases."""
@@ -78,7 +78,7 @@ def flushall(ctx: Context, words: list[bytes]) -> Simple:
 
 
 def _tell_flushed(ctx: Context, words: list[bytes], database: Database | None) -> None:
-    """Watches break and caches forget. Who waits for the end of the flush hears so before the reply."""
+    """Invalidate watched and tracked keys. For a synchronous flush the caller's invalidation precedes the reply."""
     ctx.host.databases.flushed(database)
     lazy = ctx.host.config.lazyfree_lazy_user_flush if len(words) == 1 else words[1].upper() == b"ASYNC"
     if not ctx.inside and not lazy:
@@ -97,7 +97,7 @@ def _check_flush_type(words: list[bytes]) -> None:
     flags=Flags.WRITE | Flags.FAST,
     group="server",
     since="4.0.0",
-    complexity="O(N) where N is the count of clients watching or blocking on keys from both databases.",
+    complexity="O(N) for N clients that watch or are blocked on keys of the two databases",
     acl=("keyspace", "dangerous"),
 )
 def swapdb(ctx: Context, first: bytes, second: bytes) -> Simple:
@@ -106,7 +106,7 @@ def swapdb(ctx: Context, first: bytes, second: bytes) -> Simple:
         raise ReplyError("ERR SWAPDB is not allowed in cluster mode")
     numbers = [_named_index(first, "first"), _named_index(second, "second")]
     ctx.host.databases.swap(*numbers)
-    ctx.db = ctx.session.db  # the number stays, the database behind it is another
+    ctx.db = ctx.session.db  # same index, different database
     ctx.dirty += 1
     return OK
 
@@ -126,8 +126,7 @@ def _named_index(word: bytes, which: str) -> int:
     tips=("nondeterministic_output",),
 )
 def time(ctx: Context) -> list[bytes]:
-    """Returns the Unix time: seconds, and the microseconds of the one that runs. Within a script or a transaction it
-    stands still."""
+    """Returns the Unix time as seconds and microseconds. The time is frozen within a script or transaction."""
     seconds, micros = divmod(ctx.now * 1000 if ctx.inside else ctx.host.world.microseconds(), 1_000_000)
     return [b"%d" % seconds, b"%d" % micros]
 
@@ -163,8 +162,9 @@ def info(ctx: Context, *sections: bytes) -> Verbatim:
 def shutdown(
     ctx: Context, nosave_save: str | None = None, now: bool = False, force: bool = False, abort: bool = False
 ) -> Reply:
-    """Shuts the server down, after a snapshot if it saves at all or is told to; ABORT cancels one that waits for
-    replicas."""
+    """Shuts the server down, saving first if save rules are set or SAVE is given. ABORT cancels a shutdown that is
+    waiting for replicas.
+    """
     stopping = ctx.host.stopping
     if abort:
         if nosave_save or now or force:

@@ -1,4 +1,4 @@
-"""SLOWLOG: the last commands that took long."""
+"""SLOWLOG: recent slow commands."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .commandlog import count_of, shown
 _FLAGS = Flags.ADMIN | Flags.LOADING | Flags.STALE
 _DEFAULT = 10
 
-container("SLOWLOG", group="server", since="2.2.12", doc="Tells which commands were slow.")
+container("SLOWLOG", group="server", since="2.2.12", doc="A container for slow log commands.")
 
 
 @command(
@@ -30,10 +30,10 @@ container("SLOWLOG", group="server", since="2.2.12", doc="Tells which commands w
         "8.10.0": "Added the number of arguments to the reply.",
     },
     tips=("request_policy:all_nodes", "nondeterministic_output"),
-    raw=True,  # any fault of the count has one answer
+    raw=True,  # all invalid counts get the same error
 )
 def slowlog_get(ctx: Context, words: list[bytes]) -> list[Any]:
-    """Tells the latest slow commands, the newest first: ten of them, or as many as asked for (-1: all)."""
+    """Returns the latest slow log entries, newest first. The count defaults to 10; -1 returns all."""
     if len(words) > 3:
         asked = words[1].decode()
         raise ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{asked}'. Try SLOWLOG HELP.")
@@ -49,7 +49,7 @@ def slowlog_get(ctx: Context, words: list[bytes]) -> list[Any]:
     tips=("request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"),
 )
 def slowlog_len(ctx: Context) -> int:
-    """Tells how many slow commands are remembered."""
+    """Returns the number of slow log entries."""
     return len(ctx.host.slow_log)
 
 
@@ -62,6 +62,6 @@ def slowlog_len(ctx: Context) -> int:
     tips=("request_policy:all_nodes", "response_policy:all_succeeded"),
 )
 def slowlog_reset(ctx: Context) -> Simple:
-    """Forgets all slow commands."""
+    """Clears the slow log."""
     ctx.host.slow_log.reset()
     return OK

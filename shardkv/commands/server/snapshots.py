@@ -1,4 +1,4 @@
-"""Snapshots by hand: SAVE, BGSAVE, LASTSAVE, and DEBUG RELOAD."""
+"""Snapshot commands: SAVE, BGSAVE, LASTSAVE, and DEBUG RELOAD."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _FAILED = "ERR"
     complexity="O(N) where N is the total number of keys in all databases",
 )
 def save(ctx: Context) -> Simple:
-    """Saves a snapshot (RDB) of all databases to disk; all clients wait."""
+    """Saves a snapshot (RDB) of all databases to disk, blocking all clients."""
     world = ctx.host.world
     if world.saving_child in SNAPSHOT_CHILDREN:
         raise ReplyError(_RUNNING)
@@ -44,10 +44,10 @@ def save(ctx: Context) -> Simple:
     since="1.0.0",
     complexity="O(1)",
     history={"3.2.2": "Added the `SCHEDULE` option.", "8.1.0": "Added the `CANCEL` option."},
-    raw=True,  # the option cannot be said twice
+    raw=True,  # the option cannot be repeated
 )
 def bgsave(ctx: Context, words: list[bytes]) -> Simple:
-    """Saves a snapshot (RDB) of all databases to disk in the background, or cancels that."""
+    """Saves a snapshot (RDB) of all databases to disk in the background, or cancels a background save."""
     if len(words) == 2 and words[1].upper() == b"CANCEL":
         return _cancel(ctx)
     schedule = len(words) == 2 and words[1].upper() == b"SCHEDULE"
@@ -58,7 +58,7 @@ def bgsave(ctx: Context, words: list[bytes]) -> Simple:
     if active in SNAPSHOT_CHILDREN:
         raise ReplyError(_RUNNING)
     if active is not None or ctx.inside:
-        # A transaction shows in a snapshot as a whole, so one that is begun by it waits for its end.
+        # A snapshot must not contain a partial transaction, so it is scheduled for after the transaction.
         if not (schedule or ctx.inside):
             raise ReplyError(
                 "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to "
@@ -74,7 +74,7 @@ def bgsave(ctx: Context, words: list[bytes]) -> Simple:
 
 
 def _cancel(ctx: Context) -> Simple:
-    """End the snapshot that is being written, or forget the one that is to be."""
+    """Cancel the running or scheduled background save."""
     host = ctx.host
     if host.world.saving_child in SNAPSHOT_CHILDREN:
         host.world.log("notice", "Background saving will be aborted due to user request")
@@ -97,14 +97,15 @@ def _cancel(ctx: Context) -> Simple:
     tips=("nondeterministic_output",),
 )
 def lastsave(ctx: Context) -> int:
-    """Returns the Unix time of the last snapshot that came to be on disk, or of the node's start."""
+    """Returns the Unix time of the last successful snapshot, or of the node's start."""
     return ctx.host.snapshots.last_save
 
 
 @debug("RELOAD", "[option ...]", 0, None)
 def reload(ctx: Context, *options: bytes) -> Simple:
-    """Save a snapshot and load it again. Options: MERGE lets keys of the file take the place of those that are there,
-    NOFLUSH keeps those that are there, NOSAVE loads the file that is there."""
+    """Save a snapshot and reload it. MERGE lets loaded keys replace existing ones, NOFLUSH keeps existing keys, and
+    NOSAVE loads the existing file.
+    """
     chosen = {option.upper() for option in options}
     if not chosen <= {b"MERGE", b"NOFLUSH", b"NOSAVE"}:
         raise ReplyError("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.")

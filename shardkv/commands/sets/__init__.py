@@ -1,1 +1,1 @@
-"""Commands of sets."""
+"""Set commands."""

@@ -1,4 +1,4 @@
-"""Sets combined: intersection, union, difference, as a reply or stored under a key."""
+"""Set intersection, union and difference, returned or stored."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _ALL: Final = "O(N) for N members of all sets"
 
 
 def _operands(ctx: Context, names: Sequence[bytes]) -> list[SetValue | None]:
-    """The sets, None for each that is not there. Raises WrongType."""
+    """The sets, with None for missing keys. Raises WrongType."""
     return [ctx.read(name, SetValue) for name in names]
 
 
@@ -113,7 +113,7 @@ def sdiff(ctx: Context, *names: bytes) -> SetReply:
 
 
 def _store(ctx: Context, destination: bytes, result: SetValue | None, event: str) -> int:
-    """Put a result under a key, or delete the key when there is none."""
+    """Store a result, or delete the key if the result is empty."""
     if result is None:
         ctx.drop(destination)
         return 0

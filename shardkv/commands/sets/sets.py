@@ -1,4 +1,4 @@
-"""Set commands on one set, and SMOVE. Those that combine sets lie in ``algebra``."""
+"""Set commands on one set, and SMOVE. Those that combine sets are in ``algebra``."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _READS: Final = Flags.READONLY | Flags.FAST
 _READ_KEY: Final = key("key", READ)
 _RANDOM: Final = ("nondeterministic_output",)
 
-#: Where fewer than one member in so many stays, SPOP makes a new set of them instead of taking out all others.
+#: If less than 1/_MOVE of the members remain, SPOP builds a new set instead of removing the others.
 _MOVE: Final = 5
 #: Members named in one propagated SREM.
 _BATCH: Final = 1024
@@ -68,7 +68,7 @@ def sadd(ctx: Context, name: bytes, *members: bytes) -> int:
     history={"2.4.0": "Accepts multiple `member` arguments."},
 )
 def srem(ctx: Context, name: bytes, *members: bytes) -> int:
-    """Removes members from a set and returns how many there were. An empty set is deleted."""
+    """Removes members from a set and returns how many were removed. An empty set is deleted."""
     held = ctx.find(name, SetValue)
     if held is None:
         return 0
@@ -175,7 +175,7 @@ def _pop_many(ctx: Context, name: bytes, word: bytes) -> list[bytes]:
 
 
 def _keep_few(ctx: Context, name: bytes, held: SetValue, left: int) -> list[bytes]:
-    """Put a new set of ``left`` random members in place of the old one; those that are not in it."""
+    """Replace the set with ``left`` random members of it, and return the rest."""
     kept = dict.fromkeys(held.sample(ctx.host.rng, left))
     members = [member for member in held if member not in kept]
     make = SetValue.packed if held.numbers is None else SetValue.collected
@@ -183,7 +183,7 @@ def _keep_few(ctx: Context, name: bytes, held: SetValue, left: int) -> list[byte
     return members
 
 
-# ---- asking
+# ---- reading
 
 
 @command("SCARD", key("key", KeyUse.RO), flags=_READS, group="set", since="1.0.0")
@@ -207,7 +207,7 @@ def sismember(ctx: Context, name: bytes, member: bytes) -> int:
     flags=_READS,
     group="set",
     since="6.2.0",
-    complexity="O(N) for N members that are asked for",
+    complexity="O(N) for N members checked",
 )
 def smismember(ctx: Context, name: bytes, *members: bytes) -> list[int]:
     """Returns for several elements whether they are members of a set."""
@@ -245,7 +245,7 @@ def smembers(ctx: Context, name: bytes) -> SetReply:
     raw=True,  # the common form needs no parser
 )
 def srandmember(ctx: Context, words: list[bytes]) -> Any:
-    """Returns random members of a set: different ones, or just as many as are asked for if the count is negative."""
+    """Returns distinct random members of a set. A negative count allows repeats and returns exactly that many."""
     rng = ctx.host.rng
     if len(words) == 2:
         held = ctx.read(words[1], SetValue)
@@ -274,9 +274,9 @@ def srandmember(ctx: Context, words: list[bytes]) -> Any:
     flags=Flags.READONLY,
     group="set",
     since="2.8.0",
-    complexity="O(1) for every call, O(N) for a whole walk over N members",
+    complexity="O(1) for every call, O(N) for a full iteration over N members",
     tips=_RANDOM,
-    raw=True,  # the cursor is judged before the key, the options after it
+    raw=True,  # the cursor is validated before the key, the options after it
 )
 def sscan(ctx: Context, words: list[bytes]) -> list[Any]:
     """Iterates over the members of a set with a cursor."""

@@ -1,1 +1,1 @@
-"""Commands of streams and their consumer groups."""
+"""Stream and consumer group commands."""

@@ -1,4 +1,4 @@
-"""Pending entries change hands: XCLAIM and XAUTOCLAIM, and how replicas are told."""
+"""XCLAIM and XAUTOCLAIM, and how claims are replicated."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _PORTION: Final = 128
 
 
 def consumer_of(ctx: Context, name: bytes, group: Group, consumer_name: bytes) -> Consumer:
-    """The consumer, made if there is none, seen now."""
+    """Get or create the consumer, and update its seen time."""
     consumer = group.consumers.get(consumer_name)
     if consumer is None:
         consumer = group.add_consumer(consumer_name, ctx.now)
@@ -37,7 +37,7 @@ def consumer_of(ctx: Context, name: bytes, group: Group, consumer_name: bytes) -
 
 
 def claim_words(name: bytes, group_name: bytes, group: Group, id: bytes, delivery: Delivery) -> list[bytes]:
-    """The request that tells where a pending entry stands now, in a way that may be repeated."""
+    """An idempotent request that reproduces the state of a pending entry."""
     return [
         b"XCLAIM",
         name,
@@ -57,13 +57,13 @@ def claim_words(name: bytes, group_name: bytes, group: Group, id: bytes, deliver
 
 
 def position_words(name: bytes, group_name: bytes, group: Group) -> list[bytes]:
-    """The request that tells up to where a group has read."""
+    """The request that reproduces a group's read position."""
     position = (format_id(group.last_id), b"ENTRIESREAD", b"%d" % group.entries_read)
     return [b"XGROUP", b"SETID", name, group_name, *position]
 
 
 def replicate_claim(ctx: Context, name: bytes, group_name: bytes, group: Group, id: bytes, delivery: Delivery) -> None:
-    """Propagate where a pending entry stands now."""
+    """Propagate the state of a pending entry."""
     if delivery.owner is NO_CONSUMER:  # a released entry that was deleted from the stream
         ctx.replicate(b"XACK", name, group_name, id)
         replicate_position(ctx, name, group_name, group)
@@ -72,7 +72,7 @@ def replicate_claim(ctx: Context, name: bytes, group_name: bytes, group: Group, 
 
 
 def replicate_position(ctx: Context, name: bytes, group_name: bytes, group: Group) -> None:
-    """Propagate up to where a group has read."""
+    """Propagate a group's read position."""
     ctx.replicate(*position_words(name, group_name, group))
 
 
@@ -80,7 +80,7 @@ def replicate_position(ctx: Context, name: bytes, group_name: bytes, group: Grou
 
 
 class _ClaimOptions:
-    """What stands behind the ids of XCLAIM."""
+    """The options after XCLAIM's IDs."""
 
     __slots__ = ("count", "force", "just_ids", "last_id", "time")
 
@@ -104,7 +104,7 @@ class _ClaimOptions:
                 at += 1
                 self._take(token, words[at], now)
             at += 1
-        # A client's clock may be ahead of ours, and that is no reason to refuse.
+        # Not an error: the client's clock may be ahead of ours.
         if not 0 <= self.time <= now:
             self.time = now
 
@@ -137,13 +137,14 @@ class _ClaimOptions:
     flags=Flags.WRITE | Flags.FAST,
     group="stream",
     since="5.0.0",
-    complexity="O(log N) with N being the number of messages in the PEL of the consumer group.",
+    complexity="O(log N) for N pending entries in the group",
     tips=("nondeterministic_output",),
-    raw=True,  # the ids end where a word is none
+    raw=True,  # the first argument that is not an ID starts the options
 )
 def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
-    """Transfers the ownership of pending entries to a consumer, if they have been idle for long enough; returns those
-    that moved."""
+    """Transfers the ownership of pending entries to a consumer, if they have been idle for long enough; returns the
+    claimed entries.
+    """
     name, group_name = words[1], words[2]
     held, group = group_of(ctx, name, group_name)
     least_idle = max(0, parse_int_or(words[4], "ERR Invalid min-idle-time argument for XCLAIM"))
@@ -152,7 +153,7 @@ def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
         try:
             ids.append(parse_id(word))
         except ReplyError:
-            break  # the options begin here, if it is one of them
+            break  # the options start here
     options = _ClaimOptions(ctx, words, 5 + len(ids))
     propagate_only(ctx)
     moved = options.last_id > group.last_id
@@ -167,7 +168,7 @@ def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
         if entry is None:
             if delivery is None:
                 continue
-            group.forget(id)  # it was deleted: nobody can do anything about it any more
+            group.forget(id)  # the entry was deleted from the stream
         elif delivery is None and not options.force:
             continue
         else:
@@ -178,7 +179,7 @@ def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
             _hand_over(ctx, group, id, delivery, consumer, options)
             claimed.append(format_id(id) if options.just_ids else [format_id(id), entry])
         replicate_claim(ctx, name, group_name, group, word, delivery)
-        moved = False  # each claim tells the last id with it
+        moved = False  # each propagated claim includes the last ID
         ctx.dirty += 1
     if moved:
         replicate_position(ctx, name, group_name, group)
@@ -214,15 +215,14 @@ def _hand_over(
     group="stream",
     since="6.2.0",
     complexity="O(1) if COUNT is small.",
-    history={
-        "7.0.0": "Added an element to the reply array, containing deleted entries the command cleared from the PEL"
-    },
+    history={"7.0.0": "The reply also lists the deleted entries that were removed from the PEL."},
     tips=("nondeterministic_output",),
-    raw=True,  # faults are told before the key is looked at, in the order of the words
+    raw=True,  # arguments are validated in order, before the key is looked up
 )
 def xautoclaim(ctx: Context, words: list[bytes]) -> list[Any]:
-    """Transfers the ownership of pending entries that have been idle for long enough to a consumer, some at a time,
-    from a start ID on."""
+    """Scans the pending entries from a start ID and transfers a batch of those that have been idle for long enough to a
+    consumer.
+    """
     least_idle = max(0, parse_int_or(words[4], "ERR Invalid min-idle-time argument for XAUTOCLAIM"))
     start = parse_start(words[5])
     count, just_ids = _read_autoclaim(words)
@@ -234,7 +234,7 @@ def xautoclaim(ctx: Context, words: list[bytes]) -> list[Any]:
     deleted: list[bytes] = []
     left = count
     attempts = count * _ATTEMPTS
-    # What is claimed or forgotten changes the order of pending entries, so they are walked in portions.
+    # Claiming and removing entries modifies the PEL, so iterate in batches.
     while left and attempts:
         portion = list(islice(group.pending_ids(start), min(_PORTION, attempts)))
         if not portion:

@@ -20,7 +20,7 @@ _NO_SUCH, _DELETED, _STAYS = -1, 1, 2
 
 
 def _read(words: list[bytes], at: int) -> tuple[References, list[bytes]]:
-    """The options from there to the end: what becomes of references, and the ids. Raises ReplyError."""
+    """Parse the reference policy and the IDs. Raises ReplyError."""
     references: References | None = None
     ids: list[bytes] = []
     end = len(words)
@@ -54,12 +54,13 @@ def _tell(deleted: bool | None) -> int:
     flags=Flags.WRITE | Flags.FAST,
     group="stream",
     since="8.2.0",
-    complexity="O(1) for each single item to delete in the stream, regardless of the stream size.",
-    raw=True,  # the options may stand on either side of the ids
+    complexity="O(1) for each ID",
+    raw=True,  # options may come before or after the IDs
 )
 def xdelex(ctx: Context, words: list[bytes]) -> list[int]:
-    """Deletes entries by their ids, with DELREF all references of groups to them too, with ACKED only those that no
-    group refers to. Returns for each id: 1 deleted, 2 still referred to, -1 no such entry."""
+    """Deletes entries by ID. DELREF also removes consumer groups' references to them; ACKED deletes only unreferenced
+    entries. Returns for each ID: 1 deleted, 2 still referenced, -1 no such entry.
+    """
     name = words[1]
     held = find_stream(ctx, name)
     references, given = _read(words, 2)
@@ -71,7 +72,7 @@ def xdelex(ctx: Context, words: list[bytes]) -> list[int]:
     if deleted:
         ctx.touch(name, "xdel", deleted)
     elif references is References.DELREF:
-        ctx.dirty += 1  # of what is gone already, references may have been left
+        ctx.dirty += 1  # an already deleted entry may still have had references
     return replies
 
 
@@ -84,12 +85,13 @@ def xdelex(ctx: Context, words: list[bytes]) -> list[int]:
     flags=Flags.WRITE | Flags.FAST,
     group="stream",
     since="8.2.0",
-    complexity="O(1) for each message ID processed.",
+    complexity="O(1) for each ID",
     raw=True,  # as XDELEX
 )
 def xackdel(ctx: Context, words: list[bytes]) -> list[int]:
     """Acknowledges entries in a consumer group and deletes them as XDELEX does. Returns for each id: 1 acknowledged and
-    deleted, 2 acknowledged but still referred to by others, -1 not pending in the group."""
+    deleted, 2 acknowledged but still referenced by other groups, -1 not pending in the group.
+    """
     name = words[1]
     held = read_stream(ctx, name)
     references, given = _read(words, 3)

@@ -1,6 +1,6 @@
-"""Consumer groups: making and ending them and their consumers.
+"""XGROUP: creates and deletes consumer groups and consumers.
 
-What they read is in ``reading``, who owns it in ``claims``.
+XREADGROUP is in ``reading``; XCLAIM is in ``claims``.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ container("XGROUP", group="stream", since="5.0.0", doc="A container for consumer
 
 
 def _stream(ctx: Context, name: bytes) -> StreamValue:
-    """The stream, which has to be there. Raises ReplyError."""
+    """The stream, which must exist. Raises ReplyError."""
     held = find_stream(ctx, name)
     if held is None:
         raise ReplyError(
@@ -42,7 +42,7 @@ def _stream(ctx: Context, name: bytes) -> StreamValue:
 
 
 def _group(ctx: Context, name: bytes, group: bytes) -> tuple[StreamValue, Group]:
-    """The stream and its group, which have to be there. Raises ReplyError."""
+    """The stream and its group, which must exist. Raises ReplyError."""
     held = _stream(ctx, name)
     found = held.groups.get(group)
     if found is None:
@@ -81,10 +81,10 @@ def _read_options(words: list[bytes], *, creating: bool) -> tuple[bool, int]:
     group="stream",
     since="5.0.0",
     history={"7.0.0": "Added the `entries_read` named argument."},
-    raw=True,  # a fault of the options is told before one of the key, one of the id after
+    raw=True,  # validation order: options, key, ID
 )
 def xgroup_create(ctx: Context, words: list[bytes]) -> Simple:
-    """Creates a consumer group, which has read the stream up to an id."""
+    """Creates a consumer group that starts reading after the given ID."""
     name, group_name = words[2], words[3]
     make, entries_read = _read_options(words, creating=True)
     held = find_stream(ctx, name) if make else _stream(ctx, name)
@@ -120,14 +120,14 @@ def xgroup_create(ctx: Context, words: list[bytes]) -> Simple:
     raw=True,  # as XGROUP CREATE
 )
 def xgroup_setid(ctx: Context, words: list[bytes]) -> Simple:
-    """Sets up to which id a consumer group has read its stream."""
+    """Sets the ID after which a consumer group continues reading."""
     name = words[2]
     _, entries_read = _read_options(words, creating=False)
     held, group = _group(ctx, name, words[3])
     if len(words) not in (5, 7):
         raise wrong_subcommand(words)
     group.last_id = held.last_id if words[4] == b"$" else parse_id(words[4], strict=False)
-    group.entries_read = min(entries_read, held.entries_added)  # nobody has read more than there was
+    group.entries_read = min(entries_read, held.entries_added)  # cannot exceed the entries added
     notice(ctx, name, "xgroup-setid")
     return OK
 
@@ -142,7 +142,7 @@ def xgroup_setid(ctx: Context, words: list[bytes]) -> Simple:
     complexity="O(N) where N is the number of entries in the group's pending entries list (PEL).",
 )
 def xgroup_destroy(ctx: Context, name: bytes, group_name: bytes) -> int:
-    """Ends a consumer group with all that is pending in it. Who waits for its entries is told that it is gone."""
+    """Deletes a consumer group and its pending entries. Clients blocked on it get an error."""
     held = _stream(ctx, name)
     group = held.groups.pop(group_name, None)
     if group is None:
@@ -164,7 +164,7 @@ def xgroup_destroy(ctx: Context, name: bytes, group_name: bytes) -> int:
     since="6.2.0",
 )
 def xgroup_createconsumer(ctx: Context, name: bytes, group_name: bytes, consumer: bytes) -> int:
-    """Creates a consumer in a consumer group; returns 0 if it is there already."""
+    """Creates a consumer in a consumer group; returns 0 if it already exists."""
     _, group = _group(ctx, name, group_name)
     if consumer in group.consumers:
         return 0

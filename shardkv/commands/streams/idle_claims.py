@@ -17,7 +17,7 @@ from .reply_limit import Entry, ReplyLimit
 
 #: Entries that are looked up at once.
 _PORTION: Final = 128
-#: A reader that waits looks for idle entries no more often than this, in milliseconds.
+#: Minimum interval at which a blocked reader checks for idle entries, in milliseconds.
 _PATIENCE: Final = 10
 
 
@@ -42,8 +42,9 @@ def claim_idle(
     count: int | None,
     limit: ReplyLimit,
 ) -> list[Any]:
-    """Make the consumer the owner of released entries, then of those that have been pending for so long, the longest
-    first. Returns them with their idle times and earlier deliveries. Entries that were deleted stay as they are."""
+    """Claim released entries, then those that have been idle long enough, oldest first. Returns them with their idle
+    times and previous delivery counts. Deleted entries are skipped.
+    """
     group = held.groups[group_name]
     claimed: list[Any] = []
     for id, entry in list(limit.take(_claimable(held, group, least_idle, ctx.now), count)):
@@ -75,7 +76,8 @@ def _existing(held: StreamValue, ids: Iterable[int]) -> Iterator[Entry]:
 
 
 def next_look(groups: list[Group], least_idle: int, now: int) -> int:
-    """When the next entry may have been pending for long enough, for a reader that waits. What is delivered to others
-    from now on is idle for ``least_idle`` then at the earliest."""
+    """When a blocked reader should next check for claimable entries. An entry delivered from now on cannot be claimed
+    before ``least_idle`` has passed.
+    """
     since = min(now, *(group.idle_from for group in groups))
     return max(since + least_idle, now + _PATIENCE)

@@ -1,4 +1,4 @@
-"""Stream ids as clients write them, and what else the stream commands have in common."""
+"""Stream ID parsing and other helpers shared by the stream commands."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _UINT64_END: Final = 2**64
 
 
 def _unsigned(text: bytes) -> int:
-    """An unsigned 64-bit integer as C's strtoull reads it, with blanks and signs; but ``-5``, canonical, is refused."""
+    """Parse an unsigned 64-bit integer like C's strtoull (spaces and signs allowed), but reject a plain ``-5``."""
     match = _UNSIGNED.fullmatch(text)
     if match is None:
         raise ReplyError(INVALID_ID)
@@ -35,7 +35,7 @@ def _unsigned(text: bytes) -> int:
 
 
 def parse_id(word: bytes, sequence: int = 0, *, strict: bool = True) -> int:
-    """An id; ``sequence`` completes one of milliseconds only. Unless ``strict``, ``-`` and ``+`` are the ends.
+    """Parse an ID; ``sequence`` is the default sequence number. ``-`` and ``+`` are allowed unless ``strict``.
 
     Raises ReplyError.
     """
@@ -50,14 +50,14 @@ def parse_id(word: bytes, sequence: int = 0, *, strict: bool = True) -> int:
 
 
 def parse_new_id(word: bytes) -> tuple[int, bool]:
-    """XADD's id; whether its sequence was given, or is to be made up (``ms-*``). Raises ReplyError."""
+    """XADD's id; whether its sequence was given, or is to be generated (``ms-*``). Raises ReplyError."""
     if len(word) <= _LONGEST and word.endswith(b"-*"):
         return make_id(_unsigned(word[:-2].partition(b"\0")[0]), 0), False
     return parse_id(word), True
 
 
 def parse_start(word: bytes) -> int:
-    """Where an interval begins: an id, ``-``, ``+``, or ``(`` and an id that is not part of it. Raises ReplyError."""
+    """Parse the start of a range: an ID, ``-``, ``+``, or an exclusive ``(ID``. Raises ReplyError."""
     if len(word) > 1 and word.startswith(b"("):
         id = parse_id(word[1:])
         if id == MAX_ID:
@@ -67,7 +67,7 @@ def parse_start(word: bytes) -> int:
 
 
 def parse_end(word: bytes) -> int:
-    """Where an interval ends; milliseconds alone mean their last sequence. Raises ReplyError."""
+    """Parse the end of a range. The sequence number defaults to the maximum. Raises ReplyError."""
     if len(word) > 1 and word.startswith(b"("):
         id = parse_id(word[1:], SEQ_MASK)
         if not id:
@@ -92,20 +92,20 @@ def read_stream(ctx: Context, name: bytes) -> StreamValue | None:
 
 
 def notice(ctx: Context, name: bytes, event: str, changes: int = 1) -> None:
-    """A change to a stream's groups or counters, of which Redis tells subscribers but neither watchers nor caches."""
+    """Record a change to groups or counters. As in Redis, it sends a notification but skips WATCH and tracking."""
     ctx.dirty += changes
     if ctx.host.attentive:
         ctx.host.notice(ctx.db, name, event)
 
 
 def propagate_only(ctx: Context) -> None:
-    """Propagate nothing but what ``ctx.replicate`` says, were it nothing at all."""
+    """Propagate only what is passed to ``ctx.replicate``, which may be nothing."""
     if ctx.effects is None:
         ctx.effects = []
 
 
 def wrong_subcommand(words: list[bytes]) -> ReplyError:
-    """The error for options of a subcommand that make no sense."""
+    """The error for invalid options of a subcommand."""
     shown = words[1][:128].decode("utf-8", "surrogateescape")
     container = words[0].decode("latin-1").upper()
     return ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try {container} HELP.")
@@ -117,7 +117,7 @@ def no_group(text: str, *words: bytes) -> ReplyError:
 
 
 def group_of(ctx: Context, name: bytes, group_name: bytes, *, writes: bool = False) -> tuple[StreamValue, Group]:
-    """The stream and its group, which have to be there. Raises ReplyError."""
+    """The stream and its group, which must exist. Raises ReplyError."""
     held = find_stream(ctx, name) if writes else read_stream(ctx, name)
     group = None if held is None else held.groups.get(group_name)
     if held is None or group is None:

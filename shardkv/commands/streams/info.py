@@ -1,4 +1,4 @@
-"""XINFO: what there is to know about streams, their groups and their consumers."""
+"""XINFO: introspection of streams, groups and consumers."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .idempotence import current_producers
 from .ids import entry_replies, no_group, read_stream, wrong_subcommand
 
 _KEY: Final = key("key", READ)
-#: XINFO STREAM FULL shows this many entries of each list unless told otherwise.
+#: Default COUNT of XINFO STREAM FULL.
 _SHOWN: Final = 10
 
 container("XINFO", group="stream", since="5.0.0", doc="A container for stream introspection commands.")
@@ -46,10 +46,10 @@ def _stream(ctx: Context, name: bytes) -> StreamValue:
         ),
         "7.2.0": "Added the `active-time` field, and changed the meaning of `seen-time`.",
     },
-    raw=True,  # the key is looked at before the options
+    raw=True,  # the key is checked before the options
 )
 def xinfo_stream(ctx: Context, words: list[bytes]) -> dict[bytes, Any]:
-    """Tells about a stream; with FULL also its entries and all about its groups."""
+    """Returns a stream's metadata; with FULL also its entries and the details of its groups."""
     held = _stream(ctx, words[2])
     count = _read_full(words)
     producers = current_producers(ctx, held)
@@ -140,7 +140,7 @@ def _entries_read(group: Group) -> int | None:
     },
 )
 def xinfo_groups(ctx: Context, name: bytes) -> list[dict[bytes, Any]]:
-    """Tells about the consumer groups of a stream."""
+    """Lists the consumer groups of a stream."""
     held = _stream(ctx, name)
     return [
         {
@@ -166,7 +166,7 @@ def xinfo_groups(ctx: Context, name: bytes) -> list[dict[bytes, Any]]:
     tips=("nondeterministic_output",),
 )
 def xinfo_consumers(ctx: Context, name: bytes, group_name: bytes) -> list[dict[bytes, Any]]:
-    """Tells about the consumers of a consumer group. Times are milliseconds, -1 where there was none."""
+    """Lists the consumers of a consumer group. Times are in milliseconds; -1 means never."""
     group = _stream(ctx, name).groups.get(group_name)
     if group is None:
         raise no_group("No such consumer group '{}' for key name '{}'", group_name, name)

@@ -1,4 +1,4 @@
-"""Pending entries: acknowledging them and looking at them."""
+"""XACK and XPENDING."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ _UPDATE: Final = key("key", KeyUse.RW | KeyUse.UPDATE)
     flags=Flags.WRITE | Flags.FAST,
     group="stream",
     since="5.0.0",
-    complexity="O(1) for each message ID processed.",
+    complexity="O(1) for each ID",
 )
 def xack(ctx: Context, name: bytes, group_name: bytes, *words: bytes) -> int:
-    """Acknowledges entries: they are no longer pending in a consumer group. Returns how many of them were."""
+    """Acknowledges entries, removing them from a group's pending entries list. Returns how many were pending."""
     held = read_stream(ctx, name)
     group = None if held is None else held.groups.get(group_name)
     if group is None:
@@ -59,12 +59,7 @@ def xack(ctx: Context, name: bytes, group_name: bytes, *words: bytes) -> int:
     flags=Flags.READONLY,
     group="stream",
     since="5.0.0",
-    complexity=(
-        "O(N) with N being the number of elements returned, so asking for a small fixed number of entries per call is "
-        "O(1). O(M), where M is the total number of entries scanned when used with the IDLE filter. When the command "
-        "returns just the summary and the list of consumers is small, it runs in O(1) time; otherwise, an additional "
-        "O(N) time for iterating every consumer."
-    ),
+    complexity=("O(N) for N entries returned, or scanned with IDLE; the summary is O(C) for C consumers"),
     history={"6.2.0": "Added the `IDLE` option and exclusive range intervals."},
     tips=("nondeterministic_output",),
     raw=True,  # two forms, told apart by the number of words
@@ -104,7 +99,7 @@ def xpending(ctx: Context, words: list[bytes]) -> list[Any]:
 
 
 def _summary(group: Group) -> list[Any]:
-    """What XPENDING tells of a whole group: how many entries are pending, the first, the last, and whose they are."""
+    """XPENDING's summary: the number of pending entries, the first and last ID, and the count per consumer."""
     if not group.pending:
         return [0, None, None, NullArray]
     owners = [[consumer.name, b"%d" % len(consumer.ids)] for consumer in group.sorted_consumers() if consumer.ids]

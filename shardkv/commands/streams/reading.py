@@ -1,4 +1,4 @@
-"""XREAD and XREADGROUP: the entries behind an id, of several streams at once, now or when they come."""
+"""XREAD and XREADGROUP: read entries after an ID from several streams, optionally blocking."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from .idle_claims import claim_idle, next_look, parse_least_idle
 from .ids import entry_replies, no_group, parse_id, propagate_only, read_stream
 from .reply_limit import ReplyLimit
 
-#: What an id can be beside an id.
-_NEW: Final = MAX_ID  #: ``>``: what the group has not delivered yet; Redis takes the largest id for it as well
+#: Special IDs.
+_NEW: Final = MAX_ID  #: ``>``: entries not yet delivered to the group; Redis treats the maximum ID the same way
 _LAST: Final = -1  #: ``+``: the last entry
 
 _ONLY_FOR_GROUPS: Final = "ERR The {} option is only supported by XREADGROUP. You called XREAD instead."
@@ -37,7 +37,7 @@ _BLOCK: Final = maybe(integer("milliseconds", token="BLOCK"))
 
 
 class _Request:
-    """The words of XREAD or XREADGROUP, understood."""
+    """A parsed XREAD or XREADGROUP request."""
 
     __slots__ = ("consumer", "count", "deadline", "group", "ids", "keys", "least_idle", "limit", "noack", "waits")
 
@@ -62,7 +62,7 @@ class _Request:
             self.ids.append(_parse_position(held, word, grouped))
 
     def _options(self, ctx: Context, words: list[bytes], grouped: bool) -> int:
-        """Read what stands before the keys; where these begin."""
+        """Parse the options before the keys, and return the index of the first key."""
         streams_at = 0
         at, end = 1, len(words)
         while at < end:
@@ -133,7 +133,7 @@ def _group_of(held: StreamValue | None, name: bytes, group_name: bytes) -> Group
 
 
 def _parse_position(held: StreamValue | None, word: bytes, grouped: bool) -> int:
-    """The id behind which to read. Raises ReplyError."""
+    """The id after which to read. Raises ReplyError."""
     if word in (b"$", b"+"):
         if grouped:
             raise ReplyError(_MEANINGLESS.format(word.decode()))
@@ -165,12 +165,13 @@ def _answer(found: list[tuple[bytes, list[Any]]]) -> Any:
     flags=Flags.READONLY | Flags.BLOCKING,
     group="stream",
     since="5.0.0",
-    keys=(KeySpec(READ, AtKeyword("STREAMS", 1), Range(-1, 1, 2)),),  # behind the word, half of what is left
-    raw=True,  # the keys are looked at while the ids are parsed
+    keys=(KeySpec(READ, AtKeyword("STREAMS", 1), Range(-1, 1, 2)),),  # first half of the rest
+    raw=True,  # the keys are checked while the ids are parsed
 )
 def xread(ctx: Context, words: list[bytes]) -> Any:
-    """Returns the entries of one or more streams with IDs greater than those requested. Blocks until there are some,
-    if told to."""
+    """Returns the entries of one or more streams with IDs greater than those requested. With BLOCK, waits until there
+    are some.
+    """
     request = _Request(ctx, words, grouped=False)
     reply = _read(ctx, request, [read_stream(ctx, name) for name in request.keys])
     if reply is not None:
@@ -182,7 +183,7 @@ def xread(ctx: Context, words: list[bytes]) -> Any:
         blocked = ctx.session.blocked
         assert blocked is not None
         if not isinstance(ctx.peek(blocked.woken_by), StreamValue):
-            return None  # another type of value wakes nobody, but spoils the reading of the others
+            return None  # a key of another type does not wake the client, but fails a read that another key triggers
         streams: list[StreamValue | None] = []
         for held in map(ctx.peek, request.keys):
             if held is not None and not isinstance(held, StreamValue):
@@ -220,16 +221,12 @@ def _read(ctx: Context, request: _Request, streams: list[StreamValue | None]) ->
     flags=Flags.WRITE | Flags.BLOCKING,
     group="stream",
     since="5.0.0",
-    complexity=(
-        "For each stream mentioned: O(M) with M being the number of elements returned. If M is constant (e.g. always "
-        "asking for the first 10 elements with COUNT), you can consider it O(1). On the other side when XREADGROUP "
-        "blocks, XADD will pay the O(N) time in order to serve the N clients blocked on the stream getting new data."
-    ),
-    keys=(KeySpec(READ, AtKeyword("STREAMS", 4), Range(-1, 1, 2)),),  # as XREAD, behind GROUP and its two names
+    complexity=("O(M) for M entries returned from each stream; each XADD then costs O(N) for N blocked readers"),
+    keys=(KeySpec(READ, AtKeyword("STREAMS", 4), Range(-1, 1, 2)),),  # as XREAD, after GROUP's arguments
     raw=True,  # as XREAD
 )
 def xreadgroup(ctx: Context, words: list[bytes]) -> Any:
-    """Returns the entries of streams that a consumer group has not delivered yet, or what is pending for a consumer."""
+    """Returns the entries of streams that a consumer group has not delivered yet, or a consumer's pending entries."""
     request = _Request(ctx, words, grouped=True)
     propagate_only(ctx)
     reply = _read_group(ctx, request)
@@ -247,7 +244,7 @@ def xreadgroup(ctx: Context, words: list[bytes]) -> Any:
 
 
 def _look_again(ctx: Context, request: _Request) -> int | None:
-    """When an entry may have become idle enough to be claimed, in Unix milliseconds; None if none is to be."""
+    """When an entry may have become idle enough to be claimed, in Unix milliseconds; None without CLAIM."""
     assert request.group is not None
     if request.least_idle is None:
         return None
@@ -257,20 +254,19 @@ def _look_again(ctx: Context, request: _Request) -> int | None:
 
 
 def _enter(ctx: Context, request: _Request, name: bytes) -> tuple[StreamValue, Group, Consumer]:
-    """The stream, the group and the consumer, which is made if need be."""
+    """The stream, the group and the consumer, which is created if needed."""
     assert request.group is not None
     held = ctx.peek(name)
     assert isinstance(held, StreamValue)
     group = held.groups[request.group]
     if request.noack and request.consumer not in group.consumers:
-        # Nothing else would tell replicas of it: no entry becomes pending.
+        # No entry becomes pending, so no claim would create the consumer on replicas.
         ctx.replicate(b"XGROUP", b"CREATECONSUMER", name, request.group, request.consumer)
     return held, group, consumer_of(ctx, name, group, request.consumer)
 
 
 def _attempt(ctx: Context, request: _Request) -> Any:
-    """Try again after a key was touched, or when there may be something to claim. Raises ReplyError when one of the
-    groups is gone: nothing can come then."""
+    """Retry after a key changed or an entry may have become claimable. Raises ReplyError if a group was deleted."""
     assert request.group is not None
     ready = False
     for name in request.keys:
@@ -289,7 +285,7 @@ def _attempt(ctx: Context, request: _Request) -> Any:
 
 
 def _read_group(ctx: Context, request: _Request) -> Any:
-    """The reply, or None if nothing is new. What is delivered becomes pending, and the groups move on."""
+    """The reply, or None if nothing is new. Delivered entries become pending, and the groups advance."""
     assert request.group is not None
     found: list[tuple[bytes, list[Any]]] = []
     for name, id in zip(request.keys, request.ids, strict=True):
@@ -314,7 +310,7 @@ def _read_group(ctx: Context, request: _Request) -> Any:
 def _history(
     ctx: Context, request: _Request, held: StreamValue, group: Group, consumer: Consumer, id: int
 ) -> list[Any]:
-    """What is pending for a consumer, behind an id. Entries that were deleted meanwhile are null."""
+    """A consumer's pending entries after an ID. Entries that were deleted meanwhile are null."""
     ids = list(islice(group.pending_ids(id + 1, consumer=consumer), request.count or request.limit.count))
     entries = held.look_up(ids)
     ids = [id for id, _ in request.limit.take(((id, entries.get(id, [])) for id in ids), None)]
@@ -328,7 +324,7 @@ def _history(
 def _deliver(
     ctx: Context, request: _Request, name: bytes, held: StreamValue, group: Group, consumer: Consumer, claimed: int
 ) -> list[Any]:
-    """The entries that the group has not delivered yet, behind so many that were claimed."""
+    """Deliver new entries of the group, following the claimed ones in the reply."""
     assert request.group is not None
     replies: list[Any] = []
     most = None if request.count is None else request.count - claimed
@@ -341,7 +337,7 @@ def _deliver(
             replicate_claim(ctx, name, request.group, group, shown, delivery)
         replies.append([shown, entry] if request.least_idle is None else [shown, entry, 0, 0])
     if replies:
-        # Claims tell the last id, but not how many entries were read up to it.
+        # Propagated claims carry the last ID, but not entries-read.
         replicate_position(ctx, name, request.group, group)
         ctx.dirty += 1
     return replies

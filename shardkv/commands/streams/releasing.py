@@ -33,7 +33,7 @@ _MODES: Final = {b"SILENT": -1, b"FAIL": 0, b"FATAL": MAX_DELIVERIES}
     group="stream",
     since="8.8.0",
     complexity="O(log N) for each ID, with N pending entries",
-    raw=True,  # the options may stand on either side of the IDs
+    raw=True,  # options may come before or after the IDs
 )
 def xnack(ctx: Context, words: list[bytes]) -> int:
     """Releases pending entries, so that any consumer can claim them at once, and returns how many. SILENT undoes the

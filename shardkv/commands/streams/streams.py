@@ -1,6 +1,6 @@
 """Stream commands on the entries themselves.
 
-Reading and waiting is in ``reading``, groups are in ``groups``.
+XREAD is in ``reading``; consumer groups are in ``groups``.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def _digest(digest: bytes, held: StreamValue) -> bytes:
     flags=Flags.WRITE | Flags.DENYOOM | Flags.FAST,
     group="stream",
     since="5.0.0",
-    complexity="O(1) when adding a new entry, O(N) when trimming where N being the number of entries evicted.",
+    complexity="O(1), plus O(N) for N entries trimmed",
     history={
         "6.2.0": "Added the `NOMKSTREAM` option, `MINID` trimming strategy and the `LIMIT` option.",
         "7.0.0": "Added support for the `<ms>-*` explicit ID form.",
@@ -60,7 +60,7 @@ def _digest(digest: bytes, held: StreamValue) -> bytes:
         "8.6.0": "Added the `IDMP` and `IDMPAUTO` options.",
     },
     tips=("nondeterministic_output",),
-    raw=True,  # options stand before the id, and the id ends them
+    raw=True,  # the options come first and end at the ID
 )
 def xadd(ctx: Context, words: list[bytes]) -> bytes | None:
     """Appends an entry to a stream and returns its id. Creates the key if it doesn't exist."""
@@ -125,7 +125,7 @@ def _new_id(ctx: Context, held: StreamValue, options: TrimOptions | None) -> int
 
 
 def _finish(ctx: Context, words: list[bytes], held: StreamValue, options: TrimOptions | None, id: bytes) -> None:
-    """Trim, and propagate what was left to chance as what it came to."""
+    """Trim, and propagate the generated ID and the exact trim result."""
     if options is None:
         ctx.replicate(*words[:2], id, *words[3:])
         return
@@ -151,7 +151,7 @@ def _finish(ctx: Context, words: list[bytes], held: StreamValue, options: TrimOp
     group="stream",
     since="5.0.0",
     history={"7.0.0": "Added the `entries_added` and `max_deleted_entry_id` arguments."},
-    raw=True,  # the first fault counts, whether of syntax or of a number
+    raw=True,  # syntax and number errors are reported in argument order
 )
 def xsetid(ctx: Context, words: list[bytes]) -> Simple:
     """Sets the last generated id of a stream, and with options its other counters. An internal command."""
@@ -200,10 +200,10 @@ def xsetid(ctx: Context, words: list[bytes]) -> Simple:
     flags=Flags.WRITE | Flags.FAST,
     group="stream",
     since="5.0.0",
-    complexity="O(1) for each single item to delete in the stream, regardless of the stream size.",
+    complexity="O(1) for each ID",
 )
 def xdel(ctx: Context, name: bytes, *words: bytes) -> int:
-    """Deletes entries by their ids; returns how many of them there were."""
+    """Deletes entries by ID and returns how many existed."""
     held = find_stream(ctx, name)
     if held is None:
         return 0
@@ -220,10 +220,7 @@ def xdel(ctx: Context, name: bytes, *words: bytes) -> int:
     flags=Flags.WRITE,
     group="stream",
     since="5.0.0",
-    complexity=(
-        "O(N), with N being the number of evicted entries. Constant times are very small however, since entries are "
-        "organized in macro nodes containing multiple entries that can be released with a single deallocation."
-    ),
+    complexity=("O(N) for N entries deleted, with a small constant because whole nodes are freed at once"),
     history={
         "6.2.0": "Added the `MINID` trimming strategy and the `LIMIT` option.",
         "8.2.0": "Added the `KEEPREF`, `DELREF` and `ACKED` options.",
@@ -273,10 +270,7 @@ def _range(ctx: Context, words: list[bytes], start: int, end: int, *, reverse: b
     return entry_replies(islice(found, count))
 
 
-_RANGE_COMPLEXITY = (
-    "O(N) with N being the number of elements being returned. If N is constant (e.g. always asking for the first 10 "
-    "elements with COUNT), you can consider it O(1)."
-)
+_RANGE_COMPLEXITY = "O(N) for N entries returned"
 
 
 @command(
@@ -290,10 +284,10 @@ _RANGE_COMPLEXITY = (
     since="5.0.0",
     complexity=_RANGE_COMPLEXITY,
     history={"6.2.0": "Added exclusive ranges."},
-    raw=True,  # the ids are judged before the options
+    raw=True,  # the ids are validated before the options
 )
 def xrange(ctx: Context, words: list[bytes]) -> Any:
-    """Returns the entries of a stream between two ids, both included unless they begin with a bracket."""
+    """Returns the entries of a stream between two IDs. The bounds are inclusive unless prefixed with `(`."""
     start = parse_start(words[2])
     return _range(ctx, words, start, parse_end(words[3]), reverse=False)
 
@@ -312,6 +306,6 @@ def xrange(ctx: Context, words: list[bytes]) -> Any:
     raw=True,  # as XRANGE
 )
 def xrevrange(ctx: Context, words: list[bytes]) -> Any:
-    """Returns the entries of a stream between two ids, the last ones first."""
+    """Returns the entries of a stream between two IDs, newest first."""
     start = parse_start(words[3])
     return _range(ctx, words, start, parse_end(words[2]), reverse=True)

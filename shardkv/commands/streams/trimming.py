@@ -1,4 +1,4 @@
-"""The options that XADD and XTRIM share: what to trim, how exactly, and how much at most."""
+"""The trimming options shared by XADD and XTRIM."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .ids import parse_id, parse_new_id
 if TYPE_CHECKING:
     from ...config import Config
 
-#: Grammar of what becomes of the references of groups to entries that are deleted.
+#: Grammar of the policy for consumer group references to deleted entries.
 REFERENCES: Final[Arg] = maybe(one_of("condition", *(flag(choice.value) for choice in References)))
 _TRIM: Final = (
     one_of("strategy", flag("MAXLEN"), flag("MINID")),
@@ -31,13 +31,13 @@ CHOICES: Final = {choice.value.encode(): choice for choice in References}
 
 #: An approximate trim without a LIMIT looks at this many full nodes at most ...
 _NODES_AT_ONCE: Final = 100
-#: ... but where nodes have no or a huge limit at no more than these entries.
+#: ... or at this many entries, if the node size limit is unset or huge.
 _ENTRIES_WITHOUT_LIMIT: Final = 10_000
 _ENTRIES_AT_ONCE: Final = 1_000_000
 
 
 class TrimOptions:
-    """What the options said, and for XADD where the id stands."""
+    """The parsed options and, for XADD, the position of the ID."""
 
     __slots__ = (
         "approximately",
@@ -74,7 +74,7 @@ class TrimOptions:
         return self.threshold_at > 0
 
     def apply(self, stream: StreamValue) -> int:
-        """Trim a stream; how many entries went."""
+        """Trim a stream and return the number of entries deleted."""
         if self.references not in (None, References.KEEPREF):
             return trim(
                 stream,
@@ -90,7 +90,7 @@ class TrimOptions:
         return stream.trim_below(self.minid, approximately=self.approximately, limit=self.limit)
 
     def exact_words(self, words: list[bytes], stream: StreamValue) -> list[bytes]:
-        """The request with what an approximate trim came to in place of the threshold: what replicas get."""
+        """The request for replicas, with the approximate threshold replaced by the exact result."""
         exact = list(words)
         exact[self.threshold_at - 1] = b"="
         if self.maxlen is not None:
@@ -102,7 +102,7 @@ class TrimOptions:
 
 
 def read_trim(ctx: Context, words: list[bytes], *, adding: bool) -> TrimOptions:
-    """The options from ``words[2]`` on; ``adding``: up to the id, those of XADD among them. Raises ReplyError."""
+    """Parse the options from ``words[2]`` on. With ``adding``, include XADD's and stop at the ID. Raises ReplyError."""
     options = TrimOptions()
     limit: int | None = None
     at, end = 2, len(words)
@@ -145,7 +145,7 @@ def read_trim(ctx: Context, words: list[bytes], *, adding: bool) -> TrimOptions:
 
 
 def _read_producer(options: TrimOptions, words: list[bytes], at: int) -> int:
-    """IDMP or IDMPAUTO, which stands at ``at``; returns where to go on."""
+    """Parse IDMP or IDMPAUTO at ``at`` and return the next index."""
     token = words[at].upper().decode()
     if options.producer:
         raise ReplyError("ERR syntax error, IDMP/IDMPAUTO specified multiple times")
@@ -161,7 +161,7 @@ def _read_producer(options: TrimOptions, words: list[bytes], at: int) -> int:
 
 
 def _read_threshold(options: TrimOptions, words: list[bytes], at: int, *, length: bool) -> int:
-    """A strategy whose name stands at ``at``; returns where to go on."""
+    """Parse the trimming strategy at ``at`` and return the next index."""
     if options.wanted:
         raise ReplyError("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
     at += 1
@@ -179,9 +179,9 @@ def _read_threshold(options: TrimOptions, words: list[bytes], at: int, *, length
 
 
 def _limit(ctx: Context, options: TrimOptions, given: int | None) -> int:
-    """How many entries may go at most. Raises ReplyError for a LIMIT on an exact trim."""
+    """The maximum number of entries to delete. Raises ReplyError for a LIMIT on an exact trim."""
     if ctx.obeying:
-        return 0  # it was found out already what is to go, and is said exactly
+        return 0  # a replicated trim is already exact
     if given is not None:
         if not options.approximately:
             raise ReplyError("ERR syntax error, LIMIT cannot be used without the special ~ option")
@@ -190,6 +190,6 @@ def _limit(ctx: Context, options: TrimOptions, given: int | None) -> int:
 
 
 def limit_of(config: Config) -> int:
-    """How many entries an approximate trim without LIMIT takes away at most."""
+    """The default LIMIT of an approximate trim."""
     entries: int = _NODES_AT_ONCE * config.stream_node_max_entries
     return min(entries, _ENTRIES_AT_ONCE) if entries > 0 else _ENTRIES_WITHOUT_LIMIT

@@ -1,1 +1,1 @@
-"""Commands of strings, bitmaps and HyperLogLogs."""
+"""String, bitmap and HyperLogLog commands."""

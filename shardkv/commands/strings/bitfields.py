@@ -21,11 +21,11 @@ _CHANGE: Final = one_of(
     block("set-block", value("encoding"), integer("offset"), integer("value"), token="SET"),
     block("incrby-block", value("encoding"), integer("offset"), integer("increment"), token="INCRBY"),
 )
-#: How many words follow a verb.
+#: Number of arguments of each operation.
 _WORDS: Final = {b"GET": 2, b"SET": 3, b"INCRBY": 3, b"OVERFLOW": 1}
 
 
-@dataclass(slots=True)  # frozen, it would take three times as long to make
+@dataclass(slots=True)  # a frozen dataclass takes three times as long to create
 class _Step:
     """One operation on one field."""
 
@@ -52,7 +52,7 @@ def _field_type(word: bytes) -> tuple[bool, int]:
 
 
 def _steps(ctx: Context, words: list[bytes]) -> list[_Step]:
-    """The operations behind the key, each checked whole before the next, as Redis does."""
+    """Parse the operations. As in Redis, each is fully validated before the next."""
     steps: list[_Step] = []
     overflow = Overflow.WRAP
     at = 2
@@ -83,7 +83,7 @@ def _steps(ctx: Context, words: list[bytes]) -> list[_Step]:
     group="bitmap",
     since="3.2.0",
     complexity="O(1) for each operation",
-    raw=True,  # operations in an order that matters
+    raw=True,  # the order of operations matters
 )
 def bitfield(ctx: Context, words: list[bytes]) -> list[int | None]:
     """Reads, sets and increments numbers of any width inside the string at a key."""
@@ -138,7 +138,7 @@ def _read(ctx: Context, name: bytes, steps: list[_Step]) -> list[int | None]:
     group="bitmap",
     since="6.0.0",
     complexity="O(1) for each operation",
-    raw=True,  # the same operations as BITFIELD, some to be refused
+    raw=True,  # parsed like BITFIELD, then writes are rejected
 )
 def bitfield_ro(ctx: Context, words: list[bytes]) -> list[int | None]:
     """Reads numbers of any width inside the string at a key."""

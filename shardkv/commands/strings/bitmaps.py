@@ -19,7 +19,7 @@ _AGAINST_FIRST: Final = frozenset({"DIFF", "DIFF1", "ANDOR"})
 
 
 def bit_offset(ctx: Context, word: bytes, width: int = 0) -> int:
-    """The place of a bit; ``#3`` is the fourth field of ``width`` bits (0: there are no such). Raises ReplyError."""
+    """Parse a bit offset. ``#3`` means 3 * ``width`` and is invalid if ``width`` is 0. Raises ReplyError."""
     counted = width > 0 and word.startswith(b"#")
     try:
         offset = parse_int(word[1:] if counted else word)
@@ -27,7 +27,7 @@ def bit_offset(ctx: Context, word: bytes, width: int = 0) -> int:
         raise _bad_offset() from None
     if counted:
         offset *= width
-    # What the primary has carried out is not judged again.
+    # The size limit does not apply to commands from the primary.
     if not 0 <= offset <= INT64_MAX or (
         offset >> 3 >= ctx.host.config.proto_max_bulk_len and not ctx.session.is_primary
     ):
@@ -46,7 +46,7 @@ def readable_bits(ctx: Context, name: bytes) -> Text:
 
 
 def writable_bits(ctx: Context, name: bytes, last: int) -> tuple[bytearray, bool]:
-    """The string at a key, long enough for bit ``last``, and whether it had to grow or to be made. Raises WrongType."""
+    """The string at a key, long enough for bit ``last``, and whether it was grown or created. Raises WrongType."""
     held = ctx.find_string(name)
     length = (last >> 3) + 1
     if held is None:
@@ -68,10 +68,10 @@ def writable_bits(ctx: Context, name: bytes, last: int) -> tuple[bytearray, bool
     flags=Flags.WRITE | Flags.DENYOOM,
     group="bitmap",
     since="2.2.0",
-    raw=True,  # the texts of the errors are its own
+    raw=True,  # it has its own errors
 )
 def setbit(ctx: Context, words: list[bytes]) -> int:
-    """Sets or clears one bit of the string at a key, and returns the bit before."""
+    """Sets or clears one bit of the string at a key, and returns its previous value."""
     _, name, place, wanted = words
     offset = bit_offset(ctx, place)
     if wanted not in (b"0", b"1"):
@@ -92,7 +92,7 @@ def setbit(ctx: Context, words: list[bytes]) -> int:
     flags=Flags.READONLY | Flags.FAST,
     group="bitmap",
     since="2.2.0",
-    raw=True,  # the text of the error is its own
+    raw=True,  # it has its own error
 )
 def getbit(ctx: Context, words: list[bytes]) -> int:
     """Returns the bit at an offset of the string at a key, 0 beyond its end."""
@@ -127,7 +127,7 @@ def _span(start: int, end: int, length: int, *, in_bits: bool) -> tuple[int, int
     since="2.6.0",
     complexity="O(N) for N bytes counted",
     history={"7.0.0": "Added the `BYTE|BIT` option."},
-    raw=True,  # words that come together or not at all
+    raw=True,  # start and end must be given together
 )
 def bitcount(ctx: Context, words: list[bytes]) -> int:
     """Counts the bits that are set in the string at a key, or in a range of its bytes or bits."""
@@ -152,9 +152,9 @@ def bitcount(ctx: Context, words: list[bytes]) -> int:
     flags=Flags.READONLY,
     group="bitmap",
     since="2.8.7",
-    complexity="O(N) for N bytes looked at",
+    complexity="O(N) for N bytes scanned",
     history={"7.0.0": "Added the `BYTE|BIT` option."},
-    raw=True,  # the unit is judged before the end
+    raw=True,  # the unit is validated before the end
 )
 def bitpos(ctx: Context, words: list[bytes]) -> int:
     """Finds the first bit that is 1, or 0, in the string at a key or in a range of it."""
@@ -192,7 +192,7 @@ def bitpos(ctx: Context, words: list[bytes]) -> int:
     complexity="O(N) for N bytes of all the strings",
 )
 def bitop(ctx: Context, operation: bytes, target: bytes, *names: bytes) -> int:
-    """Combines strings bit by bit, keeps the result at another key, and returns its length."""
+    """Combines strings bit by bit, stores the result at another key, and returns its length."""
     verb = operation.decode("latin-1").upper()
     if verb not in OPERATIONS:
         raise SyntaxFault

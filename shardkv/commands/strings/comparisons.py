@@ -1,4 +1,4 @@
-"""Whether a string is what a client believes: the comparisons of SET and DELEX, with a value or with its digest."""
+"""The conditions of SET and DELEX that compare a string with a value or a digest."""
 
 from __future__ import annotations
 
@@ -28,8 +28,7 @@ def digest(held: StringValue) -> bytes:
 
 
 def agrees(held: StringValue | None, token: bytes, word: bytes) -> bool:
-    """Whether what a key holds passes a comparison; nothing is unequal to everything. Raises ReplyError for what is no
-    digest."""
+    """Whether a value passes a comparison. A missing key equals nothing. Raises ReplyError for an invalid digest."""
     if held is None:
         return token in _NEGATIVE
     if token.startswith(b"IFD") and len(word) != _DIGEST_LENGTH:

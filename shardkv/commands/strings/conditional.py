@@ -1,4 +1,4 @@
-"""Strings under a condition: several set at once with an expiry, one deleted if it is still what the client read."""
+"""Conditional string commands: MSETEX, DELEX and DIGEST."""
 
 from __future__ import annotations
 
@@ -21,7 +21,9 @@ _NUMKEYS_MAX: Final = (1 << 31) - 1
     "DIGEST", key("key", READ), flags=Flags.READONLY | Flags.FAST, group="string", since="8.4.0", complexity="O(N)"
 )
 def digest_(ctx: Context, name: bytes) -> bytes | None:
-    """Returns the digest of the string at a key, which SET and DELEX can be told to compare with; null without one."""
+    """Returns the digest of the string at a key, for the conditions of SET and DELEX; null if the key does not
+    exist.
+    """
     held = held_string(ctx, name)
     return None if held is None else digest(held)
 
@@ -34,10 +36,10 @@ def digest_(ctx: Context, name: bytes) -> bytes | None:
     group="string",
     since="8.4.0",
     complexity="O(1) for IFEQ/IFNE, O(N) for IFDEQ/IFDNE where N is the length of the string value.",
-    raw=True,  # one word names the comparison, and a second condition is a fault of syntax
+    raw=True,  # a second condition is a syntax error
 )
 def delex(ctx: Context, words: list[bytes]) -> int:
-    """Deletes a key, with a condition only if it holds a string that passes it. Returns whether it did."""
+    """Deletes a key, optionally only if its string value meets a condition. Returns whether it was deleted."""
     name = words[1]
     if len(words) not in (2, 4):
         raise ctx.command.miscounted()
@@ -68,13 +70,12 @@ def _passes(ctx: Context, name: bytes, token: bytes, word: bytes) -> bool:
     group="string",
     since="8.4.0",
     complexity="O(N) where N is the number of keys to set.",
-    keys=[KeySpec(KeyUse.OW | KeyUse.UPDATE, AtIndex(1), KeyNum(step=2))],  # a value stands behind each key
+    keys=[KeySpec(KeyUse.OW | KeyUse.UPDATE, AtIndex(1), KeyNum(step=2))],  # keys and values alternate
     tips=("request_policy:multi_shard", "response_policy:all_succeeded"),
     raw=True,  # the options are those of SET
 )
 def msetex(ctx: Context, words: list[bytes]) -> int:
-    """Sets several keys to strings, all with the same expiry, or none if the condition does not hold for all. Returns
-    whether it did."""
+    """Sets several keys with the same expiry, or none if any fails the condition. Returns whether they were set."""
     count = parse_int_or(words[1], "ERR invalid numkeys value", 1, _NUMKEYS_MAX)
     end = 2 + 2 * count
     if end > len(words):

@@ -1,4 +1,4 @@
-"""Strings that count: INCR and its kin."""
+"""Counters: INCR, DECR and their variants."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def incrby(ctx: Context, name: bytes, by: int) -> int:
 def decrby(ctx: Context, name: bytes, by: int) -> int:
     """Decrements the integer at a key by a number, from 0 if there is no key."""
     if by == INT64_MIN:
-        raise ReplyError("ERR decrement would overflow")  # its negative is no 64-bit integer
+        raise ReplyError("ERR decrement would overflow")  # its negation does not fit in 64 bits
     return _count(ctx, name, -by)
 
 
@@ -60,7 +60,7 @@ def decrby(ctx: Context, name: bytes, by: int) -> int:
     flags=_COUNTS,
     group="string",
     since="2.6.0",
-    raw=True,  # the increment is an 80-bit number, and judged after the key's type
+    raw=True,  # the increment is an 80-bit number, and validated after the key's type
 )
 def incrbyfloat(ctx: Context, words: list[bytes]) -> bytes:
     """Increments the floating point number at a key, from 0 if there is no key."""
@@ -72,6 +72,6 @@ def incrbyfloat(ctx: Context, words: list[bytes]) -> bytes:
     else:
         ctx.db.put(name, total)
     ctx.touch(name, "incrbyfloat")
-    # What the sum is depends on the arithmetic, so the result is what travels.
+    # Replicate the result, since float arithmetic may differ on a replica.
     ctx.replicate(b"SET", name, total, b"KEEPTTL")
     return total

@@ -1,4 +1,4 @@
-"""HyperLogLog commands: how many different elements were seen, in at most 12 kilobytes."""
+"""HyperLogLog commands: approximate distinct counts in at most 12 kilobytes."""
 
 from __future__ import annotations
 
@@ -44,13 +44,13 @@ def _checked(text: Text) -> Text:
 
 
 def _read(ctx: Context, name: bytes) -> Text | None:
-    """The HyperLogLog at a key for a reading command. Raises ReplyError if there is anything else."""
+    """The HyperLogLog at a key for a reading command. Raises ReplyError for any other value."""
     held = held_string(ctx, name)
     return None if held is None else _checked(bit_text(held))
 
 
 def _find(ctx: Context, name: bytes) -> bytearray | None:
-    """The HyperLogLog at a key, to be changed and then kept. Raises ReplyError if there is anything else."""
+    """The HyperLogLog at a key for a writing command. Raises ReplyError for any other value."""
     held = ctx.find_string(name)
     if held is None:
         return None
@@ -93,7 +93,7 @@ def pfadd(ctx: Context, name: bytes, *elements: bytes) -> int:
     complexity="O(1) for one key whose cardinality is known, O(N) for N keys",
 )
 def pfcount(ctx: Context, name: bytes, *names: bytes) -> int:
-    """Returns the approximated cardinality of the set that a HyperLogLog, or several together, have observed."""
+    """Returns the estimated number of distinct elements in a HyperLogLog, or in the union of several."""
     if names:
         return cardinality(_united(ctx, (name, *names))[0])
     text = _read(ctx, name)
@@ -103,7 +103,7 @@ def pfcount(ctx: Context, name: bytes, *names: bytes) -> int:
     if known is not None:
         return known
     count = cardinality(registers_of(text))
-    # The count is kept in the string itself, which is therefore another one now, here and in every copy.
+    # The count is cached in the string itself, so this is a write and must be replicated.
     data = grown(text, 0)
     keep_cardinality(data, count)
     ctx.db.put(name, data)
@@ -113,9 +113,9 @@ def pfcount(ctx: Context, name: bytes, *names: bytes) -> int:
 
 
 def _united(ctx: Context, names: tuple[bytes, ...]) -> tuple[bytes, bool]:
-    """The greatest registers of several keys, one a byte, and whether one of them was dense."""
+    """The maximum of each register over several keys (one byte each), and whether any key was dense."""
     registers, dense = NO_REGISTERS, False
-    for name in names:  # one after the other, for each may be refused
+    for name in names:  # in order, since each key may raise an error
         text = _read(ctx, name)
         if text is not None:
             dense = dense or not is_sparse(text)
@@ -131,7 +131,7 @@ def _united(ctx: Context, names: tuple[bytes, ...]) -> tuple[bytes, bool]:
     group="hyperloglog",
     since="2.8.9",
     complexity="O(N) for N keys",
-    keys=_MERGE_KEYS,  # known to begin at the second word though there may be none
+    keys=_MERGE_KEYS,  # the source keys are optional but start at a fixed position
 )
 def pfmerge(ctx: Context, target: bytes, *names: bytes) -> Any:
     """Merges HyperLogLogs into one, created if there is none."""
@@ -182,7 +182,7 @@ def pfdebug(ctx: Context, verb: bytes, name: bytes) -> Any:
 
 
 def _densify(ctx: Context, name: bytes, data: bytearray) -> bool:
-    """Make the HyperLogLog at a key dense; False if it is."""
+    """Make the HyperLogLog at a key dense; False if it already was."""
     if not is_sparse(data):
         return False
     become_dense(data)
@@ -191,7 +191,7 @@ def _densify(ctx: Context, name: bytes, data: bytearray) -> bool:
     return True
 
 
-#: Up to how many elements PFSELFTEST counts, and how far off the count may be: five times the standard error.
+#: How many elements PFSELFTEST adds, and the tolerance: five times the standard error.
 _TESTED: Final = 4096
 _TOLERANCE: Final = 5 * 1.04 / 128
 
@@ -205,7 +205,7 @@ _TOLERANCE: Final = 5 * 1.04 / 128
     doc_flags=Doc.SYSCMD,
 )
 def pfselftest(ctx: Context) -> Any:
-    """Tests that both encodings hold the same registers and that the counts are near the truth."""
+    """Tests that both encodings hold the same registers and that the estimates are accurate."""
     sparse, dense = new_sketch(), new_sketch()
     become_dense(dense)
     done, count = 0, 1

@@ -1,4 +1,4 @@
-"""LCS: what two strings have in common."""
+"""LCS: the longest common subsequence of two strings."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from ...values.strings import string_bytes
     since="7.0.0",
     complexity="O(N*M) for strings of N and M bytes",
     keys=[KeySpec(READ, At(1), Range(1))],  # Redis has one spec for both keys
-    raw=True,  # the keys' types are judged before the options
+    raw=True,  # the keys' types are checked before the options
 )
 def lcs_(ctx: Context, words: list[bytes]) -> Any:
     """Finds the longest common subsequence of two strings."""
@@ -36,7 +36,7 @@ def lcs_(ctx: Context, words: list[bytes]) -> Any:
     wanted, least = _options(words)
     if {b"LEN", b"IDX"} <= wanted:
         raise ReplyError("ERR If you want both the length and indexes, please just use IDX.")
-    # What Redis would need, four bytes for each pair of places, so that both refuse the same. We need a bit.
+    # Apply Redis's limit (four bytes per table cell) so that both reject the same input. We use one bit per cell.
     if (len(a) + 1) * (len(b) + 1) * 4 > ctx.host.config.proto_max_bulk_len:
         raise ReplyError("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
     if b"LEN" in wanted:
@@ -64,7 +64,7 @@ def _text(ctx: Context, name: bytes) -> bytes:
 
 
 def _options(words: list[bytes]) -> tuple[set[bytes], int]:
-    """The flags that were given, and the least length of a match."""
+    """The flags that were given, and the minimum length of a match."""
     wanted: set[bytes] = set()
     least = 0
     at, end = 3, len(words)

@@ -1,7 +1,7 @@
 """The options that SET and GETEX share: conditions and expiry times.
 
-They are read by hand, since Redis looks at the number of an expiry only after it has looked at the key (``GETEX
-nosuchkey EX abc`` is null, not an error), and takes the last of several equal options.
+They have their own parser because Redis validates the expiry only after the key lookup (``GETEX nosuchkey EX abc`` is
+null, not an error), and uses the last of a repeated option.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from ...resp.numbers import INT64_MAX, parse_int
 from ...state.context import Context
 from .comparisons import TOKENS
 
-#: Grammar of the four ways to say when.
+#: Grammar of the four expiry options.
 TIMES: Final[tuple[Arg, ...]] = (
     integer("seconds", token="EX"),
     integer("milliseconds", token="PX"),
@@ -33,7 +33,7 @@ SET_OPTIONS: Final = MSETEX_OPTIONS | TOKENS | {b"GET"}
 
 
 class StringOptions:
-    """What the options said."""
+    """The parsed options."""
 
     __slots__ = ("comparison", "condition", "expiry", "get", "number")
 
@@ -42,7 +42,7 @@ class StringOptions:
         self.comparison = b""  #: the value or digest to compare with
         self.get = False
         self.expiry: bytes | None = None  #: EX, PX, EXAT, PXAT, KEEPTTL or PERSIST
-        self.number: bytes | None = None  #: behind the first four
+        self.number: bytes | None = None  #: the argument of EX, PX, EXAT or PXAT
 
     @property
     def absolute(self) -> bool:

@@ -1,4 +1,4 @@
-"""String commands: whole values and pieces of them. Counting is in ``counters``."""
+"""String commands. Counters are in ``counters``."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def mget(ctx: Context, *names: bytes) -> list[bytes | None]:
 
 @command("STRLEN", key("key", KeyUse.RO), flags=Flags.READONLY | Flags.FAST, group="string", since="2.2.0")
 def strlen(ctx: Context, name: bytes) -> int:
-    """Returns the length of the string at a key in bytes, 0 without a key."""
+    """Returns the length of the string at a key in bytes, or 0 if the key does not exist."""
     held = held_string(ctx, name)
     return 0 if held is None else string_length(held)
 
@@ -87,7 +87,7 @@ def strlen(ctx: Context, name: bytes) -> int:
     complexity="O(N) for N bytes returned",
 )
 def getrange(ctx: Context, name: bytes, start: int, end: int) -> bytes:
-    """Returns the bytes of a string between two places, both included; negative ones count from the end."""
+    """Returns the bytes of a string between two inclusive offsets; negative ones count from the end."""
     held = held_string(ctx, name)
     return b"" if held is None else substring(held, start, end)
 
@@ -106,7 +106,7 @@ def getrange(ctx: Context, name: bytes, start: int, end: int) -> bytes:
     deprecated_since="2.0.0",
 )
 def substr(ctx: Context, name: bytes, start: int, end: int) -> bytes:
-    """Returns the bytes of a string between two places: GETRANGE under its old name."""
+    """Returns the bytes of a string between two offsets: GETRANGE under its old name."""
     return getrange(ctx, name, start, end)
 
 
@@ -130,10 +130,10 @@ def substr(ctx: Context, name: bytes, start: int, end: int) -> bytes:
         "7.0.0": "`NX` and `GET` may be used together.",
         "8.4.0": "Added the `IFEQ`, `IFNE`, `IFDEQ` and `IFDNE` options.",
     },
-    raw=True,  # the expiry is judged before the key, in Redis's order (string_options)
+    raw=True,  # the expiry is validated before the key, in Redis's order (string_options)
 )
 def set_(ctx: Context, words: list[bytes]) -> Any:
-    """Sets a key to a string, whatever it held before, with an expiry or under a condition if wanted."""
+    """Sets a key to a string, replacing a value of any type. An expiry and a condition are optional."""
     name, text = words[1], words[2]
     if len(words) == 3:
         ctx.store(name, text)
@@ -166,14 +166,14 @@ def _condition_holds(ctx: Context, name: bytes, options: StringOptions) -> bool:
 
 
 def _set_expiry(ctx: Context, name: bytes, text: bytes, at: int) -> None:
-    """Let a key that was just set expire, and propagate the point in time and not the distance."""
+    """Set the expiry of a key that was just set, and propagate it as an absolute time."""
     ctx.expire_at(name, at)
     ctx.touch(name, "expire", changes=0)
     ctx.replicate(b"SET", name, text, b"PXAT", b"%d" % at)
 
 
 def _without_questions(words: list[bytes]) -> list[bytes]:
-    """A SET that was carried out, without GET and comparisons: a replica answers nobody, and may not know them yet."""
+    """The SET to propagate, without GET and comparisons: replicas do not reply, and older ones lack these options."""
     kept = words[:3]
     rest = iter(words[3:])
     for word in rest:
@@ -210,10 +210,10 @@ def setnx(ctx: Context, name: bytes, text: bytes) -> int:
     flags=Flags.WRITE | Flags.DENYOOM,
     group="string",
     since="2.0.0",
-    raw=True,  # the number is judged as an expiry of SET
+    raw=True,  # the expiry is validated as in SET
 )
 def setex(ctx: Context, words: list[bytes]) -> Any:
-    """Sets a key to a string that expires after some seconds."""
+    """Sets a key to a string that expires after a number of seconds."""
     return _set_for(ctx, words, seconds=True)
 
 
@@ -225,10 +225,10 @@ def setex(ctx: Context, words: list[bytes]) -> Any:
     flags=Flags.WRITE | Flags.DENYOOM,
     group="string",
     since="2.6.0",
-    raw=True,  # the number is judged as an expiry of SET
+    raw=True,  # the expiry is validated as in SET
 )
 def psetex(ctx: Context, words: list[bytes]) -> Any:
-    """Sets a key to a string that expires after some milliseconds."""
+    """Sets a key to a string that expires after a number of milliseconds."""
     return _set_for(ctx, words, seconds=False)
 
 
@@ -350,7 +350,7 @@ def setrange(ctx: Context, name: bytes, offset: int, piece: bytes) -> int:
     deprecated_since="6.2.0",
 )
 def getset(ctx: Context, name: bytes, text: bytes) -> bytes | None:
-    """Sets a key to a string and returns the one before it."""
+    """Sets a key to a string and returns its previous value."""
     before = ctx.read_string(name)
     ctx.store(name, text)
     ctx.touch(name, "set")
@@ -399,7 +399,7 @@ def delifeq(ctx: Context, name: bytes, text: bytes) -> int:
     flags=Flags.WRITE | Flags.FAST,
     group="string",
     since="6.2.0",
-    raw=True,  # the expiry is judged after the key (string_options)
+    raw=True,  # the expiry is validated after the key (string_options)
 )
 def getex(ctx: Context, words: list[bytes]) -> bytes | None:
     """Returns the string at a key and sets or removes its expiration time."""

@@ -1,1 +1,1 @@
-"""Commands of sorted sets and of places on the map."""
+"""Sorted set and geospatial commands."""

@@ -77,7 +77,7 @@ def _weighed(score: float, weight: float) -> float:
 
 @dataclass(slots=True)
 class Request:
-    """What was asked for, parsed."""
+    """A parsed request."""
 
     sources: list[Source]
     combine: Combine = _sum

@@ -1,4 +1,4 @@
-"""Sorted set commands that wait until there is something to take."""
+"""Blocking sorted set commands."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ..lists.moves import COUNT, pop_request
 from .pops import end_of_set, pop_first, take
 
 _TIMEOUT: Final = double("timeout")
-_DOUBLE: Final = {"6.0.0": "The timeout may have a fraction."}
+_DOUBLE: Final = {"6.0.0": "The timeout may be fractional."}
 _WAITS: Final = Flags.WRITE | Flags.BLOCKING
 
 
@@ -44,7 +44,7 @@ def _pop(ctx: Context, words: list[bytes], *, lowest: bool) -> Any:
     since="5.0.0",
     complexity="O(log(N)) for N members",
     history=_DOUBLE,
-    raw=True,  # the timeout has error texts of its own
+    raw=True,  # the timeout has its own errors
 )
 def bzpopmin(ctx: Context, words: list[bytes]) -> Any:
     """Removes and returns the member with the lowest score of the first sorted set that is not empty. Blocks until
@@ -61,7 +61,7 @@ def bzpopmin(ctx: Context, words: list[bytes]) -> Any:
     since="5.0.0",
     complexity="O(log(N)) for N members",
     history=_DOUBLE,
-    raw=True,  # the timeout has error texts of its own
+    raw=True,  # the timeout has its own errors
 )
 def bzpopmax(ctx: Context, words: list[bytes]) -> Any:
     """Removes and returns the member with the highest score of the first sorted set that is not empty. Blocks until
@@ -80,7 +80,7 @@ def bzpopmax(ctx: Context, words: list[bytes]) -> Any:
     group="sorted-set",
     since="7.0.0",
     complexity="O(K)+O(M*log(N)) for K keys and M of N members",
-    raw=True,  # the timeout has error texts of its own
+    raw=True,  # the timeout has its own errors
 )
 def bzmpop(ctx: Context, words: list[bytes]) -> Any:
     """Pops members from the first sorted set that is not empty. Blocks until there is one."""

@@ -19,7 +19,7 @@ def weight_of(word: bytes) -> float:
 
 @dataclass(frozen=True, slots=True)
 class ScoreRange:
-    """Scores from ``low`` to ``high``; an open end is left out."""
+    """Scores from ``low`` to ``high``; an open end is exclusive."""
 
     low: float
     high: float
@@ -27,7 +27,7 @@ class ScoreRange:
     high_open: bool
 
     def span(self, held: ZSetValue) -> tuple[int, int]:
-        """The places in a sorted set, as a half-open range."""
+        """The ranks in a sorted set, as a half-open range."""
         return held.score_place(self.low, after=self.low_open), held.score_place(self.high, after=not self.high_open)
 
 
@@ -44,13 +44,13 @@ def score_range(low: bytes, high: bytes) -> ScoreRange:
 
 @dataclass(frozen=True, slots=True)
 class LexRange:
-    """Members between two cuts."""
+    """A lexicographic range of members."""
 
     low: Cut
     high: Cut
 
     def span(self, held: ZSetValue) -> tuple[int, int]:
-        """The places in a sorted set, as a half-open range."""
+        """The ranks in a sorted set, as a half-open range."""
         return held.lex_span(self.low, self.high)
 
 
@@ -74,13 +74,13 @@ def lex_range(low: bytes, high: bytes) -> LexRange:
 
 @dataclass(frozen=True, slots=True)
 class RankRange:
-    """Places from ``start`` to ``stop``, both included, negative ones from the end."""
+    """Ranks from ``start`` to ``stop``, both included, negative ones from the end."""
 
     start: int
     stop: int
 
     def span(self, held: ZSetValue) -> tuple[int, int]:
-        """The places in a sorted set, as a half-open range."""
+        """The ranks in a sorted set, as a half-open range."""
         size = len(held)
         start, stop = self.start, self.stop
         if start < 0:

@@ -49,12 +49,12 @@ def _length(metres: float, unit: float) -> bytes:
     flags=Flags.WRITE | Flags.DENYOOM,
     group="geo",
     since="3.2.0",
-    complexity="O(log(N)) for each member, N being how many there are",
+    complexity="O(log(N)) for each member added to N members",
     history={"6.2.0": "Added the `CH`, `NX` and `XX` options."},
     raw=True,  # the options end where the first longitude begins
 )
 def geoadd(ctx: Context, words: list[bytes]) -> Any:
-    """Adds members with their coordinates to a sorted set, or moves them. Makes the set if there is none."""
+    """Adds members with their coordinates to a sorted set, or moves them. Creates the key if there is none."""
     at = 2
     options = set()
     while at < len(words) and words[at].upper() in (b"NX", b"XX", b"CH"):
@@ -81,7 +81,7 @@ def geoadd(ctx: Context, words: list[bytes]) -> Any:
     complexity="O(1) for each member",
 )
 def geopos(ctx: Context, name: bytes, *wanted: bytes) -> list[Any]:
-    """Returns the longitudes and latitudes of members, null for those that are not there."""
+    """Returns the longitudes and latitudes of members, null for missing ones."""
     held = ctx.read(name, ZSetValue)
     scores = [None if held is None else held.score(member) for member in wanted]
     return [NullArray if score is None else list(decode(score)) for score in scores]
@@ -97,7 +97,7 @@ def geopos(ctx: Context, name: bytes, *wanted: bytes) -> list[Any]:
     complexity="O(1) for each member",
 )
 def geohash(ctx: Context, name: bytes, *wanted: bytes) -> list[bytes | None]:
-    """Returns the geohashes of members as 11 letters, null for those that are not there."""
+    """Returns the 11-character geohashes of members, null for missing ones."""
     held = ctx.read(name, ZSetValue)
     scores = [None if held is None else held.score(member) for member in wanted]
     return [None if score is None else letters(score) for score in scores]
@@ -115,7 +115,7 @@ def geohash(ctx: Context, name: bytes, *wanted: bytes) -> list[bytes | None]:
     raw=True,  # an unknown unit has an error of its own
 )
 def geodist(ctx: Context, words: list[bytes]) -> bytes | None:
-    """Returns the distance between two members, null if one of them is not there."""
+    """Returns the distance between two members, null if one of them is missing."""
     if len(words) > 5:
         raise SyntaxFault
     unit = unit_of(words[4]) if len(words) == 5 else 1.0
@@ -132,14 +132,14 @@ def geodist(ctx: Context, words: list[bytes]) -> bytes | None:
 
 
 def _answer(ctx: Context, wanted: GeoSearch, held: ZSetValue | None, event: str) -> Any:
-    """The reply to a search, or what is stored and how much that is."""
+    """Run a search. Returns the matches, or stores them and returns their number."""
     if held is None:
         if wanted.target is None:
             return []
         ctx.drop(wanted.target)
         return 0
     found = search(held, wanted.shape, wanted.count if wanted.any else None)
-    # The nearest are meant by a count, unless any will do.
+    # COUNT without ANY selects the nearest members.
     order = wanted.order or (b"ASC" if wanted.count is not None and not wanted.any else None)
     if order is not None:
         found.sort(key=lambda one: one.distance, reverse=order == b"DESC")
@@ -153,7 +153,7 @@ def _answer(ctx: Context, wanted: GeoSearch, held: ZSetValue | None, event: str)
 
 
 def _told(wanted: GeoSearch, one: Found) -> list[Any]:
-    """What is told of a member."""
+    """The reply for one member."""
     told: list[Any] = [one.member]
     if wanted.with_distance:
         told.append(_length(one.distance, wanted.unit))
@@ -165,7 +165,7 @@ def _told(wanted: GeoSearch, one: Found) -> list[Any]:
 
 
 def _store(ctx: Context, wanted: GeoSearch, found: list[Found], event: str) -> int:
-    """Keep the result as a sorted set; how many members it has. Nothing found: the key goes."""
+    """Store the result as a sorted set and return its size. An empty result deletes the key."""
     assert wanted.target is not None
     if not found:
         ctx.drop(wanted.target)
@@ -217,7 +217,7 @@ def geosearch(ctx: Context, words: list[bytes]) -> Any:
     raw=True,  # all options in any order
 )
 def geosearchstore(ctx: Context, words: list[bytes]) -> Any:
-    """Keeps the members inside a circle or a rectangle in another sorted set, and returns how many they are."""
+    """Stores the members inside a circle or a rectangle in another sorted set, and returns their number."""
     held = ctx.read(words[2], ZSetValue)
     wanted = GeoSearch(target=words[1])
     wanted.read_options(words, 3, held, shaped=True, may_store=True)
@@ -250,7 +250,7 @@ def _radius(
 
 
 def _radius_keys(start: int) -> tuple[KeySpec, ...]:
-    """The key that is searched, and those behind STORE and STOREDIST, to be found from word ``start`` on."""
+    """Key specs for the source key, and for STORE and STOREDIST searched from word ``start`` on."""
     return (
         KeySpec(READ, AtIndex(1), Range()),
         KeySpec(_STORE_USE, AtKeyword("STORE", start), Range()),
@@ -259,7 +259,7 @@ def _radius_keys(start: int) -> tuple[KeySpec, ...]:
 
 
 def _found_keys(words: list[bytes]) -> list[int]:
-    """The key that is searched, and the last one behind STORE or STOREDIST, for that is where the result goes."""
+    """The source key and the destination, which is the last STORE or STOREDIST key."""
     stored: list[int] = []
     at = 5
     while at < len(words) - 1:
@@ -294,7 +294,7 @@ _RADIUS_HISTORY: Final = {"6.2.0": "Added the `ANY` option for `COUNT`.", "7.0.0
     raw=True,  # all options in any order
 )
 def georadius(ctx: Context, words: list[bytes]) -> Any:
-    """Returns the members within a distance of a point, or keeps them in another sorted set."""
+    """Returns the members within a distance of a point, or stores them in another sorted set."""
     return _around_point(ctx, words, may_store=True)
 
 
@@ -341,7 +341,7 @@ def georadius_ro(ctx: Context, words: list[bytes]) -> Any:
     raw=True,  # all options in any order
 )
 def georadiusbymember(ctx: Context, words: list[bytes]) -> Any:
-    """Returns the members within a distance of a member, or keeps them in another sorted set."""
+    """Returns the members within a distance of a member, or stores them in another sorted set."""
     return _around_member(ctx, words, may_store=True)
 
 

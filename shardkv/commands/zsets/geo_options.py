@@ -1,4 +1,4 @@
-"""The words of a geographic search: where, how far, how many, in which order, and what to tell of each member."""
+"""Parses the arguments of a geospatial search: centre, shape, count, order and reply fields."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ ORDER: Final = maybe(one_of("order", flag("ASC"), flag("DESC")))
 COUNT: Final = maybe(block("count-block", integer("count", token="COUNT"), maybe(flag("ANY"))))
 COORDINATES: Final = (double("longitude"), double("latitude"))
 TOLD: Final[tuple[Arg, ...]] = (maybe(flag("WITHCOORD")), maybe(flag("WITHDIST")), maybe(flag("WITHHASH")))
-#: GEORADIUS and its kin: what follows the radius, and where else the result may go.
+#: The GEORADIUS family: the options after the radius, and the STORE options.
 RADIUS_OPTIONS: Final[tuple[Arg, ...]] = (*TOLD, COUNT, ORDER)
 STORE: Final[tuple[Arg, ...]] = (
     maybe(key("key", KeyUse.OW | KeyUse.UPDATE, token="STORE")),
     maybe(key("key", KeyUse.OW | KeyUse.UPDATE, token="STOREDIST")),
 )
-#: GEOSEARCH: the middle and the shape.
+#: GEOSEARCH: the centre and the shape.
 WHERE: Final[tuple[Arg, ...]] = (
     one_of("from", value("member", token="FROMMEMBER"), block("fromlonlat", *COORDINATES, token="FROMLONLAT")),
     one_of(
@@ -56,7 +56,7 @@ def point_of(longitude: bytes, latitude: bytes) -> Point:
 
 
 def place_of(members: ZSetValue, member: bytes) -> Point:
-    """Where a member is. Raises ReplyError if there is no such member."""
+    """A member's coordinates. Raises ReplyError if there is no such member."""
     score = members.score(member)
     if score is None:
         raise ReplyError("ERR could not decode requested zset member")
@@ -72,7 +72,7 @@ def _length(word: bytes, what: str) -> float:
 
 @dataclass(slots=True)
 class GeoSearch:
-    """A search as its words have it. Lengths are in units of ``unit`` metres."""
+    """A parsed search. Lengths are in units of ``unit`` metres."""
 
     center: Point | None = None
     radius: float | None = None
@@ -105,7 +105,7 @@ class GeoSearch:
 
     @property
     def shape(self) -> Shape:
-        """What is searched, in metres."""
+        """The search area, in metres."""
         assert self.center is not None
         if self.box is not None:
             return Rectangle(self.center, self.box[0] * self.unit, self.box[1] * self.unit)
@@ -119,9 +119,8 @@ class GeoSearch:
     ) -> None:
         """The options from ``words[at]`` on, in any order.
 
-        ``shaped``: the words say where (GEOSEARCH, GEOSEARCHSTORE); ``may_store``: they may say where the result goes
-        (GEORADIUS), or that it is stored with distances (GEOSEARCHSTORE). Without ``members`` nothing is looked up.
-        Raises ReplyError.
+        ``shaped``: centre and shape are options (GEOSEARCH, GEOSEARCHSTORE). ``may_store``: allow a destination
+        (GEORADIUS) or STOREDIST (GEOSEARCHSTORE). Without ``members`` nothing is looked up. Raises ReplyError.
         """
         end = len(words)
         while at < end:
@@ -155,7 +154,7 @@ class GeoSearch:
             at += 1
 
     def _read_where(self, option: bytes, words: list[bytes], members: ZSetValue | None) -> int:
-        """One of the options that say where; how many words it took."""
+        """Parse a centre or shape option and return the number of words consumed."""
         left = len(words)
         if option == b"FROMMEMBER" and left and not self.from_point:
             if members is not None:
@@ -175,7 +174,7 @@ class GeoSearch:
         raise SyntaxFault
 
     def judge(self, ctx: Context, *, shaped: bool) -> None:
-        """Whether the options go together. Raises ReplyError."""
+        """Check that the options are compatible. Raises ReplyError."""
         name = ctx.words[0].decode("utf-8", "surrogateescape")
         if self.target is not None and (self.with_distance or self.with_hash or self.with_point):
             which = "GEOSEARCHSTORE" if shaped else "STORE option in GEORADIUS"

@@ -1,4 +1,4 @@
-"""Sorted set commands that take members from an end."""
+"""ZPOPMIN, ZPOPMAX and ZMPOP."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def _pop(ctx: Context, words: list[bytes], *, lowest: bool) -> Any:
     group="sorted-set",
     since="5.0.0",
     complexity="O(log(N)*M) for M of N members",
-    raw=True,  # the count has an error text of its own
+    raw=True,  # the count has its own error
 )
 def zpopmin(ctx: Context, words: list[bytes]) -> Any:
     """Removes and returns the members with the lowest scores. An empty sorted set is deleted."""
@@ -71,7 +71,7 @@ def zpopmin(ctx: Context, words: list[bytes]) -> Any:
     group="sorted-set",
     since="5.0.0",
     complexity="O(log(N)*M) for M of N members",
-    raw=True,  # the count has an error text of its own
+    raw=True,  # the count has its own error
 )
 def zpopmax(ctx: Context, words: list[bytes]) -> Any:
     """Removes and returns the members with the highest scores. An empty sorted set is deleted."""
@@ -79,7 +79,7 @@ def zpopmax(ctx: Context, words: list[bytes]) -> Any:
 
 
 def pop_first(ctx: Context, names: list[bytes], count: int, *, lowest: bool) -> list[Any] | None:
-    """Take from the first sorted set that exists; its key and pairs of member and score, or None if none does."""
+    """Pop from the first sorted set that exists. Returns its key and (member, score) pairs, or None."""
     for name in names:
         held = ctx.find(name, ZSetValue)
         if held is not None:

@@ -1,4 +1,4 @@
-"""Sorted set commands on ranges: by rank, by score, by member."""
+"""Sorted set range commands: by rank, by score and lexicographic."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ _MAKE: Final[dict[str, Callable[[bytes, bytes], Range]]] = {
 
 @dataclass(frozen=True, slots=True)
 class Wanted:
-    """What a range command asks for."""
+    """A parsed range request."""
 
     range: Range
     reverse: bool
@@ -74,7 +74,7 @@ class Wanted:
 
 
 def read_wanted(words: list[bytes], at: int, kind: str | None, reverse: bool | None, *, store: bool = False) -> Wanted:
-    """The request whose first bound is word ``at``. ``kind`` and ``reverse`` are None where options say them."""
+    """Parse a request whose first bound is word ``at``. ``kind`` and ``reverse`` are None if options set them."""
     with_scores = False
     offset, limit = 0, -1
     place, end = at + 2, len(words)
@@ -134,7 +134,7 @@ def _superseded(by: str) -> dict[str, Any]:
     **_READS,
 )
 def zrange(ctx: Context, words: list[bytes]) -> Any:
-    """Returns a range of members: by rank, by score or by member."""
+    """Returns a range of members: by rank, by score or lexicographically."""
     return _read(ctx, words, None, None)
 
 
@@ -178,7 +178,7 @@ def zrangebyscore(ctx: Context, words: list[bytes]) -> Any:
     _WITHSCORES,
     _LIMIT,
     since="2.2.0",
-    history={"2.1.6": "The scores may be left open."},
+    history={"2.1.6": "The bounds may be exclusive."},
     **_superseded("`REV` and `BYSCORE` arguments"),
     **_READS,
 )
@@ -198,7 +198,7 @@ def zrevrangebyscore(ctx: Context, words: list[bytes]) -> Any:
     **_READS,
 )
 def zrangebylex(ctx: Context, words: list[bytes]) -> Any:
-    """Returns the members in a range of members, which have equal scores."""
+    """Returns the members in a lexicographic range. All scores must be equal."""
     return _read(ctx, words, "lex", False)
 
 
@@ -213,12 +213,12 @@ def zrangebylex(ctx: Context, words: list[bytes]) -> Any:
     **_READS,
 )
 def zrevrangebylex(ctx: Context, words: list[bytes]) -> Any:
-    """Returns the members in a range of members, which have equal scores, the last first."""
+    """Returns the members in a lexicographic range, in reverse order. All scores must be equal."""
     return _read(ctx, words, "lex", True)
 
 
 def store_scores(ctx: Context, name: bytes, scores: dict[bytes, float], event: str) -> int:
-    """Put a new sorted set in place of whatever is there, or delete that if there are no members; how many."""
+    """Replace the key with a new sorted set, or delete it if there are no members. Returns the size."""
     if scores:
         ctx.supersede(name, ZSetValue.of(scores, ctx.host.config), event)
     else:
@@ -250,7 +250,7 @@ def zrangestore(ctx: Context, words: list[bytes]) -> int:
     if not 0 < len(entries) <= config.zset_max_listpack_entries:
         return store_scores(ctx, words[1], {member: score for score, member in entries}, "zrangestore")
     stored = ZSetValue()
-    for score, member in entries:  # in this order, for it shows in the encoding of zeros
+    for score, member in entries:  # the order affects how zeros are encoded
         stored.add(member, score, config)
     ctx.supersede(words[1], stored, "zrangestore")
     return len(entries)
@@ -296,7 +296,7 @@ def zcount(ctx: Context, words: list[bytes]) -> int:
     raw=True,
 )
 def zlexcount(ctx: Context, words: list[bytes]) -> int:
-    """Returns how many members are in a range of members, which have equal scores."""
+    """Returns the number of members in a lexicographic range. All scores must be equal."""
     return _count(ctx, words, "lex")
 
 
@@ -316,7 +316,7 @@ def _remove(ctx: Context, words: list[bytes], kind: str) -> int:
 _REMOVAL: Final[dict[str, Any]] = {
     "flags": Flags.WRITE,
     "group": "sorted-set",
-    "complexity": "O(log(N)+M) for N members of which M go",
+    "complexity": "O(log(N)+M) for N members of which M are removed",
     "raw": True,
 }
 
@@ -330,7 +330,7 @@ _REMOVAL: Final[dict[str, Any]] = {
     **_REMOVAL,
 )
 def zremrangebyrank(ctx: Context, words: list[bytes]) -> int:
-    """Removes a range of members by rank; returns how many there were."""
+    """Removes a range of members by rank; returns how many were removed."""
     return _remove(ctx, words, "rank")
 
 
@@ -343,7 +343,7 @@ def zremrangebyrank(ctx: Context, words: list[bytes]) -> int:
     **_REMOVAL,
 )
 def zremrangebyscore(ctx: Context, words: list[bytes]) -> int:
-    """Removes the members with scores in a range; returns how many there were."""
+    """Removes the members with scores in a range; returns how many were removed."""
     return _remove(ctx, words, "score")
 
 
@@ -356,5 +356,5 @@ def zremrangebyscore(ctx: Context, words: list[bytes]) -> int:
     **_REMOVAL,
 )
 def zremrangebylex(ctx: Context, words: list[bytes]) -> int:
-    """Removes the members in a range of members, which have equal scores; returns how many there were."""
+    """Removes the members in a lexicographic range and returns their number. All scores must be equal."""
     return _remove(ctx, words, "lex")

@@ -31,7 +31,7 @@ def removed(ctx: Context, name: bytes, held: ZSetValue, event: str, count: int) 
         ctx.touch(name, "del", 0)
 
 
-#: Of larger scores a digest takes only as many digits as tell them apart.
+#: Larger scores enter a digest in their shortest round-trip form.
 _WHOLE_IN_DIGEST: Final = float(2**53)
 
 
@@ -56,7 +56,7 @@ def _digest(digest: bytes, held: ZSetValue) -> bytes:
     flags=Flags.WRITE | Flags.DENYOOM | Flags.FAST,
     group="sorted-set",
     since="1.2.0",
-    complexity="O(log(N)) for each member, N being how many there are",
+    complexity="O(log(N)) for each member added to N members",
     history={
         "2.4.0": "Takes several members.",
         "3.0.2": "Added the `XX`, `NX`, `CH` and `INCR` options.",
@@ -110,7 +110,7 @@ def _add(ctx: Context, name: bytes, scores: list[float], members: list[bytes], o
             updated += 1
     if added or updated:
         if added == len(held) > 1:
-            held.rest()  # packed at once, what is made leaves no memory behind that is full of holes
+            held.rest()  # pack a new list at once, to avoid fragmenting memory
         ctx.touch(name, "zadd", added + updated)
     return added + updated if options & _CH else added
 
@@ -171,7 +171,7 @@ def zincrby(ctx: Context, name: bytes, by: float, member: bytes) -> float | None
     history={"2.4.0": "Takes several members."},
 )
 def zrem(ctx: Context, name: bytes, *members: bytes) -> int:
-    """Removes members; returns how many there were."""
+    """Removes members from a sorted set and returns how many existed."""
     held = ctx.find(name, ZSetValue)
     if held is None:
         return 0
@@ -181,7 +181,7 @@ def zrem(ctx: Context, name: bytes, *members: bytes) -> int:
     return gone
 
 
-# ---- looking
+# ---- reading
 
 
 @command("ZCARD", key("key", KeyUse.RO), flags=Flags.READONLY | Flags.FAST, group="sorted-set", since="1.2.0")
@@ -212,7 +212,7 @@ def zscore(ctx: Context, name: bytes, member: bytes) -> float | None:
     flags=Flags.READONLY | Flags.FAST,
     group="sorted-set",
     since="6.2.0",
-    complexity="O(N) for N members asked for",
+    complexity="O(N) for N members requested",
 )
 def zmscore(ctx: Context, name: bytes, *members: bytes) -> list[float | None]:
     """Returns the scores of several members."""
@@ -248,7 +248,7 @@ _WITHSCORE: Final = {"7.2.0": "Added the optional `WITHSCORE` argument."}
     since="2.0.0",
     complexity=_LOG,
     history=_WITHSCORE,
-    raw=True,  # too many words are told as a wrong number of arguments
+    raw=True,  # extra arguments get the arity error
 )
 def zrank(ctx: Context, words: list[bytes]) -> Any:
     """Returns the rank of a member of a sorted set, the lowest score first, from 0."""
@@ -265,7 +265,7 @@ def zrank(ctx: Context, words: list[bytes]) -> Any:
     since="2.0.0",
     complexity=_LOG,
     history=_WITHSCORE,
-    raw=True,  # too many words are told as a wrong number of arguments
+    raw=True,  # extra arguments get the arity error
 )
 def zrevrank(ctx: Context, words: list[bytes]) -> Any:
     """Returns the rank of a member of a sorted set, the highest score first, from 0."""
@@ -281,10 +281,10 @@ def zrevrank(ctx: Context, words: list[bytes]) -> Any:
     since="6.2.0",
     complexity="O(N) for N members returned",
     tips=("nondeterministic_output",),
-    raw=True,  # the count has error texts of its own
+    raw=True,  # the count has its own errors
 )
 def zrandmember(ctx: Context, words: list[bytes]) -> Any:
-    """Returns random members: different ones, or with a negative count perhaps the same."""
+    """Returns distinct random members of a sorted set. A negative count allows repeats."""
     if len(words) == 2:
         one = ctx.read(words[1], ZSetValue)
         return None if one is None else one.choose(ctx.host.rng)[1]
@@ -323,9 +323,9 @@ def zrandmember(ctx: Context, words: list[bytes]) -> Any:
     flags=Flags.READONLY,
     group="sorted-set",
     since="2.8.0",
-    complexity="O(1) for every call, O(N) for a whole walk over N members",
+    complexity="O(1) for every call, O(N) for a full iteration over N members",
     tips=("nondeterministic_output",),
-    raw=True,  # the cursor is judged first, and the options only if there is a key
+    raw=True,  # the cursor is validated first, and the options only if there is a key
 )
 def zscan(ctx: Context, words: list[bytes]) -> list[Any]:
     """Iterates over the members and scores of a sorted set with a cursor."""
@@ -336,7 +336,7 @@ def zscan(ctx: Context, words: list[bytes]) -> list[Any]:
     options = scan_options(words)
     matches = options.matches
     after, met = held.step(cursor, options.count)
-    # As in Redis all digits are told where the members have an order of their own.
+    # As in Redis, the skiplist encoding returns scores with 17 digits.
     shown = b"%.17g".__mod__ if held.encoding == "skiplist" else format_double
     page: list[bytes] = []
     for member, score in met.items():
