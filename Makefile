@@ -1,4 +1,4 @@
-# Everything a developer does here is one word. `make` lists the words.
+# Development tasks. `make` lists the targets.
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
@@ -8,15 +8,15 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 PYTEST := $(BIN)/python -m pytest -q
-# Most wire tests wait; a module stays with one worker, for its servers start once.
+# Wire tests mostly wait. Each test module runs on one worker, so that its servers start only once.
 WORKERS := -n 3 --dist loadfile
 # House tests are part of check.
 TESTS := tests/spec tests/modules tests/types tests/unit tests/sim tests/laws tests/compat tests/support tests/bench tests/wire tests/faults tests/released
-# Nodes without the compiled data plane are played through these; the tests in process never use it but where they say so.
+# These tests also run on nodes without the compiled data plane.
 PURE_TESTS := tests/wire/test_node_sockets.py tests/wire/test_node_clients.py
-# A node that compiles its three hundred modules at every start takes twice the time: where this is set, it is not.
+# Allow bytecode caching: recompiling three hundred modules doubles a node's start-up time.
 export PYTHONDONTWRITEBYTECODE :=
-# More words for pytest or the bench: make unit ARGS="-k listpack -x"
+# Extra arguments for pytest or the bench: make unit ARGS="-k listpack -x"
 ARGS ?=
 
 .PHONY: help
@@ -26,10 +26,10 @@ help: ## list the targets
 ##: setting up
 
 .PHONY: setup
-setup: $(STAMP) ## make .venv and install shardkv and what its tests need
+setup: $(STAMP) ## create .venv and install shardkv with its test dependencies
 	@:
 
-# What is compiled when the checkout is installed.
+# Sources that are compiled when the checkout is installed.
 COMPILED := $(shell find shardkv nodes -name '*.pyx' -o -name '*.pxd' -o -name '*.pxi' -o -name '*.h')
 
 $(STAMP): pyproject.toml hatch_build.py $(COMPILED)
@@ -45,7 +45,7 @@ $(STAMP): pyproject.toml hatch_build.py $(COMPILED)
 	  echo "the data plane is not compiled, so nodes are slower (SHARDKV_COMPILED=1 make -B setup says why)" >&2
 	@touch $@
 
-# What drives the tests and the bench, and what shardkv is held beside: Redis's own programs; and a browser.
+# External programs for the tests and the bench: Redis's servers and tools, and a browser.
 .PHONY: tools
 tools: setup
 	@$(BIN)/python -m tests.support.redis_tools
@@ -55,7 +55,7 @@ tools: setup
 ##: quality
 
 .PHONY: check
-check: setup ## formatting, lint, types, layers, house rules
+check: setup ## formatting, lint, types, layers, repository rules
 	$(BIN)/ruff format --check --output-format=concise .
 	$(BIN)/ruff check --quiet .
 	$(BIN)/mypy --no-error-summary
@@ -63,7 +63,7 @@ check: setup ## formatting, lint, types, layers, house rules
 	$(PYTEST) tests/house $(ARGS)
 
 .PHONY: format
-format: setup ## put the code into the one format
+format: setup ## format the code
 	$(BIN)/ruff format --quiet .
 	$(BIN)/ruff check --quiet --fix .
 
@@ -82,11 +82,11 @@ wheels: setup tools ## build and test this machine's wheels, into dist; ARGS="-k
 	$(PYTEST) tests/pythons/test_wheels.py $(ARGS)
 
 .PHONY: unit
-unit: setup ## one module at a time, in process
+unit: setup ## unit tests, in process
 	$(PYTEST) -m "not long" tests/unit $(ARGS)
 
 .PHONY: spec
-spec: setup ## commands as specifications, in process
+spec: setup ## command behaviour tests, in process
 	$(PYTEST) -m "not long" tests/spec $(ARGS)
 
 .PHONY: sim
@@ -94,11 +94,11 @@ sim: setup ## simulated clusters; NODES=1000 SEED=7 choose one
 	$(if $(SEED),SEED=$(SEED) )$(if $(NODES),NODES=$(NODES) )$(PYTEST) tests/sim $(ARGS)
 
 .PHONY: compat
-compat: setup tools ## against the frozen tables and the real redis-server
+compat: setup tools ## compare with recorded replies and the real redis-server
 	$(PYTEST) -m "not long" tests/compat $(ARGS)
 
 .PHONY: laws
-laws: setup tools ## the laws with many examples (minutes)
+laws: setup tools ## property-based tests with many examples (minutes)
 	HYPOTHESIS_PROFILE=laws $(PYTEST) tests/laws $(ARGS)
 
 .PHONY: wire
@@ -110,7 +110,7 @@ wire-long: setup tools ## the wire tests that take minutes
 	$(PYTEST) -m long tests/wire $(ARGS)
 
 .PHONY: faults
-faults: setup tools ## nodes that crash at every step of their work on files, and what a cluster loses by a fault beside Redis Cluster (minutes)
+faults: setup tools ## crash tests of file operations, and lost writes compared with Redis Cluster (minutes)
 	$(PYTEST) -m long tests/faults tests/unit $(ARGS)
 	$(BIN)/python -m tests.faults
 	$(BIN)/python -m tests.faults.storm
@@ -124,7 +124,7 @@ projects: setup tools ## the test suites of eight public projects on redis-serve
 	$(BIN)/python -m tests.projects $(ARGS)
 
 .PHONY: shape
-shape: setup ## the longest modules and functions: a mirror, not a gate
+shape: setup ## list the longest modules and functions (never fails)
 	@$(BIN)/python -m tests.house.shape $(ARGS)
 
 ##: using
@@ -144,7 +144,7 @@ cluster-stop: setup ## stop the local cluster
 	@$(BIN)/python -m shardkv_cli.local stop --dir cluster
 
 .PHONY: clean
-clean: ## remove what the tools leave behind, and .venv
+clean: ## remove build output, caches and .venv
 	@find shardkv nodes -name '*.so' -delete
 	@rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache build dist
 	@find . -name __pycache__ -type d -prune -exec rm -rf {} +

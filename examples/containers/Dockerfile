@@ -1,9 +1,9 @@
-# shardkv in a container, used as the official image of Redis is: see docs/containers.md.
+# shardkv in a container, used like the official Redis image: see docs/containers.md.
 #
 #   docker build -f examples/containers/Dockerfile -t shardkv .                    the node, its tools and redis-cli
 #   docker build -f examples/containers/Dockerfile --target slim -t shardkv:slim . without redis-cli and redis-benchmark
 #
-# BASE: any image of Debian with Python 3.11 or later.
+# BASE: any Debian image with Python 3.11 or later.
 ARG BASE=python:3.13-slim
 
 FROM ${BASE} AS build
@@ -35,7 +35,7 @@ HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["shardkv-health"
 ENTRYPOINT ["entrypoint.sh"]
 CMD ["shardkv-node"]
 
-# What a build without --target makes.
+# The default target.
 FROM slim AS full
 USER root
 RUN apt-get update && apt-get install -y --no-install-recommends redis-tools && rm -rf /var/lib/apt/lists/*

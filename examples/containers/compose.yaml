@@ -3,13 +3,13 @@
 #   docker compose -f examples/containers/compose.yaml up -d
 #   redis-cli -c -p 7000 set greeting hello
 #
-# Each node has a port of its own, the same inside and outside, and redirections name it under SHARDKV_HOST: so what they
-# say is true for clients anywhere. Among themselves the nodes go by fixed addresses.
+# Each node uses the same port inside and outside its container, and redirections use SHARDKV_HOST, so they work for
+# clients anywhere. The nodes reach each other at fixed addresses.
 #
-#   SHARDKV_HOST      the name under which clients find this machine (localhost)
-#   SHARDKV_BIND      the address of this machine that they may come to (127.0.0.1; 0.0.0.0: any)
-#   SHARDKV_PASSWORD  what they must say (nothing)
-#   SHARDKV_SECRET    keeps strangers out of the cluster
+#   SHARDKV_HOST      the name that clients use for this machine (localhost)
+#   SHARDKV_BIND      the host address that the ports are published on (127.0.0.1; 0.0.0.0: any)
+#   SHARDKV_PASSWORD  the client password (none)
+#   SHARDKV_SECRET    the cluster bus secret
 
 x-node: &node
   image: shardkv
@@ -73,7 +73,7 @@ services:
     volumes: ["node-5:/data"]
     networks: { cluster: { ipv4_address: 172.30.70.15 } }
 
-  # Makes them a cluster, the first time, once all of them answer.
+  # Creates the cluster on the first start, once all nodes are up.
   create:
     <<: *node
     restart: "no"

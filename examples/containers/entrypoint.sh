@@ -1,5 +1,5 @@
 #!/bin/sh
-# Takes what the official image of Redis takes: nothing, options, a configuration file, redis-server, or any command.
+# Arguments are as for the official Redis image: none, options, a configuration file, redis-server, or any command.
 set -e
 
 # The image's redis-server is a link to this script, for commands such as: sh -c "redis-server --requirepass $PASSWORD"
@@ -10,17 +10,17 @@ redis-server) shift && set -- shardkv-node "$@" ;;
 -* | *.conf) set -- shardkv-node "$@" ;;
 esac
 
-# Started as root (--user root): what is in /data becomes the node's, and so does the process.
+# Started as root (--user root): give /data to the node's user, then drop privileges.
 if [ "$1" = shardkv-node ] && [ "$(id -u)" = 0 ]; then
 	find . \! -user shardkv -exec chown shardkv:shardkv '{}' +
 	exec setpriv --reuid=shardkv --regid=shardkv --clear-groups "$0" "$@"
 fi
 
-# Snapshots and logs are nobody else's business, unless somebody has said otherwise.
+# Keep data files private, unless a custom umask is set.
 [ "$(umask)" != 0022 ] || umask 0077
 
-# Which ports can be reached is for the container's network to say: without a password, too, unless an option asks for
-# protection.
+# The container network controls which ports are reachable, so protected mode is off
+# unless an option turns it on.
 if [ "$1" = shardkv-node ] && [ "${2-}" != launch ]; then
 	case " $* " in
 	*" --protected-mode "* | *" --version "* | *" --help "* | *" -v "* | *" -h "*) ;;
