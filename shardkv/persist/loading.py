@@ -1,4 +1,4 @@
-"""How far loading is: what INFO tells while clients are answered LOADING."""
+"""Loading progress, as INFO reports it while clients get LOADING."""
 
 from __future__ import annotations
 
@@ -20,6 +20,6 @@ class LoadProgress:
         return 100 * self.loaded / (self.total + 1)
 
     def seconds_left(self, now: int) -> int:
-        """An estimate by what was loaded so far; 1 until there is something to go by, as Redis has it."""
+        """An estimate from the progress so far. As in Redis, 1 until there is any."""
         passed = now - self.started
         return passed * (self.total - self.loaded) // (self.loaded + 1) if passed else 1

@@ -1,7 +1,7 @@
-"""What a node knows of its snapshots, and when it wants the next one. All times are Unix seconds.
+"""The state of a node's snapshots, and when the next is due. All times are Unix seconds.
 
-Changes are counted by the databases and never reset; what matters here is how many there were when a snapshot was
-begun, for only those are safe when it is on disk.
+The databases' change counter is never reset. A snapshot records its value at the start, since it contains only those
+changes.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 if TYPE_CHECKING:
     from ..config import Config
 
-#: After a snapshot has failed the next one is not tried before so many seconds have passed.
+#: Seconds before a failed snapshot is retried.
 RETRY_SECONDS: Final = 5
 
 #: The kinds of children that write a snapshot: to a file, or straight to replicas.
@@ -26,34 +26,34 @@ MISCONF: Final = (
     "error."
 )
 
-#: (seconds, changes): a snapshot is wanted after so many of both.
+#: (seconds, changes): a snapshot is due when both are reached.
 Rule: TypeAlias = "tuple[int, int]"
 
 
 @dataclass(slots=True)
 class SnapshotState:
-    """The node's snapshots so far. Whoever carries them out says ``began`` and then how it ended."""
+    """The node's snapshot state. The caller reports ``began`` and then the outcome."""
 
-    last_save: int = 0  #: when the last one came to be on disk, or when the node was started
+    last_save: int = 0  #: the time of the last successful save, or of startup
     last_try: int = 0
-    ok: bool = True  #: the last one in the background did not fail
-    last_seconds: int = -1  #: the last one in the background took so long
-    saves: int = 0  #: asked for
+    ok: bool = True  #: the last background save succeeded
+    last_seconds: int = -1  #: the duration of the last background save
+    saves: int = 0  #: saves requested
     last_copied: int = 0  #: bytes copied on write by the last one
-    settled: int = 0  #: so many changes are on disk
-    scheduled: bool = False  #: one is wanted as soon as no other child is active
+    settled: int = 0  #: the change counter as of the snapshot on disk
+    scheduled: bool = False  #: start one as soon as no other child is active
     loaded_keys: int = 0  #: by the last file that was loaded
-    expired_keys: int = 0  #: left out of it, since their time had passed
-    _changes: int = 0  #: there were so many when the one that runs was begun
+    expired_keys: int = 0  #: keys skipped in that file because they had expired
+    _changes: int = 0  #: the change counter when the running snapshot started
 
     def began(self, now: int, changes: int) -> None:
-        """A snapshot in the background was begun."""
+        """Record the start of a background save."""
         self.scheduled = False
         self.last_try = now
         self._changes = changes
 
     def ended(self, now: int, seconds: float, copied: int, *, ok: bool, aborted: bool = False) -> None:
-        """The one in the background has ended; to abort it is no failure."""
+        """Record the end of a background save. An abort is not a failure."""
         self.last_seconds = int(seconds)
         self.last_copied = copied
         if ok:
@@ -62,20 +62,20 @@ class SnapshotState:
             self.ok = False
 
     def stored(self, now: int, changes: int) -> None:
-        """A snapshot of so many changes is on disk."""
+        """Record that a snapshot up to this change count is on disk."""
         self.ok = True
         self.last_save = now
         self.settled = changes
 
     def wanted(self, now: int, changes: int, rules: Iterable[Rule]) -> Rule | None:
-        """The first rule that asks for a snapshot now."""
+        """The first save rule that is met now."""
         if not self._may_try(now):
             return None
         unsaved, passed = changes - self.settled, now - self.last_save
         return next((rule for rule in rules if unsaved >= rule[1] and passed > rule[0]), None)
 
     def due(self, now: int) -> bool:
-        """Whether one that was scheduled may be begun, if no child is active."""
+        """Whether a scheduled snapshot may start, provided no child is active."""
         return self.scheduled and self._may_try(now)
 
     def _may_try(self, now: int) -> bool:

@@ -1,8 +1,7 @@
-"""The last bytes of the replication stream, kept for replicas that come back.
+"""The replication backlog: the most recent bytes of the stream, for partial resynchronization.
 
-Offsets count the bytes of the stream from 1. What is kept ends with the newest byte, ``end``, and begins with
-``first``; a replica that has everything up to ``first - 1`` or later gets the rest from here. The stream is appended in
-pieces of whole commands, and as long as nobody asks nothing is copied.
+Offsets count from 1. The backlog holds bytes ``first`` to ``end``, so it can serve a replica that has at least
+``first - 1``. Data is appended in chunks of whole commands and is copied only when requested.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ class Backlog:
     __slots__ = ("_chunks", "_held", "end", "size")
 
     def __init__(self, size: int, end: int) -> None:
-        """``end``: the offset after which what is appended begins."""
+        """``end``: the offset just before the first appended byte."""
         self.size = size
         self.end = end
         self._chunks: deque[bytes] = deque()
@@ -24,23 +23,23 @@ class Backlog:
 
     @property
     def length(self) -> int:
-        """How many bytes can be had."""
+        """The number of bytes available."""
         return min(self._held, self.size)
 
     @property
     def first(self) -> int:
-        """The offset of the oldest byte that can be had; ``end + 1`` while there is none."""
+        """The offset of the oldest available byte; ``end + 1`` if empty."""
         return self.end - self.length + 1
 
     def append(self, data: bytes) -> None:
-        """The stream goes on with ``data``."""
+        """Append ``data`` to the stream."""
         self._chunks.append(data)
         self._held += len(data)
         self.end += len(data)
         self._trim()
 
     def resize(self, size: int) -> None:
-        """Keep so many bytes from now on. What is there is kept as far as it fits."""
+        """Change the size, keeping as much data as fits."""
         self.size = size
         self._trim()
 
@@ -62,7 +61,7 @@ class Backlog:
     def check(self) -> None:
         """Assert the invariants."""
         assert self._held == sum(map(len, self._chunks))
-        # No chunk is kept of which nothing can be had.
+        # Every chunk still contains available bytes.
         assert not self._chunks or self._held - len(self._chunks[0]) < self.size
         assert 0 <= self.length <= self.size
 

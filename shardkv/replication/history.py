@@ -1,9 +1,8 @@
-"""A node's place in a replication history: whose stream it has, how far, and what of it is still at hand.
+"""A node's replication ids, offset and backlog.
 
-A history is a stream of bytes with a name, the *replication id*. A primary makes one, its replicas follow it byte by
-byte, so two nodes with the same id and offset hold the same data. When a replica becomes a primary it begins a new
-history under a new id, and remembers the old one as its second id, valid up to the offset at which the two part: other
-replicas of the old primary go on with it without a full synchronisation (PSYNC2).
+A history is a byte stream identified by a *replication id*. Two nodes with the same id and offset hold the same data. A
+promoted replica starts a new history and keeps the old id as its second id, valid up to the offset where they diverge.
+The old primary's other replicas can then continue without a full sync (PSYNC2).
 """
 
 from __future__ import annotations
@@ -24,23 +23,23 @@ class History:
     def __init__(self, replication_id: str) -> None:
         self.id = replication_id
         self.id2 = NO_ID
-        self.second_offset = -1  #: of the first byte that is not the second id's history
+        self.second_offset = -1  #: the first offset that the second id does not cover
         self.offset = 0
-        self.known = False  #: this node's data are those of ``id`` at ``offset``: it may ask to go on there
+        self.known = False  #: the data matches ``id`` at ``offset``, so a partial resync may be requested
         self.backlog: Backlog | None = None
         self.stream = Stream()
 
     # ---- the stream
 
     def gather(self) -> bytes:
-        """Put what the stream has taken in since the last call into the backlog; the bytes."""
+        """Move the stream's new bytes into the backlog and return them."""
         data = self.stream.take()
         if self.backlog is not None:
             self.backlog.append(data)
         return data
 
     def append(self, data: bytes) -> None:
-        """The primary's own bytes, as they came."""
+        """Append bytes from the primary unchanged."""
         self.offset += len(data)
         if self.backlog is not None:
             self.backlog.append(data)
@@ -48,12 +47,12 @@ class History:
     # ---- the backlog
 
     def keep(self, size: int) -> None:
-        """Have a backlog from now on."""
+        """Create the backlog if there is none."""
         if self.backlog is None:
             self.backlog = Backlog(size, self.offset)
 
     def begin(self, replication_id: str, size: int) -> None:
-        """A primary gets its first replica: nothing before this is known to anybody, so the history has a new name."""
+        """Start a history with a new id, for a primary's first replica. Earlier writes were not recorded."""
         self.id = replication_id
         self.forget_second()
         self.backlog = None
@@ -61,7 +60,7 @@ class History:
         self.keep(size)
 
     def end(self, replication_id: str) -> None:
-        """Give the backlog up. Writes are not counted any more, so the offset means nothing under the old name."""
+        """Free the backlog. Writes no longer advance the offset, so the old id becomes invalid."""
         self.backlog = None
         self.id = replication_id
         self.forget_second()
@@ -69,18 +68,18 @@ class History:
     # ---- changes of role
 
     def forget_second(self) -> None:
-        """The second id is of no use any more."""
+        """Clear the second id."""
         self.id2 = NO_ID
         self.second_offset = -1
 
     def branch(self, replication_id: str) -> None:
-        """A replica becomes a primary: a new history that others may enter from the old one."""
+        """On promotion, start a new history that replicas of the old one can continue in."""
         self._second(self.id)
         self.id = replication_id
         self.stream.restart()
 
     def renamed(self, replication_id: str) -> bool:
-        """The primary goes on under another id (it was promoted). False if it is the one known already."""
+        """Adopt the new id of a promoted primary. False if it is unchanged."""
         if replication_id == self.id:
             return False
         self._second(self.id)
@@ -92,7 +91,7 @@ class History:
         self.second_offset = self.offset + 1
 
     def replace(self, replication_id: str, offset: int, size: int) -> None:
-        """All data are new, from another history."""
+        """Switch to another history after a full sync."""
         self.id = replication_id
         self.offset = offset
         self.known = True
@@ -101,10 +100,10 @@ class History:
         self.stream.pieces.clear()
         self.keep(size)
 
-    # ---- who may go on
+    # ---- partial resynchronization
 
     def since(self, replication_id: str, offset: int) -> bytes | None:
-        """What a replica lacks that asks to go on from ``offset`` of a history; None if it needs everything anew."""
+        """The bytes that a replica needs to continue from ``offset`` of a history; None if it needs a full sync."""
         if self.backlog is None:
             return None
         if replication_id != self.id and (replication_id != self.id2 or offset > self.second_offset):

@@ -1,14 +1,14 @@
-"""A primary's replicas: who is attached, what each one still needs, and when a snapshot is due.
+"""The primary's side of replication: the attached replicas, their sync state, and when a snapshot is due.
 
 Theory of operation
 -------------------
-A replica that asks for PSYNC goes on from the backlog at once (``ONLINE``), or waits for a snapshot (``WAITING``). All
-that wait when a snapshot begins share it. From that moment the stream gathers in each one's ``queue`` until the
-snapshot is with it (``SENDING``); then the queue goes out, and from there on it is ``ONLINE``. After a snapshot that
-was sent without a file, the queue waits for the replica's next acknowledgement: only then it is known to have seen the
-end. A replica that comes while a snapshot is being written to a file joins it by taking a copy of another one's queue.
+After PSYNC a replica continues from the backlog (``ONLINE``) or waits for a snapshot (``WAITING``). All waiting
+replicas share the next snapshot. From its start, the stream is buffered in each one's ``queue`` until the snapshot has
+been transferred (``SENDING``). Then the queue is sent and the replica is ``ONLINE``. After a diskless transfer, the
+queue waits for the replica's next acknowledgement, which proves that it saw the end mark. A replica that arrives while
+a snapshot is being written to a file joins it by copying another replica's queue.
 
-No socket and no snapshot in here: ``tick`` and the verbs say what is due, the owner does it.
+This module does no I/O: its methods return what is due, and the caller does it.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final, TypeAlias
 
-#: Milliseconds between two signs of life to a replica that waits for its snapshot.
+#: Milliseconds between keepalives to a replica that waits for its snapshot.
 WAITING_PING: Final = 1000
-#: The first major version of Valkey that has times of fields. Redis's replicas do not tell theirs.
+#: The first major Valkey version with hash field expiry. Redis replicas do not report a version.
 _VALKEY_TIMES: Final = 9
 
 
 class Phase(Enum):
-    """Where a replica stands; the value is what INFO says."""
+    """A replica's state, as named in INFO."""
 
     WAITING = "wait_bgsave"
     SENDING = "send_bulk"
@@ -50,13 +50,13 @@ class Replica:
     phase: Phase | None = None  #: None: not attached
     acked: int = 0
     log_acked: int = 0
-    copy: tuple[str, str] | None = None  #: node and life, where durability is by quorum (``cluster.in_sync``)
+    copy: tuple[str, str] | None = None  #: node id and copy id, with quorum durability (``cluster.in_sync``)
     heard: int = 0  #: when it last acknowledged
     since: int = 0  #: when it began to wait
-    told: int = 0  #: when it was last sent a sign of life while it waits
+    told: int = 0  #: when it was last sent a keepalive while waiting
     base: int = 0  #: the offset of the snapshot that it gets
     in_snapshot: bool = False  #: a snapshot that it will get has begun, so the stream is kept for it
-    piped: bool = False  #: that one is sent while it is made
+    piped: bool = False  #: that snapshot is diskless
     start_on_ack: bool = False
     speaks: bool = True  #: sends acknowledgements (SYNC's old clients don't)
     queue: list[bytes] = field(default_factory=list)
@@ -64,23 +64,23 @@ class Replica:
 
     @property
     def shown_address(self) -> str:
-        """The address that it is known by."""
+        """Its announced address, or else its real one."""
         return self.announced_address or self.address
 
     @property
     def shown_phase(self) -> str:
-        """Where it stands, in INFO's words: what is sent while it is made counts as being made."""
+        """Its state in INFO. A diskless transfer counts as waiting for the snapshot."""
         phase = Phase.WAITING if self.piped and self.phase is Phase.SENDING else self.phase
         return "" if phase is None else phase.value
 
     @property
     def is_valkey(self) -> bool:
-        """Whether it reads field times in the form of Valkey 9 alone."""
+        """Whether it reads hash field expiry only in Valkey 9's format."""
         major = self.version.partition(".")[0]
         return major.isdecimal() and int(major[:9]) >= _VALKEY_TIMES and not self.reads_redis
 
     def lag(self, now: int) -> int:
-        """Whole seconds since it was last heard of."""
+        """Whole seconds since it was last heard from."""
         return max(0, now - self.heard) // 1000
 
 
@@ -95,10 +95,10 @@ class Rules:
     diskless_delay: int
     diskless_max: int
     max_lag: int  #: whole seconds
-    followers: int = 0  #: replicas that are known to follow this node; 0: nobody knows
+    followers: int = 0  #: replicas that are known to follow this node; 0: unknown
 
 
-# What is due ---------------------------------------------------------------------------------------------------------
+# Effects -------------------------------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,7 +108,7 @@ class Ping:
 
 @dataclass(frozen=True, slots=True)
 class KeepWaiting:
-    """A sign of life (a line end) to a replica that waits for its snapshot."""
+    """Send a keepalive (a newline) to a replica that waits for its snapshot."""
 
     replica: Replica
 
@@ -122,20 +122,20 @@ class Drop:
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """Make a snapshot for these; say ``snapshot_begins`` when its content is fixed."""
+    """Create a snapshot for these replicas, and call ``snapshot_begins`` once its content is fixed."""
 
     replicas: tuple[Replica, ...]
     to_file: bool
 
     @property
     def for_valkey(self) -> bool:
-        """Whether all who get it are of Valkey."""
+        """Whether all its recipients are Valkey servers."""
         return all(replica.is_valkey for replica in self.replicas)
 
 
 @dataclass(frozen=True, slots=True)
 class EndBacklog:
-    """Nobody has come back in time: the backlog may go."""
+    """Free the backlog: no replica has reconnected in time."""
 
 
 Due: TypeAlias = Ping | KeepWaiting | Drop | Snapshot | EndBacklog
@@ -148,21 +148,22 @@ class Primary:
         self.replicas: dict[int, Replica] = {}
         self.empty_since = 0  #: when the last replica left
         self._pinged = 0
-        self._snapshot: list[Replica] | None = None  #: for whom one is being made
+        self._snapshot: list[Replica] | None = None  #: the recipients of the running snapshot
         self._joinable = False  #: it goes to a file that is not complete yet
 
     def __len__(self) -> int:
         return len(self.replicas)
 
-    # ---- coming and going
+    # ---- attaching and detaching
 
     def attach_online(self, replica: Replica, offset: int, now: int) -> None:
-        """A replica goes on from the backlog; it has everything up to ``offset``."""
+        """Attach a replica that continues from the backlog after ``offset``."""
         self._attach(replica, Phase.ONLINE, now)
         replica.acked = offset
 
     def attach_waiting(self, replica: Replica, now: int) -> Replica | None:
-        """A replica needs a snapshot. If one is being written that it can share, whose queue it has taken a copy of."""
+        """Attach a replica that needs a snapshot. If it joins a running one, returns the replica whose queue it
+        copied."""
         self._attach(replica, Phase.WAITING, now)
         if self._joinable and not replica.snapshot_only and not replica.without_data:
             for other in self._snapshot or ():
@@ -176,13 +177,13 @@ class Primary:
 
     def _attach(self, replica: Replica, phase: Phase, now: int) -> None:
         if not self.replicas:
-            self._pinged = now  # the first sign of life comes a period after there is somebody to hear it
+            self._pinged = now  # the first PING is due one period after the first replica attaches
         replica.phase = phase
         replica.heard = replica.since = replica.told = now
         self.replicas[replica.id] = replica
 
     def detach(self, replica: Replica, now: int) -> None:
-        """A replica is gone."""
+        """Remove a replica."""
         if self.replicas.pop(replica.id, None) is None:
             return
         replica.phase = None
@@ -191,7 +192,7 @@ class Primary:
             self.empty_since = now
 
     def acknowledged(self, replica: Replica, offset: int, log_offset: int, now: int) -> bool:
-        """REPLCONF ACK. True if it is what the replica's queue waited for: say ``goes_on``."""
+        """REPLCONF ACK. True if the replica's queue was waiting for it: call ``goes_on`` then."""
         replica.heard = now
         replica.acked = max(replica.acked, offset)
         replica.log_acked = max(replica.log_acked, log_offset)
@@ -201,11 +202,11 @@ class Primary:
 
     @property
     def waiting(self) -> list[Replica]:
-        """Those for whom no snapshot has begun."""
+        """The replicas whose snapshot has not started."""
         return [r for r in self.replicas.values() if r.phase is Phase.WAITING and not r.in_snapshot]
 
     def snapshot_begins(self, replicas: tuple[Replica, ...], *, to_file: bool) -> None:
-        """The content of a snapshot for these is fixed: what the stream brings from now on they need as well."""
+        """Start buffering the stream for these replicas, whose snapshot's content is now fixed."""
         self._snapshot = [replica for replica in replicas if replica.id in self.replicas]
         self._joinable = to_file
         for replica in self._snapshot:
@@ -214,7 +215,7 @@ class Primary:
                 replica.phase = Phase.SENDING
 
     def snapshot_written(self) -> tuple[Replica, ...]:
-        """The file is complete; to whom it has to be sent."""
+        """The replicas to which the finished file must be sent."""
         replicas = [replica for replica in self._snapshot or () if replica.id in self.replicas]
         self._snapshot, self._joinable = None, False
         for replica in replicas:
@@ -222,7 +223,7 @@ class Primary:
         return tuple(replicas)
 
     def wants_snapshot(self) -> bool:
-        """Whether anybody is left of those for whom a snapshot is being made."""
+        """Whether the running snapshot still has a recipient."""
         return any(replica.id in self.replicas for replica in self._snapshot or ())
 
     def snapshot_ends(self) -> None:
@@ -236,7 +237,7 @@ class Primary:
         replica.start_on_ack = wait_for_ack
 
     def goes_on(self, replica: Replica) -> list[bytes]:
-        """The stream may flow to a replica: what has gathered for it."""
+        """Start streaming to a replica. Returns its buffered data."""
         replica.start_on_ack = False
         queue, replica.queue, replica.queued = replica.queue, [], 0
         return queue
@@ -244,7 +245,7 @@ class Primary:
     # ---- the stream
 
     def share(self, data: bytes) -> list[Replica]:
-        """New bytes of the stream: kept for those who can't have them yet; the others, who get them now."""
+        """Buffer new stream bytes for the replicas that are syncing. Returns those that get them now."""
         now: list[Replica] = []
         for replica in self.replicas.values():
             if replica.phase is Phase.ONLINE and not replica.start_on_ack:
@@ -265,13 +266,13 @@ class Primary:
         return sum(r.phase is Phase.ONLINE and r.acked >= offset for r in self.replicas.values())
 
     def logged(self, offset: int) -> int:
-        """How many have everything up to ``offset`` safe in their log."""
+        """How many have fsynced their AOF up to ``offset``."""
         return sum(r.phase is Phase.ONLINE and r.log_acked >= offset for r in self.replicas.values())
 
     # ---- time
 
     def due(self, now: int, rules: Rules, *, quiet: bool, has_backlog: bool) -> list[Due]:
-        """What has to be done now; asked for about ten times a second. ``quiet``: no PINGs (a failover is on)."""
+        """The effects that are due. Called about ten times a second. ``quiet``: no PINGs, during a failover."""
         due: list[Due] = []
         if self.replicas and not quiet and now - self._pinged >= rules.ping_period:
             self._pinged = now
@@ -294,7 +295,7 @@ class Primary:
         waiting = self.waiting
         if not waiting:
             return None
-        # Clients that want the snapshot alone may leave the data out, so each of them has one of its own.
+        # An rdb-only client may filter out the data, so each gets its own snapshot.
         lone = [replica for replica in waiting if replica.without_data or replica.without_functions]
         together = lone[:1] if waiting[0] in lone else [replica for replica in waiting if replica not in lone]
         to_file = not rules.diskless or not all(replica.takes_mark for replica in together)

@@ -2,8 +2,8 @@
 
 Theory of operation
 -------------------
-``ReplicaLink`` is told what happens on one connection after the other (``connected``, ``received``, ``lost``,
-``tick``) and returns what must be done about it, in order. It knows neither sockets nor keys. The states::
+``ReplicaLink`` receives the events of successive connections (``connected``, ``received``, ``lost``, ``tick``) and
+returns effects, in order. It uses neither sockets nor keys. The states::
 
     CONNECT ----dial----> CONNECTING --connected--> PING --> AUTH..CAPA (pipelined) --> PSYNC
        ^                                                                                 |
@@ -11,12 +11,12 @@ Theory of operation
        |                                            +FULLRESYNC --> HEADER --> TRANSFER --> LOADING --loaded--^
        +---------------- lost, refused, silent for too long: from any state ------------------+
 
-What a transfer brings goes to whoever loads it as ``Chunk``, piece by piece, then ``Transferred``; when the data are
-in place the owner says ``loaded`` and the stream begins. What the stream brings goes out as ``Streamed``, uncut.
+A snapshot is passed to the loader as ``Chunk`` effects followed by ``Transferred``. Once it is loaded, the caller calls
+``loaded``. The stream then follows as ``Streamed``, unparsed.
 
-A refused handshake is tried again after a pause that doubles up to ``PAUSE_MAX``, and a link whose data could not be
-used (``fail``) after one that doubles up to ``SETBACK_MAX``; one that was whole and is lost is dialled again at once.
-Nobody is believed: lines, lengths and marks have limits, and what breaks them ends the link with a ``Fault``.
+A refused handshake is retried with a delay that doubles up to ``PAUSE_MAX``. After unusable data (``fail``) the delay
+doubles up to ``SETBACK_MAX``. An established link that breaks is reconnected at once. Input is untrusted: lines,
+lengths and marks have limits, and a violation closes the link.
 """
 
 from __future__ import annotations
@@ -28,35 +28,35 @@ from typing import Final, TypeAlias
 
 from ..resp.request_bytes import pack_request
 
-#: Seconds until a link that failed is tried again: first, and at most.
+#: The initial and maximum retry delay, in seconds.
 PAUSE: Final = 1.0
 PAUSE_MAX: Final = 8.0
-#: At most when it is the primary's data or stream that could not be used, for each new try costs it a snapshot. A link
-#: that was whole for so long begins with short pauses again.
+#: The maximum delay after unusable data, since each retry costs the primary a snapshot. A link that stays up this long
+#: resets the delay.
 SETBACK_MAX: Final = 60.0
-#: Seconds between two acknowledgements, and between two signs of life while data are loaded.
+#: Seconds between acknowledgements, and between keepalives during loading.
 ACK_SECONDS: Final = 1.0
-#: A reply of the handshake that is longer than this is none.
+#: The maximum length of a handshake reply.
 LINE_MAX: Final = 4096
 MARK_SIZE: Final = 40
-#: What a primary of Valkey is told: the version whose snapshots are read here. Who tells none gets one without times of
-#: fields, and none at all if there are any.
+#: The version announced to a Valkey primary. Without one it uses a format that lacks hash field expiry, and refuses to
+#: sync if any field has one.
 SPEAKS: Final = b"9.0.0"
-#: What a primary of our own kind is told: that Redis's form of these times is read, too.
+#: Announced to a shardkv primary: Redis's format for field expiry is supported too.
 READS: Final = b"rdb-12"
-#: It also knows the data and commands of Redis 8.8, which earlier releases do not.
+#: Announces support for Redis 8.8's data and commands, which earlier releases lack.
 READS_EXTENDED: Final = b"rdb-14"
 #: No snapshot is larger than this.
 SIZE_MAX: Final = 1 << 50
 
 
 class State(Enum):
-    """Where a link stands."""
+    """The state of a link."""
 
     CONNECT = auto()
     CONNECTING = auto()
     PING = auto()
-    GREETING = auto()  #: AUTH and REPLCONF are sent, their replies come
+    GREETING = auto()  #: awaiting the replies to AUTH and REPLCONF
     PSYNC = auto()
     HEADER = auto()
     TRANSFER = auto()
@@ -65,12 +65,12 @@ class State(Enum):
 
     @property
     def word(self) -> str:
-        """What ROLE says of it."""
+        """The state's name in ROLE."""
         return _WORDS[self]
 
     @property
     def syncing(self) -> bool:
-        """Whether a snapshot is on its way."""
+        """Whether a full sync is in progress."""
         return self in (State.HEADER, State.TRANSFER, State.LOADING)
 
 
@@ -98,17 +98,17 @@ class Settings:
     announce_port: int
 
 
-# What must be done, in this order -----------------------------------------------------------------------------------
+# Effects, performed in order ----------------------------------------------------------------------------------------
 
 
 @dataclass(frozen=True, slots=True)
 class Dial:
-    """Connect to the primary; say ``connected`` or ``lost``."""
+    """Connect to the primary, then call ``connected`` or ``lost``."""
 
 
 @dataclass(frozen=True, slots=True)
 class Hangup:
-    """Close the connection. What it brings after this does not count; don't say ``lost``."""
+    """Close the connection, discard further data, and do not call ``lost``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -120,7 +120,7 @@ class Send:
 
 @dataclass(frozen=True, slots=True)
 class FullSync:
-    """The primary will send everything: its history, and the offset that the snapshot stands for."""
+    """A full sync starts, with the primary's replication id and the snapshot's offset."""
 
     replication_id: str
     offset: int
@@ -142,19 +142,19 @@ class Chunk:
 
 @dataclass(frozen=True, slots=True)
 class Transferred:
-    """The snapshot is complete: load it, and say ``loaded`` or ``fail``."""
+    """The snapshot is complete: load it, then call ``loaded`` or ``fail``."""
 
 
 @dataclass(frozen=True, slots=True)
 class Continued:
-    """The primary goes on from where we are; ``replication_id`` is what it calls its history now."""
+    """A partial resync was accepted. ``replication_id`` is the primary's current id."""
 
     replication_id: str
 
 
 @dataclass(frozen=True, slots=True)
 class FailoverRefused:
-    """The primary was asked to be one, and does not want to."""
+    """The peer refused to become the primary."""
 
     reply: str
 
@@ -208,25 +208,25 @@ class ReplicaLink:
         self.last_io = now  #: when the primary was last heard
         self.streamed: float | None = None  #: when its stream was last heard
         self.online_once = False
-        self.down_since: float | None = None  #: None: never was up, or is up
-        self.up_since: float | None = None  #: the same the other way round
-        self.attempts = 0  #: to connect, since the link was last whole
+        self.down_since: float | None = None  #: None if it is up or has never been up
+        self.up_since: float | None = None  #: None if it is down
+        self.attempts = 0  #: connection attempts since the link was last up
         self.attempts_in_all = 0
-        self._was_down = 0.0  #: seconds, all times together but for the last
+        self._was_down = 0.0  #: total seconds of earlier outages
         self._offer: tuple[str, int] | None = None
         self._retry_at = now
         self._pause = PAUSE
         self._setback = PAUSE
         self._whole_since = now
-        self._told = ""  #: the failure that was logged last and goes on
+        self._told = ""  #: the ongoing failure that was last logged
         self._buffer = b""
-        self._expected: list[str] = []  #: whose replies are still to come, in the greeting
+        self._expected: list[str] = []  #: handshake commands that await replies
         self._mark = b""
-        self._told_at = now  #: when the primary was last sent something on our own account
+        self._told_at = now  #: when the last acknowledgement or keepalive was sent
 
     @property
     def deadline(self) -> float:
-        """When ``tick`` is wanted."""
+        """When ``tick`` is due."""
         match self.state:
             case State.CONNECT:
                 return self._retry_at
@@ -243,14 +243,13 @@ class ReplicaLink:
         """For how long the link has been down since it was first up."""
         return self._was_down + (0.0 if self.down_since is None else now - self.down_since)
 
-    # ---- what happens
+    # ---- events
 
     def tick(
         self, now: float, offset: int, offer: tuple[str, int] | None, log_offset: int | None = None
     ) -> list[Effect]:
-        """The deadline has come. ``offset``: of the stream, as applied; ``log_offset``: what of it is safe in the log;
-        ``offer``: id and offset from which to go on, None when everything is wanted anew (it counts when the link is
-        dialled next)."""
+        """Handle the deadline. ``offset``: the applied offset. ``log_offset``: the offset fsynced to the AOF.
+        ``offer``: the id and offset for the next connection's PSYNC, or None for a full sync."""
         if self.state is State.CONNECT:
             if now < self._retry_at:
                 return []
@@ -268,7 +267,7 @@ class ReplicaLink:
         return []
 
     def connected(self, now: float) -> list[Effect]:
-        """The connection stands."""
+        """The connection is established."""
         self._buffer = b""
         self.state = State.PING
         self.last_io = now
@@ -279,11 +278,11 @@ class ReplicaLink:
 
     @property
     def streams(self) -> bool:
-        """Whether all that comes is the stream."""
+        """Whether all incoming data is the replication stream."""
         return self.state is State.CONNECTED
 
     def heard(self, now: float) -> None:
-        """A part of the stream has come, and is applied already."""
+        """Record that stream data arrived and was applied directly."""
         self.last_io = self.streamed = now
 
     def received(self, data: bytes, now: float) -> list[Effect]:
@@ -299,13 +298,13 @@ class ReplicaLink:
         return effects
 
     def lost(self, now: float, reason: str) -> list[Effect]:
-        """The connection has ended, or could not be had."""
+        """The connection closed or could not be established."""
         if self.state is State.CONNECT:
             return []
         return [effect for effect in self._give_up(now, reason) if not isinstance(effect, Hangup)]
 
     def loaded(self, now: float, offset: int) -> list[Effect]:
-        """The snapshot's data are in place; ``offset`` is where the stream goes on."""
+        """The snapshot is loaded; the stream continues at ``offset``."""
         assert self.state is State.LOADING
         return [Note("notice", "MASTER <-> REPLICA sync: Finished with success"), *self._go_online(now, offset)]
 
@@ -319,14 +318,14 @@ class ReplicaLink:
         return effects
 
     def cancel(self) -> list[Effect]:
-        """The link is of no use any more."""
+        """Close the link for good."""
         was, self.state = self.state, State.CONNECT
         return [] if was is State.CONNECT else [Hangup()]
 
-    # ---- inside
+    # ---- internals
 
     def _step(self, now: float) -> list[Effect] | None:
-        """What the next part of the buffer brings about, None when more has to come."""
+        """The effects of the next part of the buffer; None if more data is needed."""
         match self.state:
             case State.PING | State.GREETING | State.PSYNC | State.HEADER:
                 return self._line(now)
@@ -342,7 +341,7 @@ class ReplicaLink:
         end = self._buffer.find(b"\n", 0, LINE_MAX)
         if end < 0:
             if len(self._buffer) >= LINE_MAX:
-                return self._give_up(now, "the primary's reply is no line: " + _shown(self._buffer[:64]))
+                return self._give_up(now, "the primary's reply line is too long: " + _shown(self._buffer[:64]))
             return None
         line, self._buffer = self._buffer[:end].removesuffix(b"\r"), self._buffer[end + 1 :]
         match self.state:
@@ -432,7 +431,7 @@ class ReplicaLink:
                 now, f"Master is currently unable to PSYNC but should be in the future: {_shown(line)}"
             )
         if line.startswith(b"-ERR unknown command"):
-            # A primary of before 2.8: SYNC has no reply but the snapshot. What follows it can't be gone on from.
+            # A primary before 2.8 replies to SYNC with just the snapshot, and has no partial resync.
             self.state = State.HEADER
             return [
                 Note("notice", f"Master does not support PSYNC ({_shown(line)}): retrying with SYNC"),
@@ -470,7 +469,7 @@ class ReplicaLink:
         end = data.find(self._mark)
         if end >= 0:
             return self._complete(data[:end], data[end + MARK_SIZE :])
-        safe = len(data) - MARK_SIZE + 1  # behind it the mark may have begun
+        safe = len(data) - MARK_SIZE + 1  # the end mark may start after this position
         return self._take(data[:safe], data[safe:]) if safe > 0 else None
 
     def _take(self, data: bytes, rest: bytes) -> list[Effect]:
@@ -497,7 +496,7 @@ class ReplicaLink:
         return [*effects, Streamed(data)] if data else effects
 
     def _give_up(self, now: float, reason: str) -> list[Effect]:
-        """End the connection; it is dialled again at once if it was whole, else after a pause."""
+        """Close the connection. Reconnect at once if the link was up, otherwise after a delay."""
         was_whole = self.state is State.CONNECTED
         if was_whole or (self.down_since is None and self.online_once):
             self.down_since = now
@@ -531,7 +530,7 @@ _SILENT: Final = {
 
 
 def acknowledgement(offset: int, log_offset: int | None = None) -> bytes:
-    """What tells the primary how far this node is, and (``log_offset``) how much of it is safe in its log."""
+    """REPLCONF ACK with the applied offset and the offset fsynced to the AOF (``log_offset``)."""
     words: Sequence[bytes] = (b"REPLCONF", b"ACK", b"%d" % offset)
     if log_offset is not None:
         words = (*words, b"FACK", b"%d" % log_offset)

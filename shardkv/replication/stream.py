@@ -1,7 +1,6 @@
-"""What a write becomes on the wire: an array of bulk strings, behind a SELECT where the database is another one.
+"""Encodes the replication stream: each write as an array of bulk strings, with SELECT when the database changes.
 
-Each command is encoded once. The pieces gather until somebody takes them, so that a round of many commands costs the
-backlog one append and each replica one send.
+Each command is encoded once and buffered until ``take``, so a round costs one backlog append and one send per replica.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ if TYPE_CHECKING:
 
 PING: Final = pack_request((b"ping",))
 GETACK: Final = pack_request((b"REPLCONF", b"GETACK", b"*"))
-#: Heads of short words: of the first in a request, and of those behind it, with the line end of the word before.
+#: Bulk string headers for short words: for a request's first word, and for later ones with the preceding CRLF.
 _FIRST: Final = [b"$%d\r\n" % size for size in range(512)]
 _NEXT: Final = [b"\r\n$%d\r\n" % size for size in range(512)]
 _SELECTS: Final = [pack_request((b"SELECT", b"%d" % index)) for index in range(16)]
@@ -41,9 +40,9 @@ class Stream:
         self.pieces: list[bytes] = []
 
     def feed(self, database: Database | None, words: list[bytes]) -> int:
-        """A command that ran in a database, None for MULTI and EXEC, which belong to none; how many bytes it adds."""
+        """Add a command and return its encoded size. The database is None for MULTI and EXEC."""
         try:
-            # By far the most have three short words: written out this takes a third of the time.
+            # Most commands have three short words. Unrolling that case is three times faster.
             first, second, third = words
             data = b"*3\r\n%b%b%b%b%b%b\r\n" % (
                 _FIRST[len(first)], first, _NEXT[len(second)], second, _NEXT[len(third)], third
@@ -57,7 +56,7 @@ class Stream:
         return len(data)
 
     def feed_run(self, database: Database, requests: list[list[bytes]]) -> int:
-        """The same for several that ran in one database, each standing for itself."""
+        """Like ``feed``, for several independent commands in one database."""
         try:
             data = b"".join(
                 [
@@ -83,16 +82,16 @@ class Stream:
         return len(data)
 
     def add(self, data: bytes) -> int:
-        """Bytes as they are (PING, GETACK); how many they are."""
+        """Add raw bytes (PING, GETACK) and return their size."""
         self.pieces.append(data)
         return len(data)
 
     def take(self) -> bytes:
-        """What has gathered since the last call."""
+        """The bytes buffered since the last call."""
         data = self.pieces[0] if len(self.pieces) == 1 else b"".join(self.pieces)
         self.pieces.clear()
         return data
 
     def restart(self) -> None:
-        """Whoever listens next does not know the selected database."""
+        """Force a SELECT before the next command, for a new replica."""
         self.database = -1

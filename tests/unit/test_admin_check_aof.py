@@ -134,5 +134,5 @@ def test_what_cannot_be_read_is_told_in_one_line(tmp_path: Path) -> None:
     base.unlink()
     assert _check(manifest).output == f"Error: {base}: No such file or directory\n"
     manifest.write_text("nonsense\n")
-    told = "line 1: Invalid AOF manifest file format, it is not made of pairs of words"
+    told = "line 1: Invalid AOF manifest file format, expected key-value pairs"
     assert _check(manifest).output == f"Error: {manifest} is no manifest: {told}\n"

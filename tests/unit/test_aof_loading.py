@@ -151,7 +151,7 @@ def test_a_torn_tail_is_refused_where_that_is_asked_for(tmp_path: Path, size: in
         (encode([[b"NOSUCH", b"1"]]), "Unknown command 'NOSUCH' reading the append only file {path} (at offset {end})"),
         (encode([[b"SELECT", b"99"]]), "Unknown database 99 reading"),
         (MULTI + encode([[b"NOSUCH"]]) + EXEC, "Unknown command 'NOSUCH'"),
-        (SET_B.replace(b"$1\r\n2", b"$1\r\n22"), "a word of 1 bytes does not end there"),
+        (SET_B.replace(b"$1\r\n2", b"$1\r\n22"), "a bulk string of 1 bytes is not terminated"),
         (
             SET_B.replace(b"$1\r\n2", b"$9999\r\n2"),
             "a command is longer than the file, though whole commands follow it",

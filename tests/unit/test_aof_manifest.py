@@ -81,7 +81,7 @@ def test_a_log_that_was_rewritten_while_it_was_off_is_understood_before_its_hist
     [
         ("", "Found an empty AOF manifest"),
         ("# nothing\n", "Found an empty AOF manifest"),
-        ("file a seq 1 type b", "line 1: Invalid AOF manifest file format, it does not end"),
+        ("file a seq 1 type b", "line 1: Invalid AOF manifest file format, the last line has no newline"),
         ("file a seq 1 type b\nfile b seq 2 type b\n", "line 2: Found duplicate base file information"),
         (
             "file a seq 2 type i\nfile b seq 2 type i\n",
@@ -90,13 +90,13 @@ def test_a_log_that_was_rewritten_while_it_was_off_is_understood_before_its_hist
         ("file ../a seq 1 type b\n", "line 1: File can't be a path, just a filename"),
         (
             "file a seq x type b\n",
-            "line 1: Invalid AOF manifest file format, it does not give a file, its sequence and its type",
+            "line 1: Invalid AOF manifest file format, file, seq and type are required",
         ),
         (
             "file a seq 0 type b\n",
-            "line 1: Invalid AOF manifest file format, it does not give a file, its sequence and its type",
+            "line 1: Invalid AOF manifest file format, file, seq and type are required",
         ),
-        ("file a seq 1 file b type i\n", "line 1: Invalid AOF manifest file format, it says the same thing twice"),
+        ("file a seq 1 file b type i\n", "line 1: Invalid AOF manifest file format, duplicate key"),
         ("file a.1.incr.aof seq 1 type h\n", "a.1.incr.aof can't be of type h: it is newer"),
         ("file a.2.incr.aof seq 2 type h\nfile a.1.incr.aof seq 1 type i\n", "a.2.incr.aof can't be of type h"),
         (
@@ -106,12 +106,12 @@ def test_a_log_that_was_rewritten_while_it_was_off_is_understood_before_its_hist
         ),
         (
             "file a seq 1\n",
-            "line 1: Invalid AOF manifest file format, it does not give a file, its sequence and its type",
+            "line 1: Invalid AOF manifest file format, file, seq and type are required",
         ),
         ("file a seq 1 type z\n", "line 1: Unknown AOF file type z"),
-        ("file a seq\n", "line 1: Invalid AOF manifest file format, it is not made of pairs of words"),
-        ('file "a seq 1 type b\n', "line 1: Invalid AOF manifest file format, it is not made of pairs of words"),
-        ("\n", "line 1: Invalid AOF manifest file format, it is not made of pairs of words"),
+        ("file a seq\n", "line 1: Invalid AOF manifest file format, expected key-value pairs"),
+        ('file "a seq 1 type b\n', "line 1: Invalid AOF manifest file format, expected key-value pairs"),
+        ("\n", "line 1: Invalid AOF manifest file format, expected key-value pairs"),
         (f"file {'a' * 1100} seq 1 type b\n", "line 1: The AOF manifest file contains too long line"),
     ],
 )

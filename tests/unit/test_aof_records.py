@@ -100,12 +100,12 @@ def test_a_flipped_bit_is_never_taken_for_a_torn_tail_unless_it_is_in_the_last_c
     ("damage", "offset", "reason"),
     [
         (b"xyz", 0, "expected '*' and a number, found b'xyz'"),
-        (b"*0\r\n", 0, "no command has b'*0'"),
+        (b"*0\r\n", 0, "invalid length b'*0'"),
         (b"*-1\r\n", 0, "expected '*' and a number, found b'*-1'"),
         (b"*1\r\n:5\r\n", 4, "expected '$' and a number, found b':5'"),
-        (b"*1\r\n$4\r\nPINGxx", 12, "a word of 4 bytes does not end there"),
-        (b"*1\r\n$536870913\r\n", 4, "no command has b'$536870913'"),
-        (b"*" + b"1" * 40, 0, "a line that should hold a number does not end"),
+        (b"*1\r\n$4\r\nPINGxx", 12, "a bulk string of 4 bytes is not terminated"),
+        (b"*1\r\n$536870913\r\n", 4, "invalid length b'$536870913'"),
+        (b"*" + b"1" * 40, 0, "unterminated length line"),
         (b"\0\0\0\0", 0, "expected '*' and a number"),
     ],
 )

@@ -194,9 +194,9 @@ def _stream_of_redis_5(*, length: int = 1, last: int = 6, pending: bytes = b"\x0
     [
         ({"length": 2}, "a stream of 1 entries that says it has 2"),
         ({"length": 0}, "a stream of 1 entries that says it has 0"),
-        ({"last": 4}, "a stream with entries behind its last"),
+        ({"last": 4}, "a stream with entries beyond its last id"),
         ({"pending": b"\x05\x05"}, "an entry is pending twice"),
-        ({"pending": b"\x04\x05"}, "an entry is pending for nobody"),
+        ({"pending": b"\x04\x05"}, "a pending entry has no consumer"),
         ({"waiting": b"\x04\x05"}, "a consumer has an entry that is not pending"),
     ],
 )
@@ -243,8 +243,8 @@ def test_a_key_whose_collection_is_empty_is_passed_over() -> None:
         (make_file(b"\xf6\x01a"), "preview of Redis 7.0"),
         (make_file(b"\xf3\x01a"), "import"),
         (make_file(b"\x2a\x01a\x01b"), "type 42"),
-        (make_file(b"\x00\xc4a"), "no string"),
-        (make_file(b"\xfe\xc0a"), "no length"),
+        (make_file(b"\x00\xc4a"), "unknown string"),
+        (make_file(b"\xfe\xc0a"), "unknown length"),
         (make_file(b"\x00\x01a\x01b")[:-9], "too early"),
         (make_file(b"\x00\x01a\x01b")[:-1], "too early"),
         (make_file(b"\x00\x01a\x01b")[:-1] + b"\x00", "check sum"),

@@ -152,7 +152,7 @@ def test_of_a_key_that_is_there_twice_the_later_value_counts_and_it_is_told() ->
     assert dict(databases[0].items()) == {b"a": b"c"}
     assert databases[0].expiry(b"a") is None
     assert loader.keys == 1
-    assert loader.repairs == ["the key 'a' in database 0 was put right: it is there twice, and the later value counts"]
+    assert loader.repairs == ["the key 'a' in database 0 was repaired: duplicate key, the later value is used"]
 
 
 def test_of_many_keys_that_were_put_right_the_first_are_told_and_all_are_counted() -> None:

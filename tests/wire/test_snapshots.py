@@ -353,7 +353,7 @@ def test_a_stream_that_an_old_redis_miscounted_keeps_no_node_from_starting(start
     with node.client() as client:
         assert client("XRANGE", "events", "-", "+") == [[b"1-0", [b"f", b"v"]]]
         assert client("GET", "a") == b"b"
-    told = "the key 'events' in database 0 was put right: a stream of 1 entries that says it has 2"
+    told = "the key 'events' in database 0 was repaired: a stream of 1 entries that says it has 2"
     assert f"The snapshot {tmp_path}/dump.rdb: {told}" in node.log()
 
 

@@ -1,3 +1,3 @@
-"""The log of writes (AOF): its records, the list of its files, when it is written and brought to disk, and when it is
-written anew. Bytes, decisions and a clock as an argument; whoever has the files is ``shardkv_node.disk.aof``.
+"""The append-only file (AOF): records, manifest, and when to write, fsync and rewrite. No I/O or clock is used here;
+``shardkv_node.disk.aof`` handles the files.
 """

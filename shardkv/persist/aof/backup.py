@@ -1,4 +1,4 @@
-"""What BACKUP asks of a node. A backup is a multi-part AOF: a snapshot, the writes since, and a manifest."""
+"""The node interface for BACKUP. A backup is a multi-part AOF: a snapshot, the writes since, and a manifest."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Protocol
 
 @dataclass(slots=True)
 class BackupStatus:
-    """Times are Unix seconds, 0 before they have come."""
+    """Times are Unix seconds, 0 until set."""
 
     state: str = "idle"  #: then pending, snapshotting, incrementing, and sealed or failed
     error: str = ""

@@ -1,4 +1,4 @@
-"""Is a file of the log whole and sound? What it holds, up to where it can be trusted, and what is wrong there."""
+"""Checks an AOF: what it contains, how much of it is valid, and the first error."""
 
 from __future__ import annotations
 
@@ -11,14 +11,13 @@ from ..rdb.reader import RdbReader
 from .reader import AofFault, AofReader, Run
 
 _MAGICS = (b"REDIS", b"VALKEY")
-#: So much of a file must be there to know whether it begins with a snapshot.
+#: The bytes needed to detect an RDB preamble.
 _MAGIC_BYTES = 6
 
 
 @dataclass(frozen=True, slots=True)
 class Damage:
-    """What is wrong with a file. ``torn``: it only ends too early, as a crash leaves it; what is whole is before
-    ``offset``."""
+    """An error in a file, which is valid up to ``offset``. ``torn``: it is only truncated, as after a crash."""
 
     offset: int
     reason: str
@@ -26,12 +25,12 @@ class Damage:
 
 
 class FileCheck:
-    """Checks one file in chunks. ``refuses`` says why a command cannot be carried out, or None."""
+    """Checks one file in chunks. ``refuses`` returns why a command cannot be executed, or None."""
 
     def __init__(self, refuses: Callable[[list[bytes]], str | None] = lambda words: None) -> None:
         self.size = 0  #: bytes that were fed
-        self.sound = 0  #: all before this is whole: commands, and transactions as a whole
-        self.keys = 0  #: in the snapshot that the file begins with
+        self.sound = 0  #: the end of the last complete command or transaction
+        self.keys = 0  #: in the RDB preamble
         self.commands = 0
         self.snapshot = False
         self.damage: Damage | None = None
@@ -42,7 +41,7 @@ class FileCheck:
         self._transaction_at: int | None = None
 
     def feed(self, chunk: bytes) -> None:
-        """Look at what comes next."""
+        """Check the next chunk."""
         self.size += len(chunk)
         if self.damage is not None:
             return
@@ -55,7 +54,7 @@ class FileCheck:
         self._take(chunk)
 
     def finish(self) -> None:
-        """No more will come: what is left, and whether the file may end there."""
+        """Check the remaining bytes, and whether the file may end there."""
         if self.damage is not None:
             return
         if self._rdb is None and self._aof is None:
@@ -129,5 +128,5 @@ class FileCheck:
             self._settle(run.place(len(run.commands)) if run.commands else run.offset)
 
     def _settle(self, offset: int) -> None:
-        """All before ``offset`` was read; whole is what is before a transaction that has not ended."""
+        """Advance the valid length to ``offset``, or to the start of an open transaction."""
         self.sound = offset if self._transaction_at is None else self._transaction_at

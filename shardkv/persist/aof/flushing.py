@@ -1,9 +1,8 @@
-"""When the log is written and when it is brought to disk (``appendfsync``).
+"""Decides when the AOF is written and fsynced (``appendfsync``).
 
-What is recorded is written once a round, before the replies of that round leave. Under ``always`` it is on disk before
-they do. Under ``everysec`` another thread brings it there once a second; while that thread is at it a write may have to
-wait for the disk, so it is put off, but for two seconds at most. All times are seconds of one clock that only grows;
-positions are bytes of the file that is appended to.
+The buffer is written once per round, before that round's replies are sent. With ``always`` it is also fsynced first.
+With ``everysec`` a thread fsyncs once a second. A write could block during that fsync, so it is postponed, for at most
+two seconds. Times are monotonic seconds; positions are byte offsets in the current file.
 """
 
 from __future__ import annotations
@@ -17,32 +16,32 @@ EVERYSEC: Final = "everysec"
 
 #: Under everysec a write waits no longer than this for the thread.
 PATIENCE: Final = 2.0
-#: Under everysec so much time lies between two times that the file is brought to disk.
+#: Seconds between fsyncs under everysec.
 INTERVAL: Final = 1.0
-#: A write that fails is complained of, and tried again, so often.
+#: Seconds between log lines about failing writes, and between retries.
 COMPLAIN_SECONDS: Final = 30.0
 RETRY_SECONDS: Final = 1.0
 
 
 class Sync(Enum):
-    """Whether what is written has to be brought to disk."""
+    """Whether and how to fsync."""
 
     NO = auto()
-    NOW = auto()  #: before any reply leaves
+    NOW = auto()  #: before any reply is sent
     ASIDE = auto()  #: in another thread
 
 
 @dataclass(slots=True)
 class Flushing:
-    """What is written and what is on disk, of one file."""
+    """How much of one file is written and fsynced."""
 
     size: int = 0  #: written
     synced: int = 0  #: on disk
-    syncing: bool = False  #: the other thread is at it
+    syncing: bool = False  #: a background fsync is running
     delayed: int = 0  #: writes that could not wait any longer
-    _aim: int = 0  #: what that thread brings to disk
-    _last: float = 0.0  #: when it was begun
-    _postponed: float | None = None  #: since when a write waits
+    _aim: int = 0  #: the size that the background fsync covers
+    _last: float = 0.0  #: when it started
+    _postponed: float | None = None  #: since when a write has been postponed
     _complained: float | None = None
     _retry: float = 0.0
 
@@ -65,8 +64,7 @@ class Flushing:
         self._complained = None
 
     def sync(self, policy: str, now: float, *, paused: bool) -> Sync:
-        """Whether what is written has to be brought to disk. ``paused``: not while a child works
-        (``no-appendfsync-on-rewrite``)."""
+        """Whether an fsync is due. ``paused``: skip it while a child is running (``no-appendfsync-on-rewrite``)."""
         if self.synced == self.size or paused:
             return Sync.NO
         if policy == ALWAYS:
@@ -76,13 +74,13 @@ class Flushing:
         return Sync.NO
 
     def began(self, now: float) -> None:
-        """The other thread begins to bring what is written by now to disk."""
+        """Record the start of a background fsync."""
         self.syncing = True
         self._aim = self.size
         self._last = now
 
     def ended(self, *, ok: bool) -> None:
-        """It is done, or has failed: then the next time is for all of it again."""
+        """Record the end of a background fsync. After a failure, the next one covers the same data again."""
         self.syncing = False
         if ok:
             self.synced = max(self.synced, self._aim)
@@ -93,13 +91,13 @@ class Flushing:
         self._last = now
 
     def open(self, size: int) -> None:
-        """Another file is appended to, which holds so many bytes that are on disk."""
+        """Switch to another file, whose existing bytes are on disk."""
         self.size = self.synced = self._aim = size
         self.syncing = False
         self._postponed = None
 
     def complains(self, now: float) -> bool:
-        """A write has failed: whether to say so again. The next try is a while away."""
+        """Record a failed write and schedule the retry. Returns whether to log it."""
         self._retry = now + RETRY_SECONDS
         if self._complained is not None and now - self._complained < COMPLAIN_SECONDS:
             return False

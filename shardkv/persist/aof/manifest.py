@@ -1,8 +1,8 @@
-"""The list of the files that make up the log, as Redis 7 keeps it.
+"""The manifest of a multi-part AOF, in Redis 7's format.
 
-A line is ``file NAME seq NUMBER type TYPE``: the base (``b``, at most one: everything up to some moment), what came
-after it in order (``i``), and what is no longer needed and can be deleted (``h``). Lines that begin with ``#`` are
-skipped, and so are pairs of words that are not known. A manifest is a value: what changes it gives the next one.
+A line is ``file NAME seq NUMBER type TYPE``. The types are base (``b``, at most one), incremental (``i``, in order) and
+history (``h``, obsolete and to be deleted). Lines that begin with ``#`` and unknown key-value pairs are skipped. A
+manifest is immutable: each change returns a new one.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _INCREMENT_SUFFIX: Final = ".incr.aof"
 
 
 class ManifestFault(ValueError):
-    """A manifest cannot be understood; ``str()`` says where and why."""
+    """An invalid manifest; ``str()`` gives the line and the reason."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,22 +48,22 @@ class Manifest:
     base: Part | None = None
     increments: tuple[Part, ...] = ()
     history: tuple[Part, ...] = ()
-    base_sequence: int = 0  #: the last that was given away
+    base_sequence: int = 0  #: the last number assigned
     increment_sequence: int = 0
 
     @property
     def file_name(self) -> str:
-        """What the manifest itself is called."""
+        """The manifest's own file name."""
         return f"{self.name}.manifest"
 
     @property
     def temporary_increment(self) -> str:
-        """Where writes go while the first base is being written: no part of the log before that is done."""
+        """The file that receives writes while the first base is written. It joins the AOF only afterwards."""
         return f"temp-{self.name}.incr"
 
     @property
     def parts(self) -> tuple[Part, ...]:
-        """What has to be loaded, in order."""
+        """The files to load, in order."""
         return (() if self.base is None else (self.base,)) + self.increments
 
     @property
@@ -75,16 +75,16 @@ class Manifest:
         parts = (*((self.base,) if self.base else ()), *self.history, *self.increments)
         return "".join(f"{part}\n" for part in parts)
 
-    # ---- the next one
+    # ---- updates
 
     def with_increment(self) -> Manifest:
-        """Another file to append to."""
+        """With a new incremental file."""
         sequence = self.increment_sequence + 1
         part = Part(f"{self.name}.{sequence}{_INCREMENT_SUFFIX}", sequence, INCREMENT)
         return replace(self, increments=(*self.increments, part), increment_sequence=sequence)
 
     def with_base(self, *, preamble: bool) -> Manifest:
-        """A new base, which holds what the old one and every file but the last hold."""
+        """With a new base that replaces the old one and all incremental files but the last."""
         sequence = self.base_sequence + 1
         part = Part(f"{self.name}.{sequence}.base.{'rdb' if preamble else 'aof'}", sequence, BASE)
         return replace(
@@ -100,20 +100,20 @@ class Manifest:
         return replace(based, increments=kept, history=based._outdated(outdated))
 
     def without_history(self) -> Manifest:
-        """What is no longer needed is deleted."""
+        """With the history entries removed."""
         return replace(self, history=())
 
     def adopting(self) -> Manifest:
-        """The single file of a Redis before 7 becomes the base."""
+        """With a single-file AOF from before Redis 7 as the base."""
         return replace(self, base=Part(self.name, 1, BASE), base_sequence=1)
 
     def _outdated(self, parts: tuple[Part, ...]) -> tuple[Part, ...]:
-        """The history with these parts, which end earlier than those before them: the latest first."""
+        """The history with these parts added, newest first."""
         return (*(replace(part, kind=HISTORY) for part in reversed(parts)), *self.history)
 
 
 def parse(text: str, name: str) -> Manifest:
-    """Understand a manifest; ``name`` is ``appendfilename``. Raises ManifestFault."""
+    """Parse a manifest; ``name`` is ``appendfilename``. Raises ManifestFault."""
     base: Part | None = None
     increments: list[Part] = []
     history: list[Part] = []
@@ -132,7 +132,7 @@ def parse(text: str, name: str) -> Manifest:
     if base is None and not increments and not history:
         raise ManifestFault("Found an empty AOF manifest")
     _refuse_young_history(history, increments)
-    # No number is given away twice: the file of that name may still be there, and is to be deleted.
+    # Never reuse a number: a file of that name may still be awaiting deletion.
     outdated = [part for part in history if _is_increment(part)]
     bases = [part for part in history if not _is_increment(part)]
     return Manifest(
@@ -146,14 +146,13 @@ def parse(text: str, name: str) -> Manifest:
 
 
 def _is_increment(part: Part) -> bool:
-    """Whether a part of whatever kind was appended to once."""
+    """Whether a part is, or once was, an incremental file."""
     return part.name.endswith(_INCREMENT_SUFFIX)
 
 
 def _refuse_young_history(history: list[Part], increments: list[Part]) -> None:
-    """What is no longer needed is older than what is, and a base went with it: the latest first, so that the oldest
-    base ends the list. (One flipped bit makes ``h`` of ``i``, and what is ``h`` is deleted: such a line stands behind
-    that base.)"""
+    """Reject history entries that are newer than the live files. History is listed newest first and ends with a base.
+    One flipped bit turns ``i`` into ``h``, which would get the file deleted; such a line comes after that base."""
     young = [part for part in history if _is_increment(part) and increments and part.sequence >= increments[0].sequence]
     if history and _is_increment(history[0]) and _is_increment(history[-1]):
         young.append(history[-1])
@@ -166,7 +165,9 @@ def _parts(text: str) -> Iterator[tuple[int, Part]]:
     if not text:
         return
     if not text.endswith("\n"):
-        raise ManifestFault(f"line {text.count(chr(10)) + 1}: Invalid AOF manifest file format, it does not end")
+        raise ManifestFault(
+            f"line {text.count(chr(10)) + 1}: Invalid AOF manifest file format, the last line has no newline"
+        )
     for number, line in enumerate(text[:-1].split("\n"), start=1):
         if not line.startswith("#"):
             yield number, _part(line, number)
@@ -177,15 +178,13 @@ def _part(line: str, number: int) -> Part:
         raise ManifestFault(f"line {number}: The AOF manifest file contains too long line")
     words = split_words(line)
     if not words or len(words) % 2:
-        raise ManifestFault(f"line {number}: Invalid AOF manifest file format, it is not made of pairs of words")
+        raise ManifestFault(f"line {number}: Invalid AOF manifest file format, expected key-value pairs")
     if len({word.lower() for word in words[::2]}) * 2 != len(words):
-        raise ManifestFault(f"line {number}: Invalid AOF manifest file format, it says the same thing twice")
+        raise ManifestFault(f"line {number}: Invalid AOF manifest file format, duplicate key")
     said = {key.lower(): value for key, value in zip(words[::2], words[1::2], strict=True)}
     name, sequence, kind = said.get("file", ""), said.get("seq", ""), said.get("type", "")
     if not name or not sequence.isascii() or not sequence.isdigit() or int(sequence) < 1 or not kind:
-        raise ManifestFault(
-            f"line {number}: Invalid AOF manifest file format, it does not give a file, its sequence and its type"
-        )
+        raise ManifestFault(f"line {number}: Invalid AOF manifest file format, file, seq and type are required")
     if "/" in name:
         raise ManifestFault(f"line {number}: File can't be a path, just a filename")
     if kind not in (BASE, INCREMENT, HISTORY):
@@ -194,5 +193,5 @@ def _part(line: str, number: int) -> Part:
 
 
 def read(data: bytes, name: str) -> Manifest:
-    """Understand the bytes of a manifest. Raises ManifestFault."""
+    """Parse the bytes of a manifest. Raises ManifestFault."""
     return parse(to_text(data), name)

@@ -1,12 +1,11 @@
-"""Reading the log: bytes in, commands out, and exact knowledge of where each ends.
+"""Parses an AOF into commands and tracks the exact offset of each.
 
-hiredis cuts the bytes; that the commands it gives, encoded again, are the very bytes they came from proves where the
-last of them ends. What cannot be proven is taken apart by hand (``cut``), which is also how it is found out what stands
-at the place where reading ends: the beginning of a command whose rest is missing (a *torn* tail, as a crash leaves it),
-or something that no command begins with.
+hiredis does the parsing. Re-encoding its commands and comparing the bytes proves where the last one ends. Anything else
+goes to the slow parser (``cut``), which also classifies the bytes where parsing stops: an incomplete command (a *torn*
+tail, as after a crash) or invalid data.
 
-A command that says of itself that it is longer than what is left is torn as well; but if whole commands follow it up to
-the end of the file, then its length is a lie, and what looks like a tail is damage in the middle.
+A command whose declared length exceeds the rest of the file also counts as torn, unless complete commands follow it up
+to the end. Then its length is corrupt, and the damage is in the middle of the file.
 """
 
 from __future__ import annotations
@@ -21,17 +20,17 @@ from .records import encode
 
 #: A header line is no longer than this.
 HEADER_MAX: Final = 32
-#: More words than this no command has.
+#: The maximum number of words in a command.
 WORDS_MAX: Final = 1 << 20
 BULK_MAX: Final = 512 << 20
 
 _COMMENT: Final = ord("#")
 _STAR: Final = ord("*")
 _DOLLAR: Final = ord("$")
-#: So many places are tried to find commands behind a torn one, in so many bytes.
+#: Limits for the search for commands after a torn one: positions tried, and bytes scanned.
 _PLACES: Final = 1000
 _LOOK_BYTES: Final = 64 << 20
-#: Before this many bytes of a file are read, an incomplete command is no reason to wait for twice as many.
+#: Below this size an incomplete command is retried on every chunk, instead of when the buffer has doubled.
 _SMALL: Final = 1 << 16
 
 
@@ -40,7 +39,7 @@ class Torn(Exception):
 
 
 class AofFault(ValueError):
-    """Something in the log is no command. ``offset``: where in the file."""
+    """The AOF has invalid data at ``offset``."""
 
     def __init__(self, offset: int, reason: str) -> None:
         super().__init__(f"{reason} (at offset {offset})")
@@ -50,36 +49,37 @@ class AofFault(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """Commands that stand one behind the other, the first at ``offset``."""
+    """Consecutive commands, the first at ``offset``."""
 
     offset: int
     commands: list[list[bytes]]
 
     def place(self, index: int) -> int:
-        """Where the command of this index stands."""
+        """The offset of the command at this index."""
         return self.offset + sum(map(_size, self.commands[:index]))
 
 
 class AofReader:
-    """Reads one file. ``offset`` is where what has not been given yet begins."""
+    """Reads one file. ``offset`` is the end of the commands returned so far."""
 
     def __init__(self, offset: int = 0) -> None:
         self.offset = offset
         self._rest = b""
         self._need = 0
-        self._fault: AofFault | None = None  #: what stands behind the commands that were given
+        self._fault: AofFault | None = None  #: an error that follows the commands returned
 
     @property
     def stands_between(self) -> bool:
-        """Whether what comes next begins a command."""
+        """Whether the reader is at a command boundary."""
         return not self._rest and self._fault is None
 
     def skip(self, size: int) -> None:
-        """Whole commands come next that somebody else has read."""
+        """Skip complete commands that were parsed elsewhere."""
         self.offset += size
 
     def feed(self, data: bytes) -> list[Run]:
-        """The commands that ``data`` completes. Raises AofFault once all before the fault was given."""
+        """The commands that ``data`` completes. Raises AofFault once all commands before the error have been
+        returned."""
         if self._fault is not None:
             raise self._fault
         rest = self._rest + data if self._rest else data
@@ -103,19 +103,19 @@ class AofReader:
             at += size
         self._rest = rest[at:]
         self.offset += at
-        # What is large is not looked at again for every piece that comes.
+        # Avoid reparsing a large command for every chunk.
         self._need = 2 * len(self._rest) if len(self._rest) > _SMALL else 0
         if self._fault is not None and not runs:
             raise self._fault
         return runs
 
     def held_back(self) -> list[Run]:
-        """No more will come: the commands in what was not looked at yet. Raises AofFault as ``feed``."""
+        """At the end of input, the commands still in the buffer. Raises AofFault like ``feed``."""
         self._need = 0
         return self.feed(b"")
 
     def finish(self) -> bool:
-        """Whether the file ends where a command ends. Raises AofFault if what is there is no torn tail."""
+        """Whether the file ends where a command ends. Raises AofFault if the remainder is not a torn tail."""
         if self._fault is not None:
             raise self._fault
         if not self._rest:
@@ -142,24 +142,24 @@ def _cut_fast(data: bytes) -> tuple[list[list[bytes]], int]:
         while (words := reader.gets()) is not False:
             commands.append(words)
     except HiredisError:
-        pass  # what stands there is looked at by hand
+        pass  # left to the slow parser
     try:
         encoded = encode(commands)
     except (TypeError, HiredisError):
-        return [], 0  # something else than arrays of bulk strings
+        return [], 0  # not arrays of bulk strings
     if not data.startswith(encoded) or not all(commands):
         return [], 0
     return commands, len(encoded)
 
 
 def _size(words: list[bytes]) -> int:
-    """Bytes of a command as it stands in the log."""
+    """A command's encoded size."""
     return 3 + len(str(len(words))) + sum(5 + len(str(len(word))) + len(word) for word in words)
 
 
 def cut(data: bytes, at: int) -> tuple[list[bytes], int]:
-    """The command that stands at ``at`` (no words for a comment) and where it ends. Raises Torn, and AofFault with an
-    offset in ``data``."""
+    """The command at ``at`` (no words for a comment) and where it ends. Raises Torn, and AofFault with an offset in
+    ``data``."""
     if data[at] == _COMMENT:
         end = data.find(b"\n", at)
         if end < 0:
@@ -173,7 +173,7 @@ def cut(data: bytes, at: int) -> tuple[list[bytes], int]:
         place = end + 2
         line_end = data[end:place]
         if not b"\r\n".startswith(line_end) or (len(line_end) < 2 and place <= len(data)):
-            raise AofFault(end, f"a word of {size} bytes does not end there")
+            raise AofFault(end, f"a bulk string of {size} bytes is not terminated")
         if len(data) < place:
             raise Torn
         words.append(data[begin:end])
@@ -189,16 +189,15 @@ def _header(data: bytes, at: int, sign: int, least: int, most: int) -> tuple[int
         raise AofFault(at, f"expected '{chr(sign)}' and a number, found {line[:HEADER_MAX]!r}")
     if end < 0:
         if len(data) - at >= HEADER_MAX:
-            raise AofFault(at, f"a line that should hold a number does not end: {line!r}")
+            raise AofFault(at, f"unterminated length line: {line!r}")
         raise Torn
     if not digits or not least <= int(digits) <= most:
-        raise AofFault(at, f"no command has {line!r}")
+        raise AofFault(at, f"invalid length {line!r}")
     return int(digits), end + 2
 
 
 def whole_commands_behind(data: bytes) -> int | None:
-    """Where in ``data``, which begins with a torn command, commands begin that reach to its very end; None if
-    nowhere."""
+    """The offset in ``data``, which starts with a torn command, from which valid commands run to its end; or None."""
     if len(data) > _LOOK_BYTES:
         return None
     for place in _line_starts(data):
@@ -213,7 +212,7 @@ def whole_commands_behind(data: bytes) -> int | None:
 
 
 def _line_starts(data: bytes) -> Iterator[int]:
-    """Places behind a line end where a command might begin."""
+    """Positions after a line end where a command might begin."""
     at = 0
     for _ in range(_PLACES):
         at = data.find(b"\n*", at) + 1

@@ -1,5 +1,5 @@
-"""What is written to the log: each command as an array of bulk strings, SELECT where the database changes, and, if
-``aof-timestamp-enabled`` asks for it, a line with the time before the first command of a second.
+"""AOF records: each command as an array of bulk strings, SELECT when the database changes and, with
+``aof-timestamp-enabled``, a timestamp line before each second's first command.
 
 Words are kept as they come and encoded together when they are written, which costs half as much as one by one.
 """
@@ -17,15 +17,14 @@ if TYPE_CHECKING:
 TIMESTAMP: Final = b"#TS:"
 
 
-#: What stands before a word of some length, the end of the line before it included.
+#: Bulk string headers by length, including the preceding CRLF.
 _HEADS: Final = [b"\r\n$%d\r\n" % length for length in range(1024)]
 
 
 def encode(commands: Iterable[list[bytes]]) -> bytes:
-    """Commands as they stand in the log.
+    """Encode commands for the AOF.
 
-    Those of two to four short words, which nearly all are, are put together from pieces: that takes less than half as
-    long as to ask hiredis.
+    Most have two to four short words and are joined from prebuilt pieces, which is over twice as fast as hiredis.
     """
     out: list[bytes] = []
     extend = out.extend
@@ -52,19 +51,19 @@ def encode(commands: Iterable[list[bytes]]) -> bytes:
 
 
 def timestamp(seconds: int) -> bytes:
-    """The line that tells when the commands after it were carried out (Unix time)."""
+    """The annotation with the Unix time of the following commands."""
     return b"%b%d\r\n" % (TIMESTAMP, seconds)
 
 
 class Recorder:
-    """Takes what is propagated and gives the bytes to write."""
+    """Buffers propagated commands and encodes them for writing."""
 
     __slots__ = ("_commands", "_done", "_selected", "_stamped")
 
     def __init__(self) -> None:
         self._commands: list[list[bytes]] = []  #: not encoded yet
         self._done: list[bytes] = []  #: encoded, before those
-        self._selected = -1  #: the database that a reader of the file stands in; -1: unknown
+        self._selected = -1  #: the database selected in the file; -1: unknown
         self._stamped = 0
 
     def __bool__(self) -> bool:
@@ -93,14 +92,14 @@ class Recorder:
         self._done.append(data)
 
     def stamp(self, seconds: int) -> None:
-        """What comes next is carried out in this second."""
+        """Set the Unix time of the following commands."""
         if seconds > self._stamped:
             self._stamped = seconds
             self._close()
             self._done.append(timestamp(seconds))
 
     def give(self) -> bytes:
-        """The bytes of all that was taken; it is forgotten."""
+        """Return the encoded buffer and clear it."""
         commands = self._commands
         if not self._done:
             self._commands = []
@@ -111,7 +110,7 @@ class Recorder:
         return data
 
     def begin_file(self) -> None:
-        """What comes next stands at the beginning of a file."""
+        """Reset the state for the start of a new file."""
         self._selected = -1
 
     def _close(self) -> None:

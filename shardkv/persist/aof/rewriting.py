@@ -1,5 +1,5 @@
-"""Databases as the shortest list of commands that makes them: the base of the log without a snapshot
-(``aof-use-rdb-preamble no``). The commands are those that redis-server writes, so that any version reads them.
+"""Writes the AOF base as the shortest list of commands that recreates the data (``aof-use-rdb-preamble no``). The
+commands are those that redis-server writes, so that any version reads them.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ def _stream(key: bytes, value: StreamValue) -> Commands:
         for id, words in value.range():
             yield [b"XADD", key, format_id(id), *words]
     else:
-        # Nothing else makes a stream without entries.
+        # The only way to create an empty stream.
         yield [b"XADD", key, b"MAXLEN", b"0", b"0-1", b"x", b"y"]
     yield [
         b"XSETID", key, format_id(value.last_id),
@@ -135,7 +135,7 @@ _WRITERS: Final[dict[type, Callable[[bytes, Any], Commands]]] = {
 
 
 def key_commands(key: bytes, value: Any, expires_at: int | None) -> Commands:
-    """What makes one key. ``expires_at``: Unix milliseconds."""
+    """The commands that recreate one key. ``expires_at``: Unix milliseconds."""
     write = _WRITERS.get(type(value))
     yield from value.rewrite(key) if write is None else write(key, value)
     if expires_at is not None:
@@ -143,9 +143,9 @@ def key_commands(key: bytes, value: Any, expires_at: int | None) -> Commands:
 
 
 class CommandSnapshot:
-    """All databases as commands, chunk by chunk; nothing may be changed before that is over, or in a child.
+    """All databases as commands, in chunks. Iterate in a forked child, or do not change the data meanwhile.
 
-    ``libraries``: sources of functions. ``seconds``: the Unix time, if it is to be told.
+    ``libraries``: function library sources. ``seconds``: the Unix time for a timestamp annotation, if any.
     """
 
     __slots__ = ("_databases", "_libraries", "_module_data", "_seconds", "keys", "total")

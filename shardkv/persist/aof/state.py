@@ -1,4 +1,4 @@
-"""What a node knows of its log, for INFO and for the decision when to write it anew. Times are Unix seconds."""
+"""The AOF's state, for INFO and for scheduling rewrites. Times are Unix seconds."""
 
 from __future__ import annotations
 
@@ -7,32 +7,32 @@ from typing import Final
 
 from .backup import BackupPort
 
-#: After so many rewrites that failed one after the other the next waits: a minute, then twice as long each time.
+#: After this many consecutive failures, rewrites back off: one minute, then doubling.
 FAILURES_MAX: Final = 3
 WAIT_MAX_MINUTES: Final = 60
-#: The kind of child that writes the log anew.
+#: The kind of child that rewrites the AOF.
 REWRITING_CHILD: Final = "aof"
 
 
 @dataclass(slots=True)
 class AofState:
-    """The log of one node. Whoever carries things out says ``began`` and then how it ended."""
+    """One node's AOF state. The caller reports ``began`` and then the outcome."""
 
     enabled: bool = False  #: writes are recorded
-    awaiting_base: bool = False  #: it was switched on, and counts when its first base is written
-    scheduled: bool = False  #: a rewrite is wanted as soon as no other child is active
-    last_seconds: int = -1  #: the last rewrite took so long
+    awaiting_base: bool = False  #: just enabled; valid once its first base is written
+    scheduled: bool = False  #: start a rewrite as soon as no other child is active
+    last_seconds: int = -1  #: the duration of the last rewrite
     rewrites: int = 0
     rewrite_ok: bool = True
-    failures: int = 0  #: rewrites that failed, one after the other
+    failures: int = 0  #: consecutive failed rewrites
     last_copied: int = 0  #: bytes copied on write by the last one
     size: int = 0  #: of all its files
-    base_size: int = 0  #: what that was after the last rewrite
+    base_size: int = 0  #: the size after the last rewrite
     buffered: int = 0  #: bytes that are not written yet
     syncing: bool = False
     delayed: int = 0  #: writes that had to wait for the disk
     write_fault: str = ""  #: why the last write failed
-    sync_fault: str = ""  #: why the last attempt to bring it to disk failed
+    sync_fault: str = ""  #: why the last fsync failed
     _wait_minutes: int = 0
     _wait_until: int = 0
     backup: BackupPort | None = None  #: None for an engine without files
@@ -46,12 +46,12 @@ class AofState:
     # ---- rewriting
 
     def began(self) -> None:
-        """A rewrite was begun."""
+        """Record the start of a rewrite."""
         self.rewrites += 1
         self.scheduled = False
 
     def ended(self, seconds: float, copied: int, *, ok: bool, aborted: bool = False) -> None:
-        """It has ended; to abort it is no failure."""
+        """Record the end of a rewrite. An abort is not a failure."""
         self.last_seconds = int(seconds)
         self.last_copied = copied
         if ok:
@@ -68,14 +68,14 @@ class AofState:
         self.failures += 1
 
     def grown(self, percentage: int, least: int) -> int | None:
-        """By how many percent the log has grown, if that is a reason to write it anew."""
+        """The AOF's growth in percent, if it is enough to trigger a rewrite."""
         if not self.enabled or self.awaiting_base or not percentage or self.size <= least:
             return None
         growth = self.size * 100 // (self.base_size or 1) - 100
         return growth if growth >= percentage else None
 
     def limited(self, now: int) -> bool:
-        """Whether rewrites have failed too often to try the next one already."""
+        """Whether rewrites are backing off after repeated failures."""
         if self.failures < FAILURES_MAX:
             self._wait_minutes = self._wait_until = 0
             return False

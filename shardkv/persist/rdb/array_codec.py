@@ -31,7 +31,7 @@ def encode(value: ArrayValue, out: list[bytes], packing: Packing) -> int:
 
 
 def decode(data: bytes, at: int, config: Config) -> tuple[ArrayValue, int]:
-    """An array and the position behind it."""
+    """An array and the position after it."""
     value = ArrayValue()
     count, at = read_length(data, at)
     has_cursor, at = read_length(data, at)

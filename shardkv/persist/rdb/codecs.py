@@ -1,9 +1,8 @@
-"""What encodes a value, by its class, and what decodes one, by its type.
+"""Encoders by value class, and decoders by RDB type.
 
-An encoder appends what stands behind the type to ``out`` and returns the type. A decoder takes the bytes and the
-position behind the type, and gives back the value and where it ends; it raises ``Short`` or IndexError when the bytes
-end too early, ``Malformed`` when they are wrong, ``Mended`` when they contradict themselves but can be read all the
-same, and ``EmptyValue``.
+An encoder appends the value's body to ``out`` and returns its type. A decoder takes the bytes and the position after
+the type, and returns the value and its end position. It raises ``Short`` or IndexError for truncated input,
+``Malformed`` for invalid input, ``Mended`` for inconsistent but recoverable input, and ``EmptyValue``.
 """
 
 from __future__ import annotations
@@ -75,7 +74,7 @@ ENCODERS: Final[dict[type, Encode]] = {
     StreamValue: stream_codec.encode,
     ArrayValue: array_codec.encode,
 }
-"""What encodes a value of a core type, by its class."""
+"""The encoders of the core types, by class."""
 
 
 def encode_value(value: Any, out: list[bytes], packing: Packing, key: bytes, whole: bool) -> int:
@@ -84,7 +83,7 @@ def encode_value(value: Any, out: list[bytes], packing: Packing, key: bytes, who
     return module_codec.encode(value, out, packing, key, whole) if encode is None else encode(value, out, packing)
 
 
-_PREVIEW: Final = _refused("a hash with field times in the form of a preview of Redis 7.4")
+_PREVIEW: Final = _refused("a hash with field TTLs in the format of a preview of Redis 7.4")
 _MODULE: Final = _refused("a module value in the form of a preview of Redis 4.0")
 
 DECODERS: Final[dict[int, Decode]] = {
@@ -119,10 +118,10 @@ DECODERS: Final[dict[int, Decode]] = {
     opcodes.HASH_TEMPLATE_PACKED: hash_templates.decode_packed,
     opcodes.HASH_TEMPLATE_STRINGS: hash_templates.decode_strings,
 }
-"""What decodes a value, by its type in files of Redis."""
+"""The decoders for Redis's files, by type."""
 
 DECODERS_VALKEY: Final[dict[int, Decode]] = DECODERS | {opcodes.HASH_FIELD_TIMES_OLD: hash_codec.decode_valkey_hash}
-"""The same in files of Valkey."""
+"""The decoders for Valkey's files."""
 
 KEEPERS: Final[dict[int, Decode]] = {
     opcodes.HASH_LISTPACK: hash_codec.keep_hash,
@@ -133,4 +132,4 @@ KEEPERS: Final[dict[int, Decode]] = {
     opcodes.STREAM_4: stream_codec.keeper(opcodes.STREAM_4),
     opcodes.STREAM_5: stream_codec.keeper(opcodes.STREAM_5),
 }
-"""What leaves small collections packed as they are, by the type, where a check sum vouches for their inside."""
+"""Decoders that leave small collections packed. Only safe if a checksum covers their contents."""

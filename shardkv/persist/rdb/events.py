@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
-#: A key: name, value, expiry (Unix milliseconds), seconds idle, access frequency; each of the last three may be None.
-#: A plain tuple, for there are millions of them.
+#: A key: name, value, expiry (Unix milliseconds), seconds idle, access frequency; each of the last three may be None. A
+#: plain tuple, because there are millions of them.
 Key: TypeAlias = "tuple[bytes, Any, int | None, int | None, int | None]"
 
 
 @dataclass(frozen=True, slots=True)
 class Opened:
-    """The file's version, by Redis's count or Valkey's."""
+    """The file's version, in Redis's or Valkey's numbering."""
 
     version: int
     valkey: bool
@@ -20,7 +20,7 @@ class Opened:
 
 @dataclass(frozen=True, slots=True)
 class Aux:
-    """A remark on the file. Names that nobody knows are passed over."""
+    """An AUX field. Unknown names are ignored."""
 
     name: bytes
     text: bytes
@@ -43,7 +43,7 @@ class Resize:
 
 @dataclass(frozen=True, slots=True)
 class SlotSize:
-    """How many keys the slot has that comes next, and how many that expire (Redis 7.4 in cluster mode)."""
+    """The next slot's numbers of keys and of keys with an expiry (Redis 7.4 in cluster mode)."""
 
     slot: int
     keys: int
@@ -69,7 +69,7 @@ class ModuleAux:
 
 @dataclass(frozen=True, slots=True)
 class Repaired:
-    """The key that came last contradicted itself; what was sound of it was taken."""
+    """The previous key was inconsistent, and its valid part was loaded."""
 
     key: bytes
     reason: str
@@ -77,7 +77,7 @@ class Repaired:
 
 @dataclass(frozen=True, slots=True)
 class Ended:
-    """The end of the file. ``checked``: there was a check sum, and it was right."""
+    """The end of the file. ``checked``: it had a valid checksum."""
 
     checked: bool
 

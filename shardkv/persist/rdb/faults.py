@@ -1,4 +1,4 @@
-"""What can be wrong with bytes that should be RDB."""
+"""Errors in RDB data."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from ...errors import ReplyError
 
 
 class RdbFault(Exception):
-    """These bytes are no RDB, or one that cannot be read here. ``offset`` counts bytes from the beginning."""
+    """The input is not valid or supported RDB. ``offset`` is the byte position of the error."""
 
     def __init__(self, offset: int, reason: str) -> None:
         super().__init__(f"{reason} (at byte {offset})")
@@ -25,8 +25,8 @@ class Short(Exception):
 
 
 class Mended(Exception):
-    """A value that contradicts itself where there is no doubt what it holds: as old versions of Redis left some. What
-    is sound of it (``value``), where it ended (``position``), and what was wrong."""
+    """An inconsistent value whose contents are still unambiguous, as some old Redis versions wrote. Carries the
+    repaired ``value``, its end ``position`` and the reason."""
 
     def __init__(self, value: Any, position: int, reason: str) -> None:
         super().__init__(reason)
@@ -36,7 +36,7 @@ class Mended(Exception):
 
 
 class EmptyValue(Exception):
-    """A collection without elements, where the value ended (``position``). Files may hold such; keys may not."""
+    """An empty collection that ends at ``position``. Files may contain these; the keyspace may not."""
 
     def __init__(self, position: int) -> None:
         super().__init__(position)

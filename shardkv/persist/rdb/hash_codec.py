@@ -1,4 +1,4 @@
-"""Hashes to bytes and back, with the times of their fields."""
+"""Encodes and decodes hashes, including field expiry times."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _TIME: Final = Struct("<q").pack
 
 
 def encode_hash(value: HashValue, out: list[bytes], packing: Packing) -> int:
-    """A listpack, or strings in a row, with the times of fields if there are any."""
+    """A listpack or a sequence of strings, with field expiry times if there are any."""
     timed = value.times is not None and len(value.times)
     kept = value.listpack
     if kept is not None and not timed:
@@ -82,7 +82,7 @@ def _timed_hash_of(pairs: list[bytes], times: dict[bytes, int], config: Config) 
 
 
 def decode_hash(data: bytes, at: int, config: Config) -> tuple[HashValue, int]:
-    """Type 4: strings in a row."""
+    """Type 4: a sequence of strings."""
     count, at = read_count(data, at)
     pairs, at = read_strings(data, at, 2 * count)
     return HashValue.resting(pairs, config), at
@@ -103,7 +103,7 @@ unpack_hash: Final = packed_hash(listpack.decode)
 
 
 def keep_hash(data: bytes, at: int, config: Config) -> tuple[HashValue, int]:
-    """Type 16, left as it is until somebody asks for a field."""
+    """Type 16, left packed until first access."""
     blob, end = read_string(data, at)
     value = HashValue.kept(blob, config)
     return (value, end) if value is not None else unpack_hash(data, at, config)
@@ -135,7 +135,7 @@ def decode_timed_listpack(data: bytes, at: int, config: Config) -> tuple[HashVal
     for field, held, after in zip(triples[::3], triples[1::3], triples[2::3], strict=True):
         pairs += (field, held)
         if not after.isdigit():
-            raise Malformed("a field with a time that is no number")
+            raise Malformed("a field whose expiry time is not a number")
         if after != b"0":
             times[field] = _checked_time(int(after))
     return _timed_hash_of(pairs, times, config), at
@@ -162,5 +162,5 @@ def _checked_time(at: int) -> int:
 
 
 def needs_field_times(value: Any) -> bool:
-    """Whether only the version of Redis 7.4 holds this value."""
+    """Whether this value needs Redis 7.4's RDB version."""
     return type(value) is HashValue and value.times is not None and len(value.times) > 0

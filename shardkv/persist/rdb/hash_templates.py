@@ -67,7 +67,7 @@ class Templates:
         self._by_id: dict[bytes, list[bytes]] = {}
 
     def read(self, data: bytes, at: int) -> int:
-        """Read one template; the position behind it."""
+        """Read one template and return the position after it."""
         id, at = read_length(data, at)
         self._by_id[b"%d" % id], at = _read_counted(data, at)
         return at

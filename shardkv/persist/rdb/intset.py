@@ -1,4 +1,4 @@
-"""Sets of integers as they are saved: the width of a member, how many there are, and the members, ascending."""
+"""Intsets: the member width, the count, and the members in ascending order."""
 
 from __future__ import annotations
 
@@ -21,21 +21,21 @@ _SWAPPED: Final = sys.byteorder == "big"
 def decode(blob: bytes) -> IntSet:
     """The members. Raises Malformed."""
     if len(blob) < _HEAD.size:
-        raise Malformed("a set of integers without a header")
+        raise Malformed("an intset without a header")
     width, count = _HEAD.unpack_from(blob)
     code = _CODES.get(width)
     if code is None or len(blob) != _HEAD.size + width * count:
-        raise Malformed("a set of integers of another size than it says")
+        raise Malformed("an intset whose size does not match its header")
     numbers = array(code, blob[_HEAD.size :])
     if _SWAPPED:
         numbers.byteswap()
     if not all(map(lt, numbers, numbers[1:])):
-        raise Malformed("a set of integers that is not in order")
+        raise Malformed("an intset that is not in order")
     return numbers
 
 
 def encode(numbers: IntSet) -> bytes:
-    """A set of integers of the width that the array has."""
+    """An intset with the array's item width."""
     if _SWAPPED:
         numbers = array(numbers.typecode, numbers)
         numbers.byteswap()

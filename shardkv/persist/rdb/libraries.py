@@ -1,4 +1,4 @@
-"""Libraries of functions in one string, for FUNCTION DUMP and FUNCTION RESTORE: as they stand in a snapshot, sealed."""
+"""The payload of FUNCTION DUMP and FUNCTION RESTORE: libraries in RDB format, with a version and checksum."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def dump_libraries(codes: Iterable[bytes]) -> bytes:
 def read_libraries(payload: bytes) -> list[bytes] | None:
     """The sources in such a string; None if it is damaged, or of a version that is not known here.
 
-    Raises Malformed for what is whole but holds something else.
+    Raises Malformed for an intact payload that contains something else.
     """
     opened = unsealed(payload)
     if opened is None:

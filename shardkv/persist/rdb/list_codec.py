@@ -30,7 +30,7 @@ def encode_list(value: ListValue, out: list[bytes], packing: Packing) -> int:
     nodes: list[bytes] = []
     limit, most = packing.node_bytes, packing.node_count
     if value.encoding == "listpack":
-        limit = most = 1 << 62  # one node tells whoever loads it that the list is short
+        limit = most = 1 << 62  # a single node signals a short list to the loader
     held: list[bytes] = []
     size = 0
     for run in value.runs():
@@ -60,7 +60,7 @@ def encode_list(value: ListValue, out: list[bytes], packing: Packing) -> int:
 
 
 def decode_list(data: bytes, at: int, config: Config) -> tuple[ListValue, int]:
-    """Type 1: strings in a row."""
+    """Type 1: a sequence of strings."""
     count, at = read_count(data, at)
     elements, at = read_strings(data, at, count)
     return ListValue.resting(elements, 0, config.list_max_listpack_size), at
@@ -85,7 +85,7 @@ def decode_quicklist(data: bytes, at: int, config: Config) -> tuple[ListValue, i
 
 
 def keep_quicklist_2(data: bytes, at: int, config: Config) -> tuple[ListValue, int]:
-    """Type 18; a short list is left as it is until somebody asks for an element."""
+    """Type 18. A short list is left packed until first access."""
     if data[at] == 1 and data[at + 1] == opcodes.PACKED:
         blob, end = read_string(data, at + 2)
         value = ListValue.kept(blob, config.list_max_listpack_size)
@@ -108,13 +108,13 @@ def decode_quicklist_2(data: bytes, at: int, config: Config) -> tuple[ListValue,
             kind, at = read_length(data, at)
             blob, at = read_string(data, at)
             if not blob:
-                raise Malformed("a node of a list has nothing in it")
+                raise Malformed("an empty list node")
             if kind == opcodes.PACKED:
                 elements += listpack.decode(blob)
             elif kind == opcodes.PLAIN:
                 elements.append(blob)
             else:
-                raise Malformed(f"no node of a list is of kind {kind}")
+                raise Malformed(f"unknown list node kind {kind}")
     if not elements:
         raise EmptyValue(at)
     return ListValue.resting(elements, size, config.list_max_listpack_size), at

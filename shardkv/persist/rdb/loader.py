@@ -1,4 +1,4 @@
-"""RDB files into databases."""
+"""Loads RDB files into databases."""
 
 from __future__ import annotations
 
@@ -27,23 +27,22 @@ if TYPE_CHECKING:
     from ...config import Config
     from ...keyspace.database import Database
 
-#: Told of how a key was used: database, key, seconds idle, access frequency.
+#: Receives a key's LRU/LFU data: database, key, seconds idle, access frequency.
 Mark: TypeAlias = "Callable[[Database, bytes, int | None, int | None], None]"
 
 _FOREVER: Final = 1 << 63
-#: So many keys that were put right are told of one by one.
+#: The most repaired keys that are reported individually.
 _REPAIRS_TOLD: Final = 100
 #: Types of values that may be kept as they were read.
 _KEEPING: Final = frozenset({HashValue, ListValue, StreamValue, ZSetValue})
 
 
 class RdbLoader:
-    """Feeds a file into databases that are empty. ``now``: Unix milliseconds.
+    """Loads a file into empty databases. ``now``: Unix milliseconds.
 
-    ``database`` gives the one with a number, and raises LookupError where there is none. Keys whose time has passed are
-    left out unless ``keep_expired``: a replica keeps them, for its primary decides. Their names are remembered while
-    they take no more than ``remembered_max`` bytes. Raises RdbFault; what was loaded before it stays, and is the
-    caller's to drop. Of what contradicts itself the sound part is loaded, and ``repairs`` tells of it.
+    ``database`` returns a database by number or raises LookupError. Expired keys are skipped unless ``keep_expired``
+    (on a replica, the primary expires keys). Their names are recorded up to ``remembered_max`` bytes. Raises RdbFault;
+    the caller must drop what was loaded before it. Inconsistent values are repaired and listed in ``repairs``.
     """
 
     def __init__(
@@ -66,15 +65,15 @@ class RdbLoader:
         self._keep_expired = keep_expired
         self.keys = 0  #: loaded
         self.expired = 0  #: left out
-        self.left_out: list[tuple[int, bytes]] = []  #: these, with their databases; none if they are too many
+        self.left_out: list[tuple[int, bytes]] = []  #: the expired keys by database; empty if there are too many
         self._room = remembered_max
         self.remarks: dict[bytes, bytes] = {}
         self.libraries: list[bytes] = []  #: sources of functions
         self.module_data: list[ModuleAux] = []
-        self.repairs: list[str] = []  #: what was wrong with keys and could be put right, a line for each of the first
-        self.repaired = 0  #: how many these are in all
+        self.repairs: list[str] = []  #: one line for each of the first repaired keys
+        self.repaired = 0  #: the total number of repaired keys
         self.opened: Opened | None = None
-        self.checked = False  #: there was a check sum, and it was right
+        self.checked = False  #: the file had a valid checksum
 
     @property
     def offset(self) -> int:
@@ -95,7 +94,7 @@ class RdbLoader:
         self._load(self.reader.finish())
 
     def _take(self, data: bytes, at: int) -> int:
-        """Load the keys that come next, but for those that there is something to say of; the position behind them."""
+        """Load the following keys up to one that needs special handling. Returns the position after them."""
         if self._current is None:
             return at
         before = -_FOREVER if self._keep_expired else self._now
@@ -104,8 +103,8 @@ class RdbLoader:
         return at
 
     def _load(self, events: Iterable[Event]) -> None:
-        """Put keys where they belong. What a new key changes in its database is accounted here for the commonest case:
-        a slot that holds keys already, and not the most of all."""
+        """Insert keys. The bookkeeping is inlined for the most common case: a slot that is neither empty nor the
+        largest."""
         now = self._now
         database: Database | None = None
         accounted = 0
@@ -133,7 +132,7 @@ class RdbLoader:
             if before and before < after <= usual:
                 accounted += 1
             elif before == after:
-                self._repair(key, "it is there twice, and the later value counts")
+                self._repair(key, "duplicate key, the later value is used")
                 database.expire_at(key, None)
                 database.hash_times.drop(key)
             else:
@@ -157,7 +156,7 @@ class RdbLoader:
         if len(self.repairs) < _REPAIRS_TOLD:
             index = self._begin_database().index
             shown = key[:64].decode("utf-8", "backslashreplace")
-            self.repairs.append(f"the key '{shown}' in database {index} was put right: {reason}")
+            self.repairs.append(f"the key '{shown}' in database {index} was repaired: {reason}")
 
     def _leave_out(self, key: bytes) -> None:
         self.expired += 1
@@ -175,14 +174,14 @@ class RdbLoader:
         return self._current
 
     def _mark(self, database: Database, key: bytes, idle: int | None, frequency: int | None) -> None:
-        """The file says how a key was used: a slot was used last when the last of its keys was."""
+        """Apply a key's LRU/LFU data. A slot's access time is the latest of its keys'."""
         slot, clock = key_slot(key), self._now // 1000
         before = database.access[slot]
         database.mark(key, clock, idle, frequency)
         database.access[slot] = max(before, database.access[slot])
 
     def _date(self) -> None:
-        """What the file says nothing of was used now."""
+        """Set the access time to now where the file gave none."""
         clock = self._now // 1000
         for database in self._filled:
             access = database.access
@@ -190,13 +189,13 @@ class RdbLoader:
                 access[slot] = access[slot] or clock
 
     def _book(self, count: int) -> None:
-        """So many keys have come into the current database."""
+        """Count the keys added to the current database."""
         if self._current is not None:
             self._current.size += count
         self.keys += count
 
     def _unfold(self) -> None:
-        """Read all that was left packed: no check sum vouches for it."""
+        """Decode all values that were left packed, because the file has no checksum."""
         try:
             for database in self._filled:
                 for held in database.values:
@@ -230,4 +229,4 @@ class RdbLoader:
                 if not checked and self.reader.keeps:
                     self._unfold()
             case _:
-                pass  # sizes of what comes: dicts grow as they need
+                pass  # size hints: dicts grow on demand

@@ -1,4 +1,4 @@
-"""LZF, the compression of strings in RDB: liblzf's, with its answers checked."""
+"""LZF string compression for RDB, using liblzf and validating its results."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from lzf import decompress as _decompress
 
 from ...values.corruption import Malformed
 
-#: What three bytes of input can become at most: nothing that claims more is worth an allocation.
+#: The maximum output for three input bytes. Larger declared lengths are rejected before allocating.
 EXPANSION_MAX: Final = 264
 
 compress: Final[Callable[[bytes, int], bytes | None]] = _compress
@@ -18,10 +18,10 @@ compress: Final[Callable[[bytes, int], bytes | None]] = _compress
 
 
 def decompress(data: bytes, length: int) -> bytes:
-    """``data`` decompressed to exactly ``length`` bytes. Raises Malformed, and before anything else when the length is
-    out of all proportion."""
+    """``data`` decompressed to exactly ``length`` bytes. Raises Malformed; an impossible length is rejected before
+    allocating."""
     if length > len(data) * EXPANSION_MAX:
-        raise Malformed("compressed data cannot be as long as it says")
+        raise Malformed("compressed data with an impossible length")
     try:
         text: bytes | None = _decompress(data, length) if length else b""
     except ValueError:

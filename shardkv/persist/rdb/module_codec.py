@@ -288,7 +288,7 @@ def encode_aux(service: Any) -> bytes:
 
 
 def decode_aux(data: bytes, at: int) -> tuple[ModuleAux, int]:
-    """The AUX record whose opcode stands before ``at``, and where it ends."""
+    """The AUX record whose opcode precedes ``at``, and where it ends."""
     number, at = read_length(data, at)
     source = Reader(data, at)
     source.number()  # before or after the keys

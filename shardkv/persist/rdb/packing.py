@@ -1,4 +1,4 @@
-"""How values are written: compressed or not, and in nodes of which size."""
+"""Encoding settings: compression and node size."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _PACKED = length_bytes(opcodes.PACKED)
 
 @dataclass(frozen=True, slots=True)
 class Packing:
-    """What encoders are given: how a string is written, how a packed one is, and how much goes into a node."""
+    """The encoders' settings: the functions that write strings and packed blobs, and the node size."""
 
     text: Callable[[bytes], bytes]
     blob: Callable[[bytes], bytes]
@@ -31,11 +31,11 @@ class Packing:
 
     @classmethod
     def of(cls, config: Config, *, valkey: bool = False) -> Packing:
-        """As the options ``rdbcompression`` and ``list-max-listpack-size`` say now."""
+        """The settings for the current ``rdbcompression`` and ``list-max-listpack-size``."""
         return _packing(config.list_max_listpack_size, config.rdbcompression, valkey)
 
     def node(self, parts: list[bytes]) -> bytes:
-        """A node of a list, from elements that are written already."""
+        """A list node built from encoded elements."""
         return _PACKED + self.blob(listpack.wrap(parts, len(parts)))
 
 

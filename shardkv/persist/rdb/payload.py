@@ -1,4 +1,4 @@
-"""Single values for DUMP and RESTORE: type, value, version of the format, check sum."""
+"""Single values for DUMP and RESTORE: type, value, version of the format, checksum."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def dump(value: Any, config: Config, key: bytes = b"", *, whole: bool = False) -
 
 
 def dump_packed(value: Any, packing: Packing, key: bytes = b"", *, whole: bool = False) -> bytes:
-    """The same, for who has many to dump."""
+    """Like ``dump``, with a ``Packing`` that can be reused for many values."""
     if type(value) is bytes:  # the commonest by far
         body = _STRING + packing.text(value) + _WRITTEN
         return body + _CRC.pack(crc64(body))
@@ -40,13 +40,13 @@ def dump_packed(value: Any, packing: Packing, key: bytes = b"", *, whole: bool =
 
 
 def sealed(body: bytes, version: int = opcodes.VERSION_WRITTEN) -> bytes:
-    """A body with the version and the check sum behind it."""
+    """The body followed by the version and checksum."""
     body += _VERSION.pack(version)
     return body + _CRC.pack(crc64(body))
 
 
 def unsealed(payload: bytes) -> tuple[bytes, int] | None:
-    """The body of a payload and its version; None if that cannot be read here, or the check sum is wrong."""
+    """A payload's body and version; None if the version is unsupported or the checksum is wrong."""
     end = len(payload) - _FOOTER
     if end < 0:
         return None
@@ -59,7 +59,7 @@ def unsealed(payload: bytes) -> tuple[bytes, int] | None:
 
 
 def load(body: bytes, version: int, config: Config) -> Any:
-    """The value in an unsealed payload. Raises RdbFault whatever the bytes are, unless they are one whole value."""
+    """The value in a payload's body. Raises RdbFault unless it is exactly one valid value."""
     decoders = DECODERS_VALKEY if version == opcodes.VERSION_VALKEY else DECODERS
     decode = decoders.get(body[0]) if body else None
     if decode is None:

@@ -1,4 +1,4 @@
-"""The keys of a slot to bytes where nothing is compiled; ``slot_writer`` has the same interface."""
+"""The pure Python version of ``slot_writer``: encodes the keys of a slot."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _DIGITS_END: Final = ord("9")
 def write_slot(
     held: Slot, times: dict[bytes, int] | None, packing: Packing, mark: Callable[[bytes], bytes] | None
 ) -> bytes:
-    """The keys of a slot, each behind its expiry time, if it has one, and what ``mark`` says of its last use."""
+    """A slot's keys, each preceded by its expiry time, if any, and the LRU/LFU data from ``mark``."""
     out: list[bytes] = []
     append = out.append
     text = packing.text
@@ -33,7 +33,8 @@ def write_slot(
             append(_EXPIRES(opcodes.EXPIRE_MS, times[key]))
         if mark is not None:
             append(mark(key))
-        # A short text that begins behind the digits, the commonest of all, is neither an integer nor compressed.
+        # The most common case: a short string whose first byte sorts after the digits is neither an integer nor
+        # compressed.
         length = len(key)
         name = heads[length] + key if 0 < length <= longest and key[0] > _DIGITS_END else text(key)
         if type(value) is bytes:

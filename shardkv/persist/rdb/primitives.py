@@ -1,8 +1,7 @@
-"""Lengths, strings and the check sum: what everything in RDB is made of.
+"""The RDB primitives: lengths, strings and the checksum.
 
-Reading works on a ``bytes`` and a position and gives back the position behind what was read. Bytes that are missing
-raise ``Short`` or IndexError (a slice that is cut off shows when the next byte is asked for), bytes that are wrong
-raise ``Malformed``.
+Readers take ``bytes`` and a position and return the next position. Missing bytes raise ``Short`` or IndexError (a
+truncated slice is detected at the next read). Invalid bytes raise ``Malformed``.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ _INT32: Final = Struct("<Bi").pack
 SHORT_HEADS: Final = [bytes((length,)) for length in range(64)]
 #: Strings longer than this are worth compressing.
 COMPRESS_MIN: Final = 20
-#: Compression must save so many bytes.
+#: The minimum number of bytes that compression must save.
 _SAVING: Final = 4
 _INTEGER_DIGITS: Final = 11
 
@@ -40,7 +39,7 @@ _INTEGER_DIGITS: Final = 11
 
 
 def read_length(data: bytes, at: int) -> tuple[int, int]:
-    """A length and the position behind it."""
+    """A length and the position after it."""
     first = data[at]
     if first < opcodes.LENGTH_14:
         return first, at + 1
@@ -51,14 +50,14 @@ def read_length(data: bytes, at: int) -> tuple[int, int]:
     elif first == opcodes.LENGTH_64:
         end = at + 9
     else:
-        raise Malformed(f"no length begins with {first:#04x}")
+        raise Malformed(f"unknown length encoding {first:#04x}")
     if end > len(data):
         raise Short(end)
     return _from_bytes(data[at + 1 : end]), end
 
 
 def read_string(data: bytes, at: int) -> tuple[bytes, int]:
-    """A string and the position behind it."""
+    """A string and the position after it."""
     first = data[at]
     if first < opcodes.LENGTH_14:
         start = at + 1
@@ -74,14 +73,14 @@ def read_string(data: bytes, at: int) -> tuple[bytes, int]:
             raise Short(end)
         return b"%d" % _from_bytes(data[at + 1 : end], "little", signed=True), end
     else:
-        raise Malformed(f"no string begins with {first:#04x}")
+        raise Malformed(f"unknown string encoding {first:#04x}")
     if end > len(data):
         raise Short(end)
     return data[start:end], end
 
 
 def _read_compressed(data: bytes, at: int) -> tuple[bytes, int]:
-    held = data[at]  # the lengths that are common are read here: there are many such strings
+    held = data[at]  # common lengths are decoded inline, for speed
     if held < opcodes.LENGTH_14:
         at += 1
     elif held < opcodes.LENGTH_32:
@@ -104,7 +103,7 @@ def _read_compressed(data: bytes, at: int) -> tuple[bytes, int]:
 
 
 def read_fixed(data: bytes, at: int, size: int) -> tuple[bytes, int]:
-    """So many raw bytes and the position behind them."""
+    """A fixed number of raw bytes and the position after them."""
     end = at + size
     if end > len(data):
         raise Short(end)

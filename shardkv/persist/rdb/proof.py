@@ -1,4 +1,4 @@
-"""Whether a file can be loaded, found out before anything is given up for it."""
+"""Verifies that a file can be loaded before the existing data is dropped."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ if TYPE_CHECKING:
 
 
 class RdbProof:
-    """Reads a file as ``RdbLoader`` does, and keeps nothing of it. ``databases``: so many there are here. ``checked``:
-    its check sum is known to be right, so that the inside of packed values need not be looked at. Raises RdbFault."""
+    """Parses a file like ``RdbLoader`` but stores nothing. ``databases``: the number configured. ``checked``: the
+    checksum is known to be valid, so packed values need not be inspected. Raises RdbFault."""
 
     def __init__(self, config: Config, databases: int, size: int | None = None, *, checked: bool = False) -> None:
         self._databases = databases
@@ -33,7 +33,7 @@ class RdbProof:
         return self._reader.done
 
     def feed(self, chunk: bytes) -> None:
-        """Look at a chunk; an empty one is the end."""
+        """Check a chunk. An empty one marks the end."""
         for event in self._reader.feed(chunk) if chunk else self._reader.finish():
             match event:
                 case Select(index):

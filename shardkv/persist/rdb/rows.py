@@ -1,4 +1,4 @@
-"""What the codecs of collections share: strings in a row, and strings that hold many elements."""
+"""Shared by the collection codecs: string sequences and packed strings."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from .primitives import read_length, read_string
 if TYPE_CHECKING:
     from ...config import Config
 
-#: ``decode(data, at, config)``: the value behind the type, and where it ends.
+#: ``decode(data, at, config)``: the value after the type, and where it ends.
 Decode: TypeAlias = "Callable[[bytes, int, Config], tuple[Any, int]]"
-#: ``encode(value, out, packing)``: appends what stands behind the type, and returns the type.
+#: ``encode(value, out, packing)``: appends the value's body and returns its type.
 Encode: TypeAlias = Callable[[Any, list[bytes], Packing], int]
 #: From a packed string to its elements.
 Unpack: TypeAlias = Callable[[bytes], list[bytes]]
 
 
 def read_strings(data: bytes, at: int, count: int) -> tuple[list[bytes], int]:
-    """So many strings. The count is not trusted: nothing is set aside for it."""
+    """Read a number of strings. The count is untrusted, so nothing is preallocated."""
     found: list[bytes] = []
     append = found.append
     for _ in range(count):
@@ -47,7 +47,7 @@ def read_count(data: bytes, at: int) -> tuple[int, int]:
 
 
 def read_packed(data: bytes, at: int, unpack: Unpack) -> tuple[list[bytes], int]:
-    """The elements of one packed string, which are some."""
+    """The elements of a packed string, which must not be empty."""
     blob, at = read_string(data, at)
     elements = unpack(blob)
     if not elements:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def encode_set(value: SetValue, out: list[bytes], packing: Packing) -> int:
-    """A set of integers, or strings in a row."""
+    """An intset or a sequence of strings."""
     numbers = value.numbers
     if numbers is not None:
         out.append(packing.blob(intset.encode(numbers)))
@@ -29,7 +29,7 @@ def encode_set(value: SetValue, out: list[bytes], packing: Packing) -> int:
 
 
 def decode_set(data: bytes, at: int, config: Config) -> tuple[SetValue, int]:
-    """Type 2: strings in a row."""
+    """Type 2: a sequence of strings."""
     count, at = read_count(data, at)
     members, at = read_strings(data, at, count)
     return SetValue.resting(members, config), at

@@ -1,10 +1,10 @@
-"""Streams: nodes of entries, counters, and groups with what is pending.
+"""Streams: nodes of entries, counters, and consumer groups with their pending entries.
 
 A node is a listpack: how many entries it has and how many were deleted, the fields of the first entry, a zero; then for
 each entry its flags, its distance from the node's id in milliseconds and sequence, its fields unless they are the
 first's, its values, and how many elements these were.
 
-Type 26 adds the idempotent producers behind the groups; type 27 also has each group's released entries.
+Type 26 adds the idempotent producers after the groups; type 27 also has each group's released entries.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def type_for(value: StreamValue) -> int:
 
 
 def encode(value: StreamValue, out: list[bytes], packing: Packing) -> int:
-    """What stands behind the type, which is returned."""
+    """Append the stream's body and return its type."""
     kind = type_for(value)
     nodes = [node for node in value.nodes if node.count]
     out.append(length_bytes(len(nodes)))
@@ -132,8 +132,7 @@ def decoder(version: int) -> Decode:
 
 
 def keeper(version: int) -> Decode:
-    """The same for the types that tell where a stream begins: nodes are left as they are until somebody asks for an
-    entry."""
+    """The decoder for types that store the first id. Nodes stay packed until first access."""
 
     def decode(data: bytes, at: int, config: Config) -> tuple[Any, int]:
         return _decode(data, at, version, config, keep=True)
@@ -162,13 +161,13 @@ def _decode(data: bytes, at: int, version: int, config: Config, *, keep: bool = 
         last = node.last
         value.attach(node)
     length, at = read_length(data, at)
-    wrong: list[str] = []  #: what contradicts what the stream holds
+    wrong: list[str] = []  #: inconsistencies found
     if length != value.length:
         wrong.append(f"a stream of {value.length} entries that says it has {length}")
         length = value.length
     value.last_id, at = _read_id(data, at)
     if last > value.last_id:
-        wrong.append("a stream with entries behind its last")
+        wrong.append("a stream with entries beyond its last id")
         value.last_id = last
     first_id: int | None = None
     if version == opcodes.STREAM:
@@ -176,7 +175,7 @@ def _decode(data: bytes, at: int, version: int, config: Config, *, keep: bool = 
     else:
         first_id, at = _read_id(data, at)
         if not kept:
-            first_id = None  # we know better
+            first_id = None  # recomputed from the entries
         value.max_deleted_id, at = _read_id(data, at)
         value.entries_added, at = read_length(data, at)
     value.settle_loaded(first_id)
@@ -184,7 +183,7 @@ def _decode(data: bytes, at: int, version: int, config: Config, *, keep: bool = 
     for _ in range(count):
         name, at = read_string(data, at)
         if name in value.groups:
-            raise Malformed("a group is there twice")
+            raise Malformed("duplicate consumer group")
         value.groups[name], at = _decode_group(data, at, version, value, wrong)
     if version >= opcodes.STREAM_4:
         value.producers, at = _decode_producers(data, at, config)
@@ -243,7 +242,7 @@ def _decode_group(data: bytes, at: int, version: int, value: StreamValue, wrong:
         name, at = read_string(data, at)
         seen, at = read_time(data, at)
         if name in group.consumers:
-            raise Malformed("a consumer is there twice")
+            raise Malformed("duplicate consumer")
         consumer = group.add_consumer(name, seen)
         consumer.active = seen
         if version >= opcodes.STREAM_3:
@@ -253,14 +252,14 @@ def _decode_group(data: bytes, at: int, version: int, value: StreamValue, wrong:
     if version >= opcodes.STREAM_5:
         at = _decode_pending(data, at, group, None, pending, wrong)
     if pending:
-        wrong.append("an entry is pending for nobody")
+        wrong.append("a pending entry has no consumer")
     return group, at
 
 
 def _decode_pending(
     data: bytes, at: int, group: Group, consumer: Consumer | None, pending: dict[int, tuple[int, int]], wrong: list[str]
 ) -> int:
-    """Give a consumer its pending entries, or release them; they leave ``pending``. The position behind them."""
+    """Give a consumer its pending entries, or release them; they leave ``pending``. Returns the position after them."""
     count, at = read_length(data, at)
     for _ in range(count):
         raw, at = read_fixed(data, at, _ID_BYTES)

@@ -1,4 +1,4 @@
-"""Databases to the bytes of an RDB file.
+"""Serializes databases as an RDB file.
 
 ``slot_bytes`` writes one slot and depends on nothing but that slot, so a snapshot can be made in a forked child, or in
 steps between requests, or slot by slot before each slot's first change. ``Snapshot`` puts the whole file together.
@@ -34,7 +34,7 @@ _CRC: Final = Struct("<Q").pack
 
 
 class RdbWriter:
-    """Writes by the options as they stand when it is made. ``now``: Unix milliseconds. ``valkey``: for Valkey."""
+    """Uses the options as of its creation. ``now``: Unix milliseconds. ``valkey``: for Valkey."""
 
     def __init__(self, config: Config, now: int, chunk: int = CHUNK, *, valkey: bool = False) -> None:
         self._chunk = chunk
@@ -50,14 +50,13 @@ class RdbWriter:
         return write_slot(database.values[slot], database.expires[slot], self._packing, mark)
 
     def _mark(self, database: Database, key: bytes) -> bytes:
-        """For how long a key was not used, or how often it was."""
+        """A key's idle time or access frequency."""
         if self._idle:
             return bytes((opcodes.IDLE,)) + length_bytes(database.idle_seconds(key, self._clock))
         return bytes((opcodes.FREQ, database.frequency(key)))
 
     def database_chunks(self, database: Database) -> Iterator[tuple[int, bytes]]:
-        """All keys of a database, with what stands before them: how many a chunk holds, and the chunk. Nothing for a
-        database without keys."""
+        """A database's header and keys as pairs (key count, chunk). An empty database yields nothing."""
         if not database.size:
             return
         parts = [
@@ -80,7 +79,7 @@ class RdbWriter:
 
 
 def have_field_times(databases: Iterable[Database | None]) -> bool:
-    """Whether a hash among all these has fields with times: there Redis and Valkey do not read the same."""
+    """Whether any hash has field expiry times, for which Redis's and Valkey's formats differ."""
     return any(len(database.hash_times) for database in databases if database is not None)
 
 
@@ -98,7 +97,7 @@ def version_for(databases: Iterable[Database | None], *, valkey: bool = False) -
 
 
 def opening(version: int, remarks: Iterable[tuple[bytes, bytes]] = (), libraries: Iterable[bytes] = ()) -> bytes:
-    """The beginning of a file: its version, remarks (``redis-ver`` ...) and the sources of functions."""
+    """The beginning of a file: its version, AUX fields (``redis-ver`` ...) and the sources of functions."""
     valkey = version == opcodes.VERSION_VALKEY
     parts = [opcodes.MAGIC_VALKEY + b"%03d" % version if valkey else opcodes.MAGIC + b"%04d" % version]
     parts += [bytes((opcodes.AUX,)) + plain_string(name) + plain_string(value) for name, value in remarks]
@@ -107,14 +106,14 @@ def opening(version: int, remarks: Iterable[tuple[bytes, bytes]] = (), libraries
 
 
 def ending(crc: int) -> bytes:
-    """The check sum, behind the opcode that ``crc`` includes; 0 stands for none."""
+    """The checksum that follows the EOF opcode, which ``crc`` includes; 0 means none."""
     return _CRC(crc)
 
 
 class Snapshot:
-    """A whole file, made chunk by chunk as it is iterated over; nothing may be changed before that is over, or in a
-    child. ``now``: Unix milliseconds. ``remarks`` and ``libraries`` as for ``opening``. ``stepwise``: a chunk for each
-    slot, for who wants to do something in between. ``valkey``: what redis-server could not read, Valkey is to.
+    """A whole file as an iterator of chunks. Iterate in a forked child, or do not change the data meanwhile. ``now``:
+    Unix milliseconds. ``remarks`` and ``libraries``: see ``opening``. ``stepwise``: one chunk per slot, so that the
+    caller can do other work in between. ``valkey``: use Valkey's format where the two differ.
     """
 
     __slots__ = ("_checked", "_databases", "_head", "_module_data", "_writer", "keys", "total")

@@ -1,4 +1,4 @@
-"""Ziplists: what listpacks were before Redis 7.0. They are only read."""
+"""Ziplists, the predecessor of listpacks before Redis 7.0. Read only."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ _from_bytes: Final = int.from_bytes
 
 
 def decode(blob: bytes) -> list[bytes]:
-    """The elements of a ziplist, integers as their texts. Raises Malformed for anything that is not whole."""
+    """The elements of a ziplist, integers as their texts. Raises Malformed for invalid input."""
     size = len(blob)
     end = size - 1
     if size <= _HEAD.size:
         raise Malformed("a ziplist without a header")
     total, tail, count = _HEAD.unpack_from(blob)
     if total != size or blob[end] != 0xFF:
-        raise Malformed("a ziplist of another size than it says")
+        raise Malformed("a ziplist whose size does not match its header")
     found: list[bytes] = []
     at = last = _HEAD.size
     before = 0
@@ -36,9 +36,9 @@ def decode(blob: bytes) -> list[bytes]:
                 said = _from_bytes(blob[at + 1 : at + 5], "little")
                 at += 5
             else:
-                raise Malformed("an element of a ziplist without a beginning")
+                raise Malformed("a ziplist entry without a header")
             if said != before:
-                raise Malformed("an element of a ziplist has another size before it")
+                raise Malformed("a ziplist entry with a wrong previous length")
             element, at = _element(blob, at)
             found.append(element)
             before = at - last
@@ -47,7 +47,7 @@ def decode(blob: bytes) -> list[bytes]:
     if at != end or tail != last:
         raise Malformed("an element of a ziplist passes its end")
     if count != len(found) and count != _UNCOUNTED:
-        raise Malformed("a ziplist with another number of elements than it says")
+        raise Malformed("a ziplist whose entry count does not match its header")
     return found
 
 
@@ -70,4 +70,4 @@ def _element(blob: bytes, at: int) -> tuple[bytes, int]:
         return b"%d" % _from_bytes(blob[start : start + width], "little", signed=True), start + width
     if 0xF1 <= head <= 0xFD:
         return b"%d" % (head - 0xF1), at + 1
-    raise Malformed(f"no element of a ziplist has the form {head:#04x}")
+    raise Malformed(f"unknown ziplist entry encoding {head:#04x}")

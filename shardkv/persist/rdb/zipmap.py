@@ -1,4 +1,4 @@
-"""Zipmaps: what small hashes were before Redis 2.6. They are only read."""
+"""Zipmaps, the encoding of small hashes before Redis 2.6. Read only."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _END: Final = 0xFF
 
 
 def decode(blob: bytes) -> list[bytes]:
-    """Fields and values in turn. Raises Malformed for anything that is not whole."""
+    """Alternating fields and values. Raises Malformed for invalid input."""
     found: list[bytes] = []
     at = 1
     end = len(blob) - 1
@@ -32,7 +32,7 @@ def decode(blob: bytes) -> list[bytes]:
     if at != end:
         raise Malformed("an element of a zipmap passes its end")
     if blob[0] < _LONG and blob[0] * 2 != len(found):
-        raise Malformed("a zipmap with another number of fields than it says")
+        raise Malformed("a zipmap whose field count does not match its header")
     return found
 
 

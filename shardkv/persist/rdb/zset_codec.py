@@ -22,7 +22,7 @@ _DOUBLE: Final = Struct("<d")
 _WHOLE: Final = float(1 << 53)
 #: Scores are packed as integers when all of them are and none is larger.
 _SHORT: Final = 1 << 32
-#: What stands for a score in place of a length.
+#: Length bytes that encode special scores.
 _OLD_NAN: Final = 253
 _OLD_SCORES: Final = {254: float("inf"), 255: float("-inf")}
 
@@ -48,7 +48,7 @@ def encode_zset(value: ZSetValue, out: list[bytes], packing: Packing) -> int:
             out.append(packing.blob(blob))
             return opcodes.ZSET_LISTPACK
     out.append(length_bytes(len(members)))
-    # From the highest to the lowest: whoever inserts one after the other then inserts at the front.
+    # Descending order, so that a loader always inserts at the front.
     text, double = packing.text, _DOUBLE.pack
     out += [text(member) + double(score) for member, score in zip(reversed(members), reversed(scores), strict=True)]
     return opcodes.ZSET_2
@@ -105,7 +105,7 @@ def decode_zset_ziplist(data: bytes, at: int, config: Config) -> tuple[ZSetValue
 
 
 def keep_zset(data: bytes, at: int, config: Config) -> tuple[ZSetValue, int]:
-    """Type 17, left as it is until somebody asks for a member."""
+    """Type 17, left packed until first access."""
     blob, end = read_string(data, at)
     value = ZSetValue.kept(blob, config)
     return (value, end) if value is not None else decode_zset_listpack(data, at, config)
