@@ -75,3 +75,11 @@ class OutOfRange(ReplyError):
 
     def __init__(self, text: str = "ERR value is out of range") -> None:
         super().__init__(text)
+
+
+class WrongSubcommand(ReplyError):
+    """A subcommand is unknown, or has arguments that it does not take. It is quoted as typed."""
+
+    def __init__(self, container: str, subcommand: bytes) -> None:
+        shown = subcommand[:128].decode("utf-8", "surrogateescape")
+        super().__init__(f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try {container} HELP.")

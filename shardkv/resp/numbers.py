@@ -7,7 +7,7 @@ import re
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from ..errors import NotAFloat, NotAnInteger, ReplyError
+from ..errors import NotAFloat, NotAnInteger, OutOfRange, ReplyError
 
 INT64_MIN: Final = -(2**63)
 INT64_MAX: Final = 2**63 - 1
@@ -50,6 +50,14 @@ def parse_int_or(word: bytes, refusal: str, least: int = INT64_MIN, most: int = 
     if not least <= number <= most:
         raise ReplyError(refusal)
     return number
+
+
+def parse_signed_count(word: bytes) -> int:
+    """Parse a count that may be negative; its negation must fit in 64 bits too. Raises ReplyError."""
+    count = parse_int(word)
+    if count == INT64_MIN:
+        raise OutOfRange(f"ERR value is out of range, value must between {-INT64_MAX} and {INT64_MAX}")
+    return count
 
 
 def parse_float(word: bytes) -> float:

@@ -7,7 +7,7 @@ from typing import Final
 from ...declaration.flags import ALL_NODES_AGREE, Flags
 from ...declaration.grammar import flag, integer, maybe, one_of, value
 from ...declaration.spec import command, container
-from ...errors import NotAnInteger, ReplyError
+from ...errors import NotAnInteger, ReplyError, WrongSubcommand
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ...state.context import Context
@@ -25,8 +25,7 @@ container("CLIENT", group="connection", since="2.4.0", doc="A container for clie
 def _too_many(words: list[bytes], most: int) -> None:
     """Raise CLIENT's error for a subcommand with too many arguments."""
     if len(words) > most:
-        shown = words[1][:128].decode("utf-8", "surrogateescape")
-        raise ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try CLIENT HELP.")
+        raise WrongSubcommand("CLIENT", words[1])
 
 
 @command("CLIENT ID", flags=_FLAGS, group="connection", since="5.0.0")

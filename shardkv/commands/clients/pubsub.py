@@ -9,7 +9,7 @@ from ...cluster.orders import SendPublish
 from ...declaration.flags import AtIndex, Flags, KeySpec, KeyUse, Range
 from ...declaration.grammar import maybe, pattern, value
 from ...declaration.spec import command, container
-from ...errors import ReplyError
+from ...errors import ReplyError, WrongSubcommand
 from ...pubsub.channels import Way, own_names
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded, Push, Reply
@@ -206,8 +206,7 @@ container(
 
 def _channels(ctx: Context, words: list[bytes], way: Way) -> list[bytes]:
     if len(words) > 3:
-        shown = words[1][:128].decode("utf-8", "surrogateescape")
-        raise ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try PUBSUB HELP.")
+        raise WrongSubcommand("PUBSUB", words[1])
     names = ctx.host.messages.channels.names(way)
     return names if len(words) == 2 else list(filter(glob(words[2]), names))
 

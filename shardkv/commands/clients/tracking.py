@@ -33,7 +33,7 @@ _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 def client_tracking(ctx: Context, words: list[bytes]) -> Simple:
     """Enables or disables server-assisted client-side caching for the connection: invalidation messages for the keys
     that it has read."""
-    wish, prefixes = _wish(ctx, words)
+    wish, prefixes = _parse_options(ctx, words)
     status = words[2].upper()
     session = ctx.session
     table = ctx.host.messages.tracking
@@ -50,7 +50,7 @@ def client_tracking(ctx: Context, words: list[bytes]) -> Simple:
     return OK
 
 
-def _wish(ctx: Context, words: list[bytes]) -> tuple[Tracking, list[bytes]]:
+def _parse_options(ctx: Context, words: list[bytes]) -> tuple[Tracking, list[bytes]]:
     """Parse the options after ON or OFF. Raises ReplyError."""
     wish = Tracking()
     prefixes: list[bytes] = []

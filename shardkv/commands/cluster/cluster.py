@@ -14,7 +14,7 @@ from ...cluster.nodes import SLOTS
 from ...declaration.flags import Doc, Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.spec import command, container
-from ...errors import ReplyError, SyntaxFault
+from ...errors import ReplyError, SyntaxFault, WrongSubcommand
 from ...keyspace.slots import key_slot
 from ...resp.replies import OK, Reply, Verbatim
 from ...state.context import Context
@@ -66,11 +66,6 @@ def _empty(ctx: Context) -> bool:
 
 def _text(word: bytes) -> str:
     return word.decode("latin-1")
-
-
-def _surplus(words: list[bytes]) -> ReplyError:
-    """The error for extra arguments. Like Redis, it quotes the subcommand as typed."""
-    return ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{_text(words[1])}'. Try CLUSTER HELP.")
 
 
 def _number(word: bytes, fault: str) -> int:
@@ -388,7 +383,7 @@ def cluster_meet(ctx: Context, words: list[bytes]) -> Reply:
     """Connects this node to another one, so that both are in one cluster."""
     cluster_port(ctx)
     if len(words) > 5:
-        raise _surplus(words)
+        raise WrongSubcommand("CLUSTER", words[1])
     host = _text(words[2])
     port = _number(words[3], f"ERR Invalid base port specified: {_text(words[3])}")
     if len(words) == 5:
@@ -429,7 +424,7 @@ def cluster_failover(ctx: Context, words: list[bytes]) -> Reply:
     """Starts a manual failover that promotes this replica."""
     cluster_port(ctx)
     if len(words) > 3:
-        raise _surplus(words)
+        raise WrongSubcommand("CLUSTER", words[1])
     how = words[2].upper() if len(words) == 3 else b""
     if how not in (b"", b"FORCE", b"TAKEOVER"):
         raise SyntaxFault
@@ -449,7 +444,7 @@ def cluster_reset(ctx: Context, words: list[bytes]) -> Reply:
     """Makes this node leave the cluster and forget the others."""
     cluster_port(ctx)
     if len(words) > 3:
-        raise _surplus(words)
+        raise WrongSubcommand("CLUSTER", words[1])
     reset_type = words[2].upper() if len(words) == 3 else b"SOFT"
     if reset_type not in (b"HARD", b"SOFT"):
         raise SyntaxFault
@@ -491,7 +486,7 @@ def asking(ctx: Context) -> Reply:
     return OK
 
 
-def _refuse_alone(ctx: Context) -> None:
+def _refuse_standalone(ctx: Context) -> None:
     """Outside cluster mode, only clients with the redirect capability may use this command."""
     if not ctx.session.redirects:
         cluster_port(ctx)
@@ -500,7 +495,7 @@ def _refuse_alone(ctx: Context) -> None:
 @command("READONLY", flags=Flags.FAST | _LOADING, group="cluster", since="3.0.0", acl=("connection",))
 def readonly(ctx: Context) -> Reply:
     """Allows this connection to read from a replica."""
-    _refuse_alone(ctx)
+    _refuse_standalone(ctx)
     ctx.session.readonly = True
     ctx.session.refresh()
     return OK
@@ -509,7 +504,7 @@ def readonly(ctx: Context) -> Reply:
 @command("READWRITE", flags=Flags.FAST | _LOADING, group="cluster", since="3.0.0", acl=("connection",))
 def readwrite(ctx: Context) -> Reply:
     """Turns off READONLY for this connection."""
-    _refuse_alone(ctx)
+    _refuse_standalone(ctx)
     ctx.session.readonly = False
     ctx.session.refresh()
     return OK

@@ -62,12 +62,12 @@ def clusterscan(ctx: Context, words: list[bytes]) -> list[Any]:
     only = None if options.text is None else pattern_slot(options.text)
     if cursor == _DONE:
         first = next((slot for slot in (options.slot, only) if slot is not None), 0)
-        return [_DONE if _apart(options.slot, only) else _before(first), []]
+        return [_DONE if _slots_differ(options.slot, only) else _before(first), []]
     found = _CURSOR.fullmatch(cursor)
     if found is None or int(found[2]) >= _PLACES:
         raise ReplyError("ERR Invalid cursor")
     slot = key_slot(cursor)
-    if _apart(options.slot, slot):
+    if _slots_differ(options.slot, slot):
         raise ReplyError("ERR Cursor slot mismatch with SLOT argument")
     if only is not None and only != slot:
         return [_before(only) if only > slot and options.slot is None else _DONE, []]
@@ -83,7 +83,7 @@ def clusterscan(ctx: Context, words: list[bytes]) -> list[Any]:
     return [following, shown(ctx, names, options.text, options.kind)]
 
 
-def _apart(one: int | None, other: int | None) -> bool:
+def _slots_differ(one: int | None, other: int | None) -> bool:
     """Whether both slots are given and differ."""
     return one is not None and other is not None and one != other
 

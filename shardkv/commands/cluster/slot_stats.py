@@ -12,7 +12,7 @@ from ...cluster.nodes import ranges_of
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.spec import command
-from ...errors import ReplyError, SyntaxFault
+from ...errors import ReplyError, SyntaxFault, WrongSubcommand
 from ...keyspace.size_estimate import weight
 from ...observation.slot_stats import METRICS
 from ...resp.replies import Reply
@@ -63,8 +63,7 @@ def cluster_slot_stats(ctx: Context, words: list[bytes]) -> Reply:
         sign = -1 if descending else 1
         owned.sort(key=lambda slot: (sign * metric(slot), slot))
         return [_stats(metrics, slot) for slot in owned[:limit]]
-    said = words[1].decode("utf-8", "backslashreplace")[:128]
-    raise ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{said}'. Try CLUSTER HELP.")
+    raise WrongSubcommand("CLUSTER", words[1])
 
 
 def _metrics(ctx: Context) -> Metrics:

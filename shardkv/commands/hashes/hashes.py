@@ -9,7 +9,7 @@ from ...declaration.grammar import block, double, flag, integer, key, maybe, pat
 from ...declaration.spec import command
 from ...errors import NotAFloat, ReplyError
 from ...resp.longdouble import incr_by_float, parse_long_double
-from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int
+from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int, parse_signed_count
 from ...resp.replies import NO_REPLY, OK, Pairs, Simple
 from ...state.context import Context
 from ...values.hashes import HashValue
@@ -312,7 +312,7 @@ def hrandfield(ctx: Context, words: list[bytes]) -> Any:
             drawn = _drawn(ctx, words[1], held, 1, different=True)
             return drawn[0] if drawn else None
         return None if held is None else held.pick(ctx.host.rng)
-    count = _signed_count(words[2])
+    count = parse_signed_count(words[2])
     with_values = len(words) == 4 and words[3].upper() == b"WITHVALUES"
     if len(words) > 3 and not with_values:
         raise ReplyError("ERR syntax error")
@@ -357,13 +357,6 @@ def _drawn(ctx: Context, name: bytes, held: HashValue, count: int, *, different:
     if not different:
         return [whole.pick(rng) for _ in range(count)]
     return whole.sample(rng, min(count, len(whole)))
-
-
-def _signed_count(word: bytes) -> int:
-    count = parse_int(word)
-    if count == INT64_MIN:
-        raise ReplyError(f"ERR value is out of range, value must between {-INT64_MAX} and {INT64_MAX}")
-    return count
 
 
 @command(

@@ -12,17 +12,15 @@ from ...declaration.grammar import flag, integer, key, maybe
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.slots import key_slot
-from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple
 from ...state.context import Context
 from ...values.stored import copied, type_name
-from ..clients.connection import has_one_database
+from ..clients.connection import database_index, has_one_database
 
 if TYPE_CHECKING:
     from ...keyspace.database import Database
 
 _SUM = ("request_policy:multi_shard", "response_policy:agg_sum")
-_INT32 = 2**31
 #: How many times RANDOMKEY tries to find an unexpired key on a replica.
 _RANDOM_TRIES = 100
 
@@ -54,13 +52,6 @@ class Elsewhere:
 
     def __exit__(self, *_: object) -> None:
         self._ctx.db = self._database
-
-
-def _int32(word: bytes) -> int:
-    number = parse_int(word)
-    if not -_INT32 <= number < _INT32:
-        raise ReplyError(f"ERR value is out of range, value must between {-_INT32} and {_INT32 - 1}")
-    return number
 
 
 # ---- existence and deletion
@@ -260,7 +251,7 @@ def _copy_options(ctx: Context, words: list[bytes]) -> tuple[Database, bool]:
             replace = True
         elif token == b"DB" and at + 1 < end:
             at += 1
-            target = ctx.database(_int32(words[at]))
+            target = ctx.database(database_index(words[at]))
         else:
             raise SyntaxFault
         at += 1
@@ -282,7 +273,7 @@ def move(ctx: Context, words: list[bytes]) -> int:
     if has_one_database(ctx.host):
         raise ReplyError("ERR MOVE is not allowed in cluster mode")
     here = ctx.db
-    target = ctx.database(_int32(number))
+    target = ctx.database(database_index(number))
     if target is here:
         raise _same()
     held = ctx.peek(name)

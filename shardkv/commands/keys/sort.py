@@ -43,7 +43,7 @@ class _Options:
     descending: bool = False
     alpha: bool = False
     target: bytes | None = None
-    as_it_is: bool = False  #: BY without a wildcard: do not sort
+    unsorted: bool = False  #: BY without a wildcard: do not sort
 
 
 def _options(ctx: Context, words: list[bytes], *, may_store: bool) -> _Options:
@@ -67,7 +67,7 @@ def _options(ctx: Context, words: list[bytes], *, may_store: bool) -> _Options:
             at += 1
             options.by = words[at]
             if b"*" not in words[at]:
-                options.as_it_is = True  # a later BY does not undo this
+                options.unsorted = True  # a later BY does not undo this
             else:
                 _refuse_other_slots(ctx, "BY", words[at])
                 _refuse_other_keys(ctx, "BY")
@@ -192,16 +192,16 @@ def _chosen(ctx: Context, held: Sortable, options: _Options) -> list[bytes]:
     start, end = _window(options, size)
     if start >= end:
         end = start = 0
-    if options.as_it_is and not isinstance(held, SetValue):
+    if options.unsorted and not isinstance(held, SetValue):
         low, high = (size - end, size - start) if options.descending else (start, end)
         found = _slice(held, low, high)
         return found[::-1] if options.descending else found
     elements = _slice(held, 0, size) if not isinstance(held, SetValue) else list(held)
-    if options.as_it_is and (options.target is not None or ctx.host.scripts.running is not None):
+    if options.unsorted and (options.target is not None or ctx.host.scripts.running is not None):
         # Set order is not deterministic, so sort for replicas and scripts.
         options = _Options(alpha=True, descending=options.descending, target=options.target)
         elements = _sorted(ctx, elements, options)
-    elif not options.as_it_is:
+    elif not options.unsorted:
         elements = _sorted(ctx, elements, options)
     return elements[start:end]
 

@@ -12,8 +12,9 @@ from ...resp.replies import NullArray
 from ...state.context import Context
 from ...values.lists import ListValue
 from ..keys.blocking import deadline_of, now_or_later
+from ..keys.popping import at_least_one
 from .lists import fill_of, taken
-from .moves import DESTINATION, SOURCE, at_least_one, is_left, side
+from .moves import DESTINATION, SOURCE, is_left, side
 
 _ENDS: Final = (SOURCE, DESTINATION, side("wherefrom"), side("whereto"))
 _HOW_MANY: Final = maybe(

@@ -2,48 +2,38 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Any
 
 from ...declaration.flags import Doc, Flags
-from ...declaration.grammar import double, integer, key
+from ...declaration.grammar import integer, key
 from ...declaration.spec import command
 from ...state.context import Context
 from ...values.lists import ListValue
 from ..keys.blocking import deadline_of, now_or_later
-from .lists import TAKE, fill_of, taken
-from .moves import COUNT, DESTINATION, SOURCE, is_left, move, pop_first, pop_request, side
-
-_TIMEOUT: Final = double("timeout")
-_DOUBLE: Final = {"6.0.0": "The timeout may be fractional."}
-_WAITS: Final = Flags.WRITE | Flags.BLOCKING
+from ..keys.popping import BLOCKING_WRITE, COUNT, TAKE, TIMEOUT, TIMEOUT_HISTORY, pop_or_block, pop_request
+from .lists import fill_of, taken
+from .moves import DESTINATION, SOURCE, is_left, move, multi_pop, side
 
 
 def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
-    deadline = deadline_of(ctx, words[-1])
-    names = words[1:-1]
+    def pop(ctx: Context, name: bytes, held: ListValue) -> list[Any]:
+        element = held.pop_left(fill_of(ctx)) if left else held.pop_right(fill_of(ctx))
+        taken(ctx, name, held, "lpop" if left else "rpop")
+        ctx.replicate(b"LPOP" if left else b"RPOP", name)
+        return [name, element]
 
-    def attempt(ctx: Context) -> list[bytes] | None:
-        for name in names:
-            held = ctx.find(name, ListValue)
-            if held is not None:
-                element = held.pop_left(fill_of(ctx)) if left else held.pop_right(fill_of(ctx))
-                taken(ctx, name, held, "lpop" if left else "rpop")
-                ctx.replicate(b"LPOP" if left else b"RPOP", name)
-                return [name, element]
-        return None
-
-    return now_or_later(ctx, names, ListValue, deadline, attempt)
+    return pop_or_block(ctx, words[1:-1], words[-1], ListValue, pop)
 
 
 @command(
     "BLPOP",
     key("key", TAKE, many=True),
-    _TIMEOUT,
-    flags=_WAITS,
+    TIMEOUT,
+    flags=BLOCKING_WRITE,
     group="list",
     since="2.0.0",
     complexity="O(N) for N keys",
-    history=_DOUBLE,
+    history=TIMEOUT_HISTORY,
     raw=True,  # the timeout has its own errors
 )
 def blpop(ctx: Context, words: list[bytes]) -> Any:
@@ -54,12 +44,12 @@ def blpop(ctx: Context, words: list[bytes]) -> Any:
 @command(
     "BRPOP",
     key("key", TAKE, many=True),
-    _TIMEOUT,
-    flags=_WAITS,
+    TIMEOUT,
+    flags=BLOCKING_WRITE,
     group="list",
     since="2.0.0",
     complexity="O(N) for N keys",
-    history=_DOUBLE,
+    history=TIMEOUT_HISTORY,
     raw=True,  # the timeout has its own errors
 )
 def brpop(ctx: Context, words: list[bytes]) -> Any:
@@ -67,14 +57,14 @@ def brpop(ctx: Context, words: list[bytes]) -> Any:
     return _pop(ctx, words, left=False)
 
 
-def _move(ctx: Context, words: list[bytes], said: tuple[bytes, ...], *, from_left: bool, to_left: bool) -> Any:
+def _move(ctx: Context, words: list[bytes], propagated: tuple[bytes, ...], *, from_left: bool, to_left: bool) -> Any:
     deadline = deadline_of(ctx, words[-1])
     _, source, destination, *_ = words
 
     def attempt(ctx: Context) -> bytes | None:
         element = move(ctx, source, destination, from_left=from_left, to_left=to_left)
         if element is not None:
-            ctx.replicate(*said)
+            ctx.replicate(*propagated)
         return element
 
     if ctx.inside:
@@ -89,8 +79,8 @@ def _move(ctx: Context, words: list[bytes], said: tuple[bytes, ...], *, from_lef
     DESTINATION,
     side("wherefrom"),
     side("whereto"),
-    _TIMEOUT,
-    flags=_WAITS | Flags.DENYOOM,
+    TIMEOUT,
+    flags=BLOCKING_WRITE | Flags.DENYOOM,
     group="list",
     since="6.2.0",
     raw=True,  # the timeout has its own errors
@@ -105,11 +95,11 @@ def blmove(ctx: Context, words: list[bytes]) -> Any:
     "BRPOPLPUSH",
     SOURCE,
     DESTINATION,
-    _TIMEOUT,
-    flags=_WAITS | Flags.DENYOOM,
+    TIMEOUT,
+    flags=BLOCKING_WRITE | Flags.DENYOOM,
     group="list",
     since="2.2.0",
-    history=_DOUBLE,
+    history=TIMEOUT_HISTORY,
     doc_flags=Doc.DEPRECATED,
     replaced_by="`BLMOVE` with the `RIGHT` and `LEFT` arguments",
     deprecated_since="6.2.0",
@@ -122,12 +112,12 @@ def brpoplpush(ctx: Context, words: list[bytes]) -> Any:
 
 @command(
     "BLMPOP",
-    _TIMEOUT,
+    TIMEOUT,
     integer("numkeys"),
     key("key", TAKE, many=True),
     side("where"),
     COUNT,
-    flags=_WAITS,
+    flags=BLOCKING_WRITE,
     group="list",
     since="7.0.0",
     complexity="O(N+M) for N keys and M elements popped",
@@ -136,5 +126,4 @@ def brpoplpush(ctx: Context, words: list[bytes]) -> Any:
 def blmpop(ctx: Context, words: list[bytes]) -> Any:
     """Pops elements from the first list that is not empty. Blocks until there is one."""
     names, left, count = pop_request(words, 2, b"LEFT", b"RIGHT")
-    deadline = deadline_of(ctx, words[1])
-    return now_or_later(ctx, names, ListValue, deadline, lambda ctx: pop_first(ctx, names, count, left=left))
+    return pop_or_block(ctx, names, words[1], ListValue, multi_pop(count, left=left))

@@ -8,14 +8,14 @@ from ...declaration.flags import READ, Flags, KeyUse
 from ...declaration.grammar import flag, integer, key, maybe, one_of, value
 from ...declaration.spec import command
 from ...errors import OutOfRange, ReplyError, SyntaxFault
-from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int
+from ...resp.numbers import parse_int, parse_signed_count
 from ...resp.replies import OK, NullArray, Simple
 from ...state.context import Context
 from ...values.lists import ListValue
+from ..keys.popping import TAKE, count_of
 from ..server.digest import digests, mix
 
 _INSERT: Final = KeyUse.RW | KeyUse.INSERT
-TAKE: Final = KeyUse.RW | KeyUse.ACCESS | KeyUse.DELETE
 _MANY: Final = {"2.4.0": "Takes several elements."}
 _POP_COUNT: Final = {"6.2.0": "Takes a `count`."}
 
@@ -191,17 +191,6 @@ def lset(ctx: Context, words: list[bytes]) -> Simple:
 # ---- removing
 
 
-def count_of(word: bytes) -> int:
-    """The count of a pop. Raises OutOfRange."""
-    try:
-        count = parse_int(word)
-    except ReplyError:
-        count = -1
-    if count < 0:
-        raise OutOfRange("ERR value is out of range, must be positive")
-    return count
-
-
 def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
     if len(words) == 2:
         held = ctx.find(words[1], ListValue)
@@ -271,9 +260,7 @@ def lrem(ctx: Context, words: list[bytes]) -> int:
     """Removes elements that equal a value: the given number from the head, from the tail if it is negative, all if it
     is 0."""
     _, name, word, element = words
-    count = parse_int(word)
-    if count == INT64_MIN:
-        raise OutOfRange(f"ERR value is out of range, value must between {-INT64_MAX} and {INT64_MAX}")
+    count = parse_signed_count(word)
     held = ctx.find(name, ListValue)
     if held is None:
         return 0
@@ -412,9 +399,7 @@ def _lpos_options(words: list[bytes]) -> tuple[int, int | None, int]:
         if token not in (b"RANK", b"COUNT", b"MAXLEN") or at + 1 == len(words):
             raise SyntaxFault
         if token == b"RANK":
-            rank = parse_int(words[at + 1])
-            if rank < -INT64_MAX:
-                raise OutOfRange(f"ERR value is out of range, value must between {-INT64_MAX} and {INT64_MAX}")
+            rank = parse_signed_count(words[at + 1])
             if not rank:
                 raise ReplyError(
                     "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... "

@@ -5,18 +5,17 @@ from __future__ import annotations
 from typing import Any, Final
 
 from ...declaration.flags import Doc, Flags, KeyUse
-from ...declaration.grammar import Arg, flag, integer, key, maybe, one_of
+from ...declaration.grammar import Arg, flag, integer, key, one_of
 from ...declaration.spec import command
 from ...errors import SyntaxFault
-from ...resp.numbers import parse_int_or
 from ...resp.replies import NullArray
 from ...state.context import Context
 from ...values.lists import ListValue
-from .lists import TAKE, fill_of, taken
+from ..keys.popping import COUNT, TAKE, Pop, pop_first, pop_request
+from .lists import fill_of, taken
 
 SOURCE: Final = key("source", TAKE)
 DESTINATION: Final = key("destination", KeyUse.RW | KeyUse.INSERT)
-COUNT: Final = maybe(integer("count", token="COUNT"))
 
 
 def side(name: str) -> Arg:
@@ -88,43 +87,16 @@ def rpoplpush(ctx: Context, source: bytes, destination: bytes) -> bytes | None:
     return move(ctx, source, destination, from_left=False, to_left=True)
 
 
-def at_least_one(word: bytes, what: str) -> int:
-    """A number that must be positive; ``what`` names it. Raises ReplyError."""
-    return parse_int_or(word, f"ERR {what} should be greater than 0", 1)
+def multi_pop(count: int, *, left: bool) -> Pop[ListValue]:
+    """The pop of LMPOP and BLMPOP, which replies with the key and the elements."""
 
+    def pop(ctx: Context, name: bytes, held: ListValue) -> list[Any]:
+        elements = held.pop(count, fill_of(ctx), left=left)
+        taken(ctx, name, held, "lpop" if left else "rpop", len(elements))
+        ctx.replicate(b"LPOP" if left else b"RPOP", name, b"%d" % len(elements))
+        return [name, elements]
 
-def pop_request(words: list[bytes], at: int, first: bytes, last: bytes) -> tuple[list[bytes], bool, int]:
-    """Parse ``numkeys key [key ...] <first | last> [COUNT count]`` from word ``at`` into (keys, is first, count).
-
-    Raises ReplyError.
-    """
-    after = at + 1 + at_least_one(words[at], "numkeys")
-    if after >= len(words):
-        raise SyntaxFault
-    where = words[after].upper()
-    if where not in (first, last):
-        raise SyntaxFault
-    rest = words[after + 1 :]
-    if not rest:
-        return words[at + 1 : after], where == first, 1
-    if rest[0].upper() != b"COUNT" or len(rest) == 1:
-        raise SyntaxFault
-    count = at_least_one(rest[1], "count")
-    if len(rest) > 2:
-        raise SyntaxFault
-    return words[at + 1 : after], where == first, count
-
-
-def pop_first(ctx: Context, names: list[bytes], count: int, *, left: bool) -> list[Any] | None:
-    """Pop from the first list that exists. Returns its key and the elements, or None."""
-    for name in names:
-        held = ctx.find(name, ListValue)
-        if held is not None:
-            elements = held.pop(count, fill_of(ctx), left=left)
-            taken(ctx, name, held, "lpop" if left else "rpop", len(elements))
-            ctx.replicate(b"LPOP" if left else b"RPOP", name, b"%d" % len(elements))
-            return [name, elements]
-    return None
+    return pop
 
 
 @command(
@@ -142,5 +114,4 @@ def pop_first(ctx: Context, names: list[bytes], count: int, *, left: bool) -> li
 def lmpop(ctx: Context, words: list[bytes]) -> Any:
     """Pops elements from the first list that is not empty."""
     names, left, count = pop_request(words, 1, b"LEFT", b"RIGHT")
-    found = pop_first(ctx, names, count, left=left)
-    return NullArray if found is None else found
+    return pop_first(ctx, names, ListValue, multi_pop(count, left=left)) or NullArray

@@ -13,7 +13,7 @@ from ...declaration.flags import ALL_NODES_AGREE, Flags
 from ...declaration.grammar import flag, integer, maybe, one_of, value
 from ...declaration.rights import refusal_text
 from ...declaration.spec import command, container
-from ...errors import ReplyError
+from ...errors import ReplyError, WrongSubcommand
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, SetReply, Simple
 from ...state.context import Context
@@ -42,8 +42,7 @@ container("ACL", group="server", since="6.0.0", doc="A container for commands th
 
 def _too_many(words: list[bytes], most: int) -> None:
     if len(words) > most:
-        shown = to_text(words[1][:128])
-        raise ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try ACL HELP.")
+        raise WrongSubcommand("ACL", words[1])
 
 
 # ---- users

@@ -15,7 +15,7 @@ from ...config.kinds import memory
 from ...declaration.docstrings import docstring_of
 from ...declaration.flags import Doc, Flags
 from ...declaration.spec import command
-from ...errors import NotAnInteger, OutOfRange, ReplyError
+from ...errors import NotAnInteger, OutOfRange, ReplyError, WrongSubcommand
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ...resp.numbers import parse_float, parse_int
@@ -75,8 +75,7 @@ def debug_(ctx: Context, words: list[bytes]) -> Reply:
     found = _SUBCOMMANDS.get(words[1].upper())
     given = len(words) - 2
     if found is None or given < found.least or (found.most is not None and given > found.most):
-        shown = words[1][:128].decode("utf-8", "surrogateescape")
-        raise ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try DEBUG HELP.")
+        raise WrongSubcommand("DEBUG", words[1])
     return found.body(ctx, *words[2:])
 
 

@@ -210,7 +210,7 @@ def _set_address(replica: Replica, text: bytes) -> None:
     replica.announced_address = text.decode("utf-8", "surrogateescape")
 
 
-def _set_ability(replica: Replica, text: bytes) -> None:
+def _set_capability(replica: Replica, text: bytes) -> None:
     """Unknown capabilities come from newer versions and are ignored."""
     replica.takes_mark = replica.takes_mark or text.lower() == b"eof"
     replica.speaks_psync2 = replica.speaks_psync2 or text.lower() == b"psync2"
@@ -239,7 +239,7 @@ def _set_version(replica: Replica, text: bytes) -> None:
 _SETTERS: Final[dict[bytes, Callable[[Replica, bytes], None]]] = {
     b"listening-port": _set_port,
     b"ip-address": _set_address,
-    b"capa": _set_ability,
+    b"capa": _set_capability,
     b"rdb-only": _set_snapshot_only,
     b"rdb-filter-only": _set_filter,
     b"version": _set_version,

@@ -45,7 +45,7 @@ def flushdb(ctx: Context, words: list[bytes]) -> Simple:
     """Deletes all keys of the database."""
     _check_flush_type(words)
     gone = ctx.db.size
-    _tell_flushed(ctx, words, ctx.db)
+    _invalidate_flushed(ctx, words, ctx.db)
     ctx.db.clear()
     ctx.dirty += max(gone, 1)  # always propagate: replicas may have keys that this node lacks
     return OK
@@ -66,7 +66,7 @@ def flushdb(ctx: Context, words: list[bytes]) -> Simple:
 def flushall(ctx: Context, words: list[bytes]) -> Simple:
     """Deletes all keys of all databases."""
     _check_flush_type(words)
-    _tell_flushed(ctx, words, None)
+    _invalidate_flushed(ctx, words, None)
     for database in ctx.host.databases:
         if database is not None:
             ctx.dirty += database.size
@@ -77,7 +77,7 @@ def flushall(ctx: Context, words: list[bytes]) -> Simple:
     return OK
 
 
-def _tell_flushed(ctx: Context, words: list[bytes], database: Database | None) -> None:
+def _invalidate_flushed(ctx: Context, words: list[bytes], database: Database | None) -> None:
     """Invalidate watched and tracked keys. For a synchronous flush the caller's invalidation precedes the reply."""
     ctx.host.databases.flushed(database)
     lazy = ctx.host.config.lazyfree_lazy_user_flush if len(words) == 1 else words[1].upper() == b"ASYNC"

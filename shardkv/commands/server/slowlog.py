@@ -7,7 +7,7 @@ from typing import Any
 from ...declaration.flags import Flags
 from ...declaration.grammar import integer, maybe
 from ...declaration.spec import command, container
-from ...errors import ReplyError
+from ...errors import WrongSubcommand
 from ...resp.replies import OK, Simple
 from ...state.context import Context
 from .commandlog import count_of, shown
@@ -35,8 +35,7 @@ container("SLOWLOG", group="server", since="2.2.12", doc="A container for slow l
 def slowlog_get(ctx: Context, words: list[bytes]) -> list[Any]:
     """Returns the latest slow log entries, newest first. The count defaults to 10; -1 returns all."""
     if len(words) > 3:
-        asked = words[1].decode()
-        raise ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{asked}'. Try SLOWLOG HELP.")
+        raise WrongSubcommand("SLOWLOG", words[1])
     count = count_of(words[2]) if len(words) == 3 else _DEFAULT
     return [[*shown(entry), entry.word_count] for entry in ctx.host.slow_log.newest(count)]
 

@@ -7,12 +7,13 @@ from typing import Any, Final
 from ...declaration.flags import READ, Flags, KeyUse
 from ...declaration.grammar import integer, key, maybe, pattern, value
 from ...declaration.spec import command
-from ...errors import NotAnInteger, OutOfRange, ReplyError, SyntaxFault
-from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int
+from ...errors import SyntaxFault
+from ...resp.numbers import parse_signed_count
 from ...resp.replies import NO_REPLY, SetReply
 from ...state.context import Context
 from ...values.sets import SetValue
 from ..keys.element_scan import scan_options
+from ..keys.popping import count_of
 from ..keys.scan import parse_cursor
 from ..server.digest import digests, xor
 
@@ -145,12 +146,7 @@ def spop(ctx: Context, words: list[bytes]) -> Any:
 
 
 def _pop_many(ctx: Context, name: bytes, word: bytes) -> list[bytes]:
-    try:
-        count = parse_int(word)
-    except NotAnInteger:
-        count = -1
-    if count < 0:
-        raise OutOfRange("ERR value is out of range, must be positive")
+    count = count_of(word)
     held = ctx.find(name, SetValue)
     if held is None or not count:
         return []
@@ -252,9 +248,7 @@ def srandmember(ctx: Context, words: list[bytes]) -> Any:
         return None if held is None else held.pick(rng)
     if len(words) > 3:
         raise SyntaxFault
-    count = parse_int(words[2])
-    if count == INT64_MIN:
-        raise ReplyError(f"ERR value is out of range, value must between {-INT64_MAX} and {INT64_MAX}")
+    count = parse_signed_count(words[2])
     held = ctx.read(words[1], SetValue)
     if held is None or not count:
         return []

@@ -18,7 +18,7 @@ from .reply_limit import Entry, ReplyLimit
 #: Entries that are looked up at once.
 _PORTION: Final = 128
 #: Minimum interval at which a blocked reader checks for idle entries, in milliseconds.
-_PATIENCE: Final = 10
+_MIN_RECHECK_MS: Final = 10
 
 
 def parse_least_idle(word: bytes) -> int:
@@ -80,4 +80,4 @@ def next_look(groups: list[Group], least_idle: int, now: int) -> int:
     before ``least_idle`` has passed.
     """
     since = min(now, *(group.idle_from for group in groups))
-    return max(since + least_idle, now + _PATIENCE)
+    return max(since + least_idle, now + _MIN_RECHECK_MS)

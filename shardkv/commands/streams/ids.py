@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from typing import Any, Final
 
-from ...errors import ReplyError
+from ...errors import ReplyError, WrongSubcommand
 from ...resp.numbers import INT64_MIN
 from ...state.context import Context
 from ...values.stream_groups import Group
@@ -106,9 +106,7 @@ def propagate_only(ctx: Context) -> None:
 
 def wrong_subcommand(words: list[bytes]) -> ReplyError:
     """The error for invalid options of a subcommand."""
-    shown = words[1][:128].decode("utf-8", "surrogateescape")
-    container = words[0].decode("latin-1").upper()
-    return ReplyError(f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try {container} HELP.")
+    return WrongSubcommand(words[0].decode("latin-1").upper(), words[1])
 
 
 def no_group(text: str, *words: bytes) -> ReplyError:

@@ -153,7 +153,7 @@ def set_(ctx: Context, words: list[bytes]) -> Any:
     if at is not None:
         _set_expiry(ctx, name, text, at)
     elif options.get or options.condition in TOKENS:
-        ctx.replicate(*_without_questions(words))
+        ctx.replicate(*_for_replicas(words))
     return before if options.get else OK
 
 
@@ -172,7 +172,7 @@ def _set_expiry(ctx: Context, name: bytes, text: bytes, at: int) -> None:
     ctx.replicate(b"SET", name, text, b"PXAT", b"%d" % at)
 
 
-def _without_questions(words: list[bytes]) -> list[bytes]:
+def _for_replicas(words: list[bytes]) -> list[bytes]:
     """The SET to propagate, without GET and comparisons: replicas do not reply, and older ones lack these options."""
     kept = words[:3]
     rest = iter(words[3:])

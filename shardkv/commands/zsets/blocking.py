@@ -2,48 +2,35 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+from typing import Any
 
 from ...declaration.flags import Flags
-from ...declaration.grammar import double, integer, key
+from ...declaration.grammar import integer, key
 from ...declaration.spec import command
 from ...state.context import Context
 from ...values.zsets import ZSetValue
-from ..keys.blocking import deadline_of, now_or_later
-from ..lists.lists import TAKE
-from ..lists.moves import COUNT, pop_request
-from .pops import end_of_set, pop_first, take
-
-_TIMEOUT: Final = double("timeout")
-_DOUBLE: Final = {"6.0.0": "The timeout may be fractional."}
-_WAITS: Final = Flags.WRITE | Flags.BLOCKING
+from ..keys.popping import BLOCKING_WRITE, COUNT, TAKE, TIMEOUT, TIMEOUT_HISTORY, pop_or_block, pop_request
+from .pops import end_of_set, multi_pop, take
 
 
 def _pop(ctx: Context, words: list[bytes], *, lowest: bool) -> Any:
-    deadline = deadline_of(ctx, words[-1])
-    names = words[1:-1]
+    def pop(ctx: Context, name: bytes, held: ZSetValue) -> list[Any]:
+        score, member = take(ctx, name, held, 1, lowest=lowest)[0]
+        ctx.replicate(b"ZPOPMIN" if lowest else b"ZPOPMAX", name)
+        return [name, member, score]
 
-    def attempt(ctx: Context) -> list[Any] | None:
-        for name in names:
-            held = ctx.find(name, ZSetValue)
-            if held is not None:
-                score, member = take(ctx, name, held, 1, lowest=lowest)[0]
-                ctx.replicate(b"ZPOPMIN" if lowest else b"ZPOPMAX", name)
-                return [name, member, score]
-        return None
-
-    return now_or_later(ctx, names, ZSetValue, deadline, attempt)
+    return pop_or_block(ctx, words[1:-1], words[-1], ZSetValue, pop)
 
 
 @command(
     "BZPOPMIN",
     key("key", TAKE, many=True),
-    _TIMEOUT,
-    flags=_WAITS | Flags.FAST,
+    TIMEOUT,
+    flags=BLOCKING_WRITE | Flags.FAST,
     group="sorted-set",
     since="5.0.0",
     complexity="O(log(N)) for N members",
-    history=_DOUBLE,
+    history=TIMEOUT_HISTORY,
     raw=True,  # the timeout has its own errors
 )
 def bzpopmin(ctx: Context, words: list[bytes]) -> Any:
@@ -55,12 +42,12 @@ def bzpopmin(ctx: Context, words: list[bytes]) -> Any:
 @command(
     "BZPOPMAX",
     key("key", TAKE, many=True),
-    _TIMEOUT,
-    flags=_WAITS | Flags.FAST,
+    TIMEOUT,
+    flags=BLOCKING_WRITE | Flags.FAST,
     group="sorted-set",
     since="5.0.0",
     complexity="O(log(N)) for N members",
-    history=_DOUBLE,
+    history=TIMEOUT_HISTORY,
     raw=True,  # the timeout has its own errors
 )
 def bzpopmax(ctx: Context, words: list[bytes]) -> Any:
@@ -71,12 +58,12 @@ def bzpopmax(ctx: Context, words: list[bytes]) -> Any:
 
 @command(
     "BZMPOP",
-    _TIMEOUT,
+    TIMEOUT,
     integer("numkeys"),
     key("key", TAKE, many=True),
     end_of_set(),
     COUNT,
-    flags=_WAITS,
+    flags=BLOCKING_WRITE,
     group="sorted-set",
     since="7.0.0",
     complexity="O(K)+O(M*log(N)) for K keys and M of N members",
@@ -85,5 +72,4 @@ def bzpopmax(ctx: Context, words: list[bytes]) -> Any:
 def bzmpop(ctx: Context, words: list[bytes]) -> Any:
     """Pops members from the first sorted set that is not empty. Blocks until there is one."""
     names, lowest, count = pop_request(words, 2, b"MIN", b"MAX")
-    deadline = deadline_of(ctx, words[1])
-    return now_or_later(ctx, names, ZSetValue, deadline, lambda ctx: pop_first(ctx, names, count, lowest=lowest))
+    return pop_or_block(ctx, names, words[1], ZSetValue, multi_pop(count, lowest=lowest))

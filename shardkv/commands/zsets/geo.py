@@ -149,10 +149,10 @@ def _answer(ctx: Context, wanted: GeoSearch, held: ZSetValue | None, event: str)
         return _store(ctx, wanted, found, event)
     if not (wanted.with_distance or wanted.with_hash or wanted.with_point):
         return [one.member for one in found]
-    return [_told(wanted, one) for one in found]
+    return [_member_reply(wanted, one) for one in found]
 
 
-def _told(wanted: GeoSearch, one: Found) -> list[Any]:
+def _member_reply(wanted: GeoSearch, one: Found) -> list[Any]:
     """The reply for one member."""
     told: list[Any] = [one.member]
     if wanted.with_distance:

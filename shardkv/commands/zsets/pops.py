@@ -11,8 +11,7 @@ from ...errors import SyntaxFault
 from ...resp.replies import NullArray, Pairs
 from ...state.context import Context
 from ...values.zsets import Entry, ZSetValue
-from ..lists.lists import TAKE, count_of
-from ..lists.moves import COUNT, pop_request
+from ..keys.popping import COUNT, TAKE, Pop, count_of, pop_first, pop_request
 from .zsets import removed
 
 
@@ -78,15 +77,15 @@ def zpopmax(ctx: Context, words: list[bytes]) -> Any:
     return _pop(ctx, words, lowest=False)
 
 
-def pop_first(ctx: Context, names: list[bytes], count: int, *, lowest: bool) -> list[Any] | None:
-    """Pop from the first sorted set that exists. Returns its key and (member, score) pairs, or None."""
-    for name in names:
-        held = ctx.find(name, ZSetValue)
-        if held is not None:
-            entries = take(ctx, name, held, count, lowest=lowest)
-            ctx.replicate(b"ZPOPMIN" if lowest else b"ZPOPMAX", name, b"%d" % len(entries))
-            return [name, [[member, score] for score, member in entries]]
-    return None
+def multi_pop(count: int, *, lowest: bool) -> Pop[ZSetValue]:
+    """The pop of ZMPOP and BZMPOP, which replies with the key and (member, score) pairs."""
+
+    def pop(ctx: Context, name: bytes, held: ZSetValue) -> list[Any]:
+        entries = take(ctx, name, held, count, lowest=lowest)
+        ctx.replicate(b"ZPOPMIN" if lowest else b"ZPOPMAX", name, b"%d" % len(entries))
+        return [name, [[member, score] for score, member in entries]]
+
+    return pop
 
 
 @command(
@@ -104,5 +103,4 @@ def pop_first(ctx: Context, names: list[bytes], count: int, *, lowest: bool) -> 
 def zmpop(ctx: Context, words: list[bytes]) -> Any:
     """Pops members from the first sorted set that is not empty."""
     names, lowest, count = pop_request(words, 1, b"MIN", b"MAX")
-    found = pop_first(ctx, names, count, lowest=lowest)
-    return NullArray if found is None else found
+    return pop_first(ctx, names, ZSetValue, multi_pop(count, lowest=lowest)) or NullArray

@@ -8,7 +8,7 @@ from ...declaration.flags import CHANGE, READ, Flags, KeyUse
 from ...declaration.grammar import block, double, flag, integer, key, maybe, one_of, pattern, value
 from ...declaration.spec import command
 from ...errors import OutOfRange, ReplyError, SyntaxFault
-from ...resp.numbers import INT64_MAX, format_double, parse_float, parse_int
+from ...resp.numbers import INT64_MAX, format_double, parse_float, parse_signed_count
 from ...resp.replies import NO_REPLY, NullArray, Pairs
 from ...state.context import Context
 from ...values.zsets import ZSetValue
@@ -288,9 +288,7 @@ def zrandmember(ctx: Context, words: list[bytes]) -> Any:
     if len(words) == 2:
         one = ctx.read(words[1], ZSetValue)
         return None if one is None else one.choose(ctx.host.rng)[1]
-    count = parse_int(words[2])
-    if count < -INT64_MAX:
-        raise OutOfRange(f"ERR value is out of range, value must between {-INT64_MAX} and {INT64_MAX}")
+    count = parse_signed_count(words[2])
     with_scores = len(words) > 3
     if len(words) > 4 or (with_scores and words[3].upper() != b"WITHSCORES"):
         raise SyntaxFault
