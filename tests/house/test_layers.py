@@ -1,4 +1,4 @@
-"""The rows of the house: who may import whom (contracts in pyproject.toml)."""
+"""The layers and the imports allowed between them (contracts in pyproject.toml)."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def _contracts() -> list[dict[str, object]]:
 
 
 def _rows() -> list[str]:
-    [layers] = [contract["layers"] for contract in _contracts() if contract["name"] == "The rows of the house"]
+    [layers] = [contract["layers"] for contract in _contracts() if contract["name"] == "Layers"]
     assert isinstance(layers, list)
     return layers
 
