@@ -1,5 +1,5 @@
-"""One node, wired: configuration, engine, client sockets, cluster bus, timers, signals. The nursery at the end is the
-whole tree of tasks."""
+"""Assembles a node: configuration, engine, client sockets, cluster bus, timers and signals. ``Node.serve`` starts all
+of its tasks."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ if TYPE_CHECKING:
 
 ReadFiles = Callable[[str], "list[tuple[str, str]]"]
 
-#: How long clients that have replies outstanding are given when the node stops.
+#: How long a stopping node keeps sending outstanding replies.
 FAREWELL_SECONDS: Final = 0.05
 
 
@@ -67,7 +67,7 @@ class StartFault(Exception):
 
 
 def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable[[], str]) -> int:
-    """Run a node by its command line until it is told to stop; the exit code. Raises ConfigFault and StartFault."""
+    """Run a node with this command line until shutdown and return the exit code. Raises ConfigFault and StartFault."""
     config, config_file, lines = configure(line, read_file=read_file, read_stdin=read_stdin)
     log = prepare(config, lines)
     pin_installation()
@@ -89,7 +89,7 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
         if log.path:
             raise StartFault(str(fault)) from fault
         return 1
-    except OSError as error:  # of whatever the system refuses beside the files that have a word of their own
+    except OSError as error:  # any system error without a more specific message
         told = f"the node cannot start: {error.strerror or error}" + (f" ({error.filename})" if error.filename else "")
         log("warning", told)
         if log.path:
@@ -102,8 +102,7 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
 
 
 def prepare(config: Config, lines: Sequence[Line]) -> Log:
-    """Enter the folder of ``dir`` and open the log: what options ask of the file system. Raises ConfigFault with the
-    line that asks for what cannot be had."""
+    """Change to ``dir`` and open the log. Raises ConfigFault with the offending configuration line."""
     refuse_renames(config, lines)
     refuse_bad_users(config, lines)
     try:
@@ -130,7 +129,7 @@ def prepare(config: Config, lines: Sequence[Line]) -> Log:
 
 
 def fault_of(option: str, lines: Sequence[Line], error: OSError) -> ConfigFault | StartFault:
-    """The complaint about the line that gave ``option`` its value."""
+    """A ConfigFault for the line that set ``option``."""
     reason = error.strerror or str(error)
     for line in reversed(lines):
         if line.words[0].lower() == option:
@@ -139,7 +138,7 @@ def fault_of(option: str, lines: Sequence[Line], error: OSError) -> ConfigFault 
 
 
 def refuse_renames(config: Config, lines: Sequence[Line]) -> None:
-    """Raise ConfigFault for a ``rename-command`` of what is no command, or to a name that is taken."""
+    """Raise ConfigFault for a ``rename-command`` of an unknown command, or to a name that is taken."""
     names = {name for name, command in tables_of(config).commands.items() if command.parent is None}
     for line in lines:
         if line.words[0].lower() != "rename-command":
@@ -176,7 +175,7 @@ def configure(
 
 
 class Node:
-    """The parts of one node and how they hang together."""
+    """The components of one node, wired together."""
 
     def __init__(self, config: Config, config_file: Path | None, log: Log, supervisor: Supervisor) -> None:
         self.config = config
@@ -200,14 +199,14 @@ class Node:
         self.replication: ReplicationManager
         self.metrics: MetricsServer
         self.listeners: Listeners
-        self.fault: LoadFault | None = None  #: what is on disk cannot be loaded
+        self.fault: LoadFault | None = None  #: the data on disk cannot be loaded
         self._pid_file: Path | None = None
 
     def _is_replica(self) -> bool:
         return self.engine.replication.address is not None
 
     def open(self) -> None:
-        """Bind every socket and read nodes.conf: what can fail, fails before the node says that it is ready."""
+        """Bind all sockets and read nodes.conf, so that these fail before the node reports ready."""
         config = self.config
         log = self.log
         log("notice", "oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo")
@@ -238,7 +237,7 @@ class Node:
         self.append_only.reactor = self.reactor
         self.world.farewells += [self.append_only.say_farewell, self.snapshots.say_farewell]
         self.world.on_options_changed += [
-            self._kernel_settings.options_changed,  # first, for this and the next may refuse
+            self._kernel_settings.options_changed,  # first, because this and the next may refuse
             self.append_only.options_changed,
             self.engine.replication.options_changed,
             self._title.options_changed,
@@ -287,7 +286,7 @@ class Node:
                 log("warning", f"Failed to write PID file: {self._pid_file}")
 
     def _open_tls(self) -> None:
-        """Listen for clients that speak TLS, if there is a port for them."""
+        """Listen on the TLS port, if one is configured."""
         tls, config = self.world.tls, self.config
         try:
             tls.renew()
@@ -299,7 +298,7 @@ class Node:
         self.world.tls_listeners.open(config.bind, config.tls_port)
 
     def _show_who_this_is(self) -> None:
-        """The banner; a log file has one line instead, unless ``always-show-logo`` asks for it."""
+        """Print the banner. A log file gets one line instead, unless ``always-show-logo`` is set."""
         config = self.config
         self.log("notice", f"Data plane: {'pure Python' if self.engine.lane is None else 'compiled'}")
         if self.engine.lane is None and not os.environ.get("SHARDKV_PURE"):
@@ -345,7 +344,7 @@ class Node:
         return 0 if self.fault is None else 1
 
     async def _load_and_go_on(self, nursery: trio.Nursery) -> None:
-        """Load what is on disk, while clients are told so, and then begin with all that works on the keys."""
+        """Load the data from disk while clients get LOADING, then start the tasks that work on keys."""
         try:
             if self.config.appendonly:
                 await self.append_only.load()
@@ -357,7 +356,7 @@ class Node:
             if self.cluster is not None:
                 self.cluster.claim_loaded()
         except LoadFault as fault:
-            self.fault = fault  # it is told last of all
+            self.fault = fault  # reported last
             self.world.stopping.set()
             return
         self.replication.restore()

@@ -1,4 +1,4 @@
-"""The world as the engine's commands see it: files, process, clients' sockets, the log."""
+"""The engine's access to its process: files, client sockets and the log."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from .replication.manager import ReplicationManager
 
 
-#: How long what INFO says of the size of the process may be old.
+#: How long INFO's process memory figures are cached.
 WEIGHED_MS: Final = 100
 #: The platform for INFO; Python is slow to determine it.
 _OS: Final = f"{platform.system()} {platform.release()} {platform.machine()}"
@@ -54,10 +54,10 @@ _PYTHON, _COMPILER = platform.python_version(), platform.python_compiler()
 
 
 class NodeWorld:
-    """Implements ``shardkv.state.world.World``. What has a type only is set once it exists.
+    """Implements ``shardkv.state.world.World``. Attributes that are only annotated are set during startup.
 
-    ``farewells`` are called in order when the node is told to stop; one that raises OSError keeps it from stopping,
-    unless the order says ``force``: then it must not.
+    The ``farewells`` hooks run in order at shutdown. One that raises OSError aborts the shutdown; with ``force`` it
+    must not raise.
     """
 
     engine: Engine
@@ -80,7 +80,7 @@ class NodeWorld:
         self.farewells: list[Callable[[Shutdown], None]] = []
         self.supervised = "no"
         self.tls = Tls(config, log)
-        self.user_lines: Callable[[], list[str]] = list  #: what CONFIG REWRITE keeps of the users
+        self.user_lines: Callable[[], list[str]] = list  #: the ``user`` lines for CONFIG REWRITE
         self.on_options_changed: list[Callable[[frozenset[str]], None]] = []
         self.peak_memory = self.peak_at = 0
         self.startup_memory = 0
@@ -108,7 +108,7 @@ class NodeWorld:
         self._log("notice", "CONFIG REWRITE executed with success.")
 
     def options_changed(self, names: Iterable[str]) -> None:
-        """Apply what has changed at once. Raises ReplyError for what cannot be had, and then nothing is changed."""
+        """Apply changed options. If one fails, raises ReplyError and changes nothing."""
         changed = frozenset(names)
         with ExitStack() as afterwards, ExitStack() as undo:
             self._apply(changed, undo, afterwards)
@@ -117,7 +117,7 @@ class NodeWorld:
         self._log.format, self._log.stamp = self.config.log_format, self.config.log_timestamp_format
 
     def _apply(self, changed: frozenset[str], undo: ExitStack, afterwards: ExitStack) -> None:
-        """Each change with what takes it back, should a later one be impossible."""
+        """Apply each change and register its undo, in case a later one fails."""
         if "maxclients" in changed:
             self._allow_clients()
         if "dir" in changed:
@@ -138,7 +138,7 @@ class NodeWorld:
             raise _refused("locale-collate", str(fault)) from fault
 
     def collate(self) -> None:
-        """Have texts compared by the locale of ``locale-collate``. Raises ValueError if the system has none such."""
+        """Compare strings by ``locale-collate``. Raises ValueError if the system lacks that locale."""
         self.engine.collation = collation.use(self.config.locale_collate)
 
     def _allow_clients(self) -> None:
@@ -150,9 +150,9 @@ class NodeWorld:
             )
 
     def _enter_folder(self, undo: ExitStack, afterwards: ExitStack) -> None:
-        """Work in the folder of ``dir``; the option holds its full path from then on."""
+        """Change to ``dir`` and store its absolute path in the option."""
         try:
-            came_from = os.open(".", os.O_RDONLY)  # it may have no name any more
+            came_from = os.open(".", os.O_RDONLY)  # the directory may have been deleted
             afterwards.callback(close, came_from)
             os.chdir(self.config.dir or ".")
             undo.callback(os.fchdir, came_from)
@@ -161,7 +161,7 @@ class NodeWorld:
         self.config.assign(Config.dir, str(Path.cwd()))
 
     def _move_listeners(self, changed: frozenset[str], undo: ExitStack) -> None:
-        """Listen where ``bind`` and the options of ports say now."""
+        """Rebind to the current ``bind`` addresses and ports."""
         config = self.config
         for listeners, option, port in (
             (self.listeners, "port", config.port),
@@ -180,11 +180,11 @@ class NodeWorld:
             undo.callback(listeners.go_back)
 
     def cluster_tls(self) -> Tls | None:
-        """TLS, if the nodes of the cluster speak it with each other."""
+        """The TLS setup, if the cluster uses TLS between nodes."""
         return self.tls if self.config.tls_cluster else None
 
     def _renew_tls(self, changed: frozenset[str]) -> None:
-        """Have the certificates, ciphers and versions that the options name now, for new connections."""
+        """Reload certificates, ciphers and protocol versions for new connections."""
         asked = sorted(name for name in changed if name.startswith("tls-"))
         if not asked:
             return
@@ -205,7 +205,7 @@ class NodeWorld:
         return acl_file.read_file(self.config.aclfile)
 
     def write_users(self, text: str) -> None:
-        """Put a new text in its place, safely."""
+        """Replace the ACL file atomically."""
         acl_file.write_file(self.config.aclfile, text)
 
     # ---- clients
@@ -233,7 +233,7 @@ class NodeWorld:
     # ---- the process
 
     def shutdown(self, *, save: bool | None, force: bool) -> None:
-        """Stop the node, once all that ``farewells`` do is done. Raises OSError if that fails, unless ``force``."""
+        """Run the ``farewells`` hooks and stop the node. Raises OSError if one fails, unless ``force``."""
         order = Shutdown(save=save, force=force)
         try:
             for say_farewell in self.farewells:
@@ -288,7 +288,7 @@ class NodeWorld:
         return self.snapshots.emptied()
 
     def serve_others(self) -> None:
-        """A script runs for long: let the reactor take what clients have sent."""
+        """Let the reactor process other clients' requests during a slow script."""
         self.reactor.serve_meanwhile()
         if self.stopping.is_set():
             self.reactor.abandon_script()
@@ -315,7 +315,7 @@ class NodeWorld:
     def delay_clients(self, seconds: float) -> None:
         """See World."""
         self.reactor.delay = seconds
-        self.reactor.hasten()  # this very round is to end
+        self.reactor.hasten()  # end the current round
 
     def log(self, level: str, text: str) -> None:
         """A line for the log."""
@@ -331,7 +331,7 @@ class NodeWorld:
         return clock.unix_us()
 
     def _weigh(self) -> None:
-        """Ask the system how large the process is, ten times a second at most."""
+        """Read the process's memory size, at most ten times a second."""
         now = clock.unix_ms()
         if 0 <= now - self._weighed_at < WEIGHED_MS:
             return
@@ -341,7 +341,7 @@ class NodeWorld:
             self.peak_memory, self.peak_at = self._resident, now
 
     def facts(self) -> Facts:
-        """What INFO tells of the process."""
+        """The process's figures for INFO."""
         self._weigh()
         system, user, children_system, children_user = process.cpu_seconds()
         return {

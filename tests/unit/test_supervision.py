@@ -67,7 +67,7 @@ def test_a_socket_that_nobody_reads_is_no_reason_to_stop(tmp_path: Path) -> None
     log = Lines()
     supervisor = Supervisor("systemd", {"NOTIFY_SOCKET": str(tmp_path / "nobody")}, log)
     supervisor.ready()
-    assert {text for _, text in log} == {"Can't tell systemd: No such file or directory"}
+    assert {text for _, text in log} == {"Can't notify systemd: No such file or directory"}
 
 
 def test_lines_go_to_syslog_by_their_level(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

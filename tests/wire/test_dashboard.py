@@ -91,7 +91,7 @@ def test_each_user_sees_what_they_may_ask_for(start_node: Start) -> None:
         assert ask(port, "/", headers=basic("eyes:look"))[0].status == 200
         assert ask(port, "/node.json", headers=basic("eyes:look"))[0].status == 200
         refused, body = ask(port, "/slow.json", headers=basic("eyes:look"))
-        assert (refused.status, body) == (403, b"This user may not say SLOWLOG GET.\n")
+        assert (refused.status, body) == (403, b"This user may not run SLOWLOG GET.\n")
         assert ask(port, "/cluster.json", headers=basic("eyes:look"))[0].status == 403
 
 

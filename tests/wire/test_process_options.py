@@ -150,7 +150,7 @@ def test_a_node_runs_where_it_is_told_to(start_node: Start) -> None:
     assert os.sched_getaffinity(node.pid) == {allowed[0]}
     other = start_node(server_cpulist="0-")
     assert os.sched_getaffinity(other.pid) == set(allowed)
-    assert "server-cpulist '0-' cannot be had" in other.log()
+    assert "server-cpulist '0-' cannot be applied" in other.log()
 
 
 #: Stands for the C library's way to the system's log, which a test has no right to.

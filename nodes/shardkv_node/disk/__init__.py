@@ -1,1 +1,1 @@
-"""Files: snapshots, the append-only log, users, and how they get there whole."""
+"""Files: snapshots, the AOF, the ACL file, and crash-safe writing."""

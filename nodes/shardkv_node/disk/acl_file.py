@@ -1,4 +1,4 @@
-"""Users at start-up: from ``user`` lines of the configuration or from the ACL file, never from both; and that file."""
+"""Loads users at startup, from either ``user`` lines or the ACL file, and reads and writes that file."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from shardkv.engine.access_control import Access, users_of
 
 from .durable_files import write_atomically
 
-#: A new file is for the node's own account: it holds hashes of passwords.
+#: A new file is accessible to its owner only, since it holds password hashes.
 _OWN_MODE: Final = 0o600
 _BOTH: Final = (
     "Configuring Redis with users defined in redis.conf and at the same setting an ACL file path is invalid. This "
@@ -26,11 +26,11 @@ _BOTH: Final = (
 
 
 class UsersFault(Exception):
-    """The users cannot be had; ``str()`` is one line for the log."""
+    """The users cannot be loaded; ``str()`` is one line for the log."""
 
 
 def refuse_bad_users(config: Config, lines: Sequence[Line]) -> None:
-    """Raise ConfigFault for the first ``user`` line that makes no user."""
+    """Raise ConfigFault for the first invalid ``user`` line."""
     users = users_of(config)
     found: dict[bytes, User] = {}
     for line in lines:
@@ -44,7 +44,7 @@ def refuse_bad_users(config: Config, lines: Sequence[Line]) -> None:
 
 
 def load_users(access: Access, config: Config, log: Callable[[str, str], None]) -> None:
-    """Have the users of the ACL file, if there is one. Raises UsersFault."""
+    """Load the users of the ACL file, if there is one. Raises UsersFault."""
     if config.aclfile:
         if config.user:
             raise UsersFault(_BOTH)
@@ -70,7 +70,7 @@ def load_users(access: Access, config: Config, log: Callable[[str, str], None]) 
 
 
 def kept_lines(access: Access, config: Config) -> list[str]:
-    """What CONFIG REWRITE writes of the users: nothing if they have a file of their own."""
+    """The ``user`` lines for CONFIG REWRITE; none if there is an ACL file."""
     return [] if config.aclfile else access.users.lines()
 
 

@@ -1,8 +1,7 @@
-"""The node's log of writes (AOF): switched on and off, written anew in a child, loaded at the start.
+"""The node's append-only file (AOF): loading it at startup, turning it on and off, and scheduling rewrites.
 
-What is written when is decided by ``shardkv.persist.aof``; this is its hand. The order of things on disk is what makes
-a crash at any moment harmless: a file that the manifest names is there before the manifest says so, and nothing is
-deleted before a manifest without it is on disk.
+``shardkv.persist.aof`` makes the decisions; this module does the I/O. Ordering makes it crash-safe: a file exists
+before the manifest lists it, and is deleted only after a manifest without it is on disk.
 """
 
 from __future__ import annotations
@@ -45,18 +44,18 @@ if TYPE_CHECKING:
     from ..process.shutdown import Shutdown
     from .snapshots import Snapshots
 
-#: How often is looked for what is to be done in the background.
+#: Seconds between checks for background work.
 LOOK_SECONDS: Final = 0.1
 _MEBIBYTE: Final = 1 << 20
 
 
 def leave_process() -> None:
-    """End the process at once: no reply that waits may leave."""
+    """Exit immediately, so that no pending reply is sent."""
     os._exit(1)
 
 
 class AppendOnly:
-    """The log of one engine. ``log(level, text)`` writes a line."""
+    """The AOF of one engine. ``log(level, text)`` writes a line."""
 
     def __init__(
         self,
@@ -74,7 +73,7 @@ class AppendOnly:
         self._log = log
         self._disk = disk or Disk()
         self.state = engine.aof
-        self.reactor: Reactor | None = None  #: whose replies wait for what is written
+        self.reactor: Reactor | None = None  #: its replies wait for the AOF write
         self.folder = self._make_folder()
         self._held_up = engine.observer.held_up
         self.writer = AofWriter(self._config, self.state, self._disk, log, engine.refresh_calm, give_up, self._held_up)
@@ -90,8 +89,7 @@ class AppendOnly:
     # ---- at the start
 
     def open(self) -> None:
-        """Find out what is to be loaded; from then on, and until ``load`` has ended, clients are answered LOADING.
-        Raises LoadFault."""
+        """Determine what to load. Clients get LOADING until ``load`` has finished. Raises LoadFault."""
         config = self._config
         if config.preload_file:
             self._preloaded = preload_source(config.preload_file, Path(config.dir), self._disk, self._log)
@@ -105,18 +103,18 @@ class AppendOnly:
         elif self._snapshots.path.is_file():
             self._log(
                 "warning",
-                f"appendonly is on and there is no log yet: the snapshot {self._snapshots.path} is not loaded. To keep "
-                "its keys start without appendonly and switch it on by CONFIG SET.",
+                f"appendonly is on and there is no AOF yet: the snapshot {self._snapshots.path} is not loaded. To "
+                "keep its keys start without appendonly and switch it on by CONFIG SET.",
             )
 
     async def load(self) -> None:
-        """Load the log into the empty databases of the engine. Raises LoadFault."""
+        """Load the AOF into the empty databases of the engine. Raises LoadFault."""
         engine = self._engine
         progress = engine.progress
         if not engine.loading or progress is None:
             return
         started = clock.stopwatch()
-        gc.disable()  # all that is made now is meant to stay
+        gc.disable()  # everything allocated now is long-lived
         try:
             loader = AofLoader(engine, self._preloaded or self.folder, self._disk, self._log, lane=engine.lane)
             for offset in loader.steps(repair=self._preloaded is None):
@@ -130,7 +128,7 @@ class AppendOnly:
         self._log("notice", f"DB loaded from append only file: {clock.stopwatch() - started:.3f} seconds")
 
     def start(self) -> None:
-        """Append to the log from now on. Raises LoadFault."""
+        """Append to the AOF from now on. Raises LoadFault."""
         try:
             self._start()
         except OSError as error:
@@ -197,12 +195,13 @@ class AppendOnly:
             else:
                 self._switch_off()
         elif "dir" in names and state.enabled:
-            # The log moves with the node: it is written anew at the new place.
+            # The AOF follows the directory: rewrite it at the new location.
             self._switch_off()
             try:
                 self._switch_on()
             except ReplyError:
-                self.state.enabled = self.state.awaiting_base = self.state.scheduled = True  # it goes on where it was
+                # Continue at the old location.
+                self.state.enabled = self.state.awaiting_base = self.state.scheduled = True
                 raise
         elif "appendfsync" in names and state.enabled:
             self.writer.sync_now()
@@ -212,7 +211,7 @@ class AppendOnly:
             self._drop_history()
 
     def _switch_on(self) -> None:
-        """Begin a log: it counts as soon as its first base is written. Raises ReplyError."""
+        """Enable the AOF. It is valid once its first base is written. Raises ReplyError."""
         state = self.state
         state.enabled = state.awaiting_base = True
         running = self._children.running
@@ -225,7 +224,7 @@ class AppendOnly:
             )
             return
         if running is not None:
-            # A base that was begun without the log says nothing of what comes after it.
+            # A rewrite that started with the AOF off has no record of the writes since.
             self._log(
                 "warning",
                 "AOF was enabled but there is already an AOF rewriting in background. Stopping background AOF and "
@@ -247,7 +246,7 @@ class AppendOnly:
             ) from error
 
     def _switch_off(self) -> None:
-        """End the log: what was recorded is brought to disk."""
+        """Flush, fsync and disable the AOF."""
         self._stop_recording()
         self._end_child()
         state = self.state
@@ -258,8 +257,7 @@ class AppendOnly:
         state.enabled = state.awaiting_base = state.scheduled = False
 
     def begin_anew(self) -> None:
-        """All data were replaced by others (a replica's full synchronisation): the log begins with them, as soon as
-        there can be a child."""
+        """Restart the AOF after a full sync replaced all data, as soon as a child can be forked."""
         self.backup.fail("a full synchronisation replaced the data")
         if self.state.enabled:
             self._switch_off()
@@ -276,10 +274,10 @@ class AppendOnly:
         self._log("notice", f"Removing the temp incr aof file {path.name}")
         self._try_delete(path)
 
-    # ---- writing it anew
+    # ---- rewriting
 
     def rewrite(self) -> None:
-        """Begin to write the log anew in a child. Raises OSError; the log has it."""
+        """Start a rewrite in a child. Logs and raises OSError."""
         self.state.began()
         preamble = self._config.aof_use_rdb_preamble
         try:
@@ -317,7 +315,7 @@ class AppendOnly:
         manifest = folder.manifest.with_increment()
         assert manifest.current is not None
         path = folder.path(manifest.current)
-        # What comes in the next file must not be on disk without what comes before it.
+        # The next file's data must not reach the disk before the previous file's.
         if not self.writer.sync_now():
             raise OSError(errno.EIO, f"the log cannot be written: {self.state.write_fault or self.state.sync_fault}")
         self._disk.close(self._disk.open_to_append(path))
@@ -330,7 +328,7 @@ class AppendOnly:
         self._log("notice", f"Creating AOF incr file {path.name} on background rewrite")
 
     def _find_folder(self) -> AofFolder:
-        """The folder that the options name now, with what is in it. Raises OSError."""
+        """Open the currently configured directory and read its manifest. Raises OSError."""
         folder = self._make_folder()
         try:
             folder.read()
@@ -371,7 +369,7 @@ class AppendOnly:
         self._write_base(self._temporary_base(os.getpid()), base, report)
 
     def _ended(self, preamble: bool, outcome: Outcome) -> None:
-        """The child has ended: what it wrote becomes the base, or is thrown away."""
+        """When the child exits, install its output as the base, or discard it."""
         state = self.state
         temporary = self._temporary_base(outcome.pid)
         ok, reason = outcome.ok, outcome.reason
@@ -396,7 +394,7 @@ class AppendOnly:
             self._log("notice", "Background AOF rewrite finished successfully")
 
     def _take_over(self, temporary: Path, preamble: bool) -> None:
-        """Make what the child has written the base of the log. Raises OSError, and then the log is what it was."""
+        """Install the child's output as the base. On OSError the AOF is unchanged."""
         folder, state = self.folder, self.state
         manifest = folder.manifest
         if state.awaiting_base:
@@ -442,7 +440,7 @@ class AppendOnly:
     # ---- in the background
 
     async def run(self) -> None:
-        """Bring the log to disk, and write it anew when that is wanted, until cancelled."""
+        """Run fsyncs and rewrites when they are due, until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self.backup.run)
             await repeat(LOOK_SECONDS, lambda: self._look(nursery))
@@ -477,13 +475,13 @@ class AppendOnly:
         except OSError:
             pass  # it is in the log and in INFO, and will be tried again
 
-    # ---- by hand
+    # ---- commands and shutdown
 
     def reload(self) -> None:
-        """Empty the databases and load the log (DEBUG LOADAOF). Raises LoadFault; what was loaded before it stays."""
+        """Empty the databases and load the AOF (DEBUG LOADAOF). Raises LoadFault; what was loaded before it stays."""
         engine = self._engine
         if engine.loading:
-            raise LoadFault("The log cannot be loaded while the data set is loading")
+            raise LoadFault("The AOF cannot be loaded while the data set is loading")
         now = engine.now
         if self.writer.is_open:
             self.writer.sync_now()
@@ -504,13 +502,13 @@ class AppendOnly:
         engine.snapshots.settled = engine.databases.changes
 
     def say_farewell(self, order: Shutdown) -> None:
-        """Bring everything to disk. Raises OSError if the node must not end now."""
+        """Flush and fsync before shutdown. Raises OSError if the node must not exit now."""
         state = self.state
         running = self._children.running
         if running is not None and running.kind == REWRITING_CHILD:
             if state.awaiting_base and not order.force:
                 self._log("warning", "Writing initial AOF, can't exit.")
-                raise OSError(errno.EBUSY, "the first base of the log is being written")
+                raise OSError(errno.EBUSY, "the initial AOF is being written")
             if state.awaiting_base:
                 self._log("warning", "Writing initial AOF. Exit anyway.")
             self._log("warning", "There is a child rewriting the AOF. Killing it!")
@@ -520,6 +518,6 @@ class AppendOnly:
             self.writer.sync_now()
 
     def close(self) -> None:
-        """The node ends: the last that was recorded."""
+        """Write the remaining records at exit."""
         self.backup.fail("the node shut down")
         self.writer.close()

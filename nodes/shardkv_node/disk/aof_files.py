@@ -1,4 +1,4 @@
-"""The folder of the log: its manifest on disk, and the files that the manifest names."""
+"""The AOF directory: its manifest and the files listed in it."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ from shardkv.persist.aof.manifest import Manifest, ManifestFault, Part
 from .durable_files import Disk, Unsynced
 from .loading import LoadFault
 
-#: Files that a crash may have left behind: they belong to nothing.
+#: Temporary files that a crash may have left behind.
 _LEFTOVERS: Final = ("temp-rewriteaof-*.aof", "temp-*.incr", "*.manifest.tmp-*")
 
 
 class AofFolder:
-    """The files of one log. ``manifest`` is what is on disk. ``log(level, text)`` writes a line."""
+    """The files of one AOF. ``manifest`` is what is on disk. ``log(level, text)`` writes a line."""
 
     def __init__(self, folder: Path, name: str, disk: Disk, log: Callable[[str, str], None]) -> None:
         self.folder = folder
         self.manifest = Manifest(name)
         self._disk = disk
         self._log = log
-        self._unsynced = ""  #: why the folder could not be synced, as the log has it
+        self._unsynced = ""  #: the directory fsync error last logged
 
     # ---- at the start
 
     def read(self) -> None:
-        """Read the manifest, if there is one, and take in the single file of an older Redis. Raises LoadFault."""
+        """Read the manifest, if there is one, and upgrade the single-file AOF of an older Redis. Raises LoadFault."""
         path = self.path(self.manifest.file_name)
         old_file = self.folder.parent / self.manifest.name
         try:
@@ -45,13 +45,13 @@ class AofFolder:
         try:
             self.manifest = manifests.read(data, self.manifest.name)
         except ManifestFault as fault:
-            raise LoadFault(f"The AOF manifest {path} cannot be understood: {fault}") from None
+            raise LoadFault(f"The AOF manifest {path} is invalid: {fault}") from None
         unfinished = self.manifest.parts == Manifest(self.manifest.name).adopting().parts
         if unfinished and old_file.is_file() and not self.path(self.manifest.name).exists():
-            self._adopt(old_file)  # that was begun by a node that did not come to its end
+            self._adopt(old_file)  # finish an interrupted upgrade
 
     def _adopt(self, old_file: Path) -> None:
-        """Make the single file of a Redis before 7 the base of a log in a folder. Raises LoadFault."""
+        """Move a single-file AOF from before Redis 7 into the directory, as the base. Raises LoadFault."""
         try:
             self._disk.make_folder(self.folder)
             self.store(Manifest(self.manifest.name).adopting())
@@ -61,22 +61,22 @@ class AofFolder:
         self._log("notice", f"Successfully migrated an old-style AOF configuration (move file {old_file.name}).")
 
     def tidy(self) -> None:
-        """Delete what a crash has left behind, and what is no longer needed."""
+        """Delete crash leftovers and history files."""
         try:
             for pattern in _LEFTOVERS:
                 for path in self.folder.glob(pattern):
                     self._delete(path)
         except OSError as error:
-            self._log("warning", f"Leftovers in {self.folder} cannot be looked for: {error.strerror}")
+            self._log("warning", f"Can't scan {self.folder} for leftover files: {error.strerror}")
 
     # ---- the files
 
     def path(self, part: Part | str) -> Path:
-        """Where a file lies."""
+        """A file's path."""
         return self.folder / (part if isinstance(part, str) else part.name)
 
     def size(self, part: Part) -> int:
-        """Its bytes, 0 if it is not there."""
+        """A file's size, or 0 if it is missing."""
         try:
             return self.path(part).stat().st_size
         except OSError:
@@ -88,12 +88,13 @@ class AofFolder:
         return sum(map(self.size, self.manifest.parts))
 
     def store(self, manifest: Manifest) -> None:
-        """Make this the manifest; what it names must be on disk. Raises OSError, and then the old one stands."""
+        """Write this manifest, whose files must be on disk. On OSError the old one remains."""
         self._disk.make_folder(self.folder)
         try:
             self._disk.replace(self.path(manifest.file_name), to_bytes(str(manifest)))
         except Unsynced as error:
-            # It stands, so what it names must stay. What is deleted or synced after it does not last without it.
+            # The new manifest is in place, so its files must stay. Later deletions and fsyncs cannot become durable
+            # without it.
             reason = error.strerror or str(error)
             if reason != self._unsynced:
                 self._unsynced = reason
@@ -103,21 +104,21 @@ class AofFolder:
         self.manifest = manifest
 
     def keep_base_only(self, manifest: Manifest) -> None:
-        """Make a manifest without a file to append to the one on disk, and delete what is no longer needed at once."""
+        """Write a manifest without an incremental file, and delete the history files at once."""
         outdated = manifest.history
         self.store(manifest.without_history())
         for part in outdated:
             self._delete(self.path(part))
 
     def drop_history(self) -> None:
-        """Delete what is no longer needed. What cannot be deleted is tried again the next time."""
+        """Delete the history files. Failed deletions are retried next time."""
         outdated = self.manifest.history
         if not outdated:
             return
         for part in outdated:
             self._log("notice", f"Removing the history file {part.name} in the background")
             if not self._delete(self.path(part)):
-                return  # the manifest names it still
+                return  # the manifest still lists it
         try:
             self.store(self.manifest.without_history())
         except OSError as error:

@@ -1,8 +1,8 @@
-"""The log on its way in: its files, one after the other, carried out on an engine that obeys.
+"""Loads the AOF by replaying its files in order.
 
-A file may begin with a snapshot. The last one may end within a command or a transaction, as a crash leaves it: it is
-cut there, if ``aof-load-truncated`` allows it. Anything else that is no command refuses to be loaded, and stays as it
-is, unless it lies within the last ``aof-load-corrupt-tail-max-size`` bytes.
+A file may start with an RDB preamble. After a crash, the last file may end inside a command or transaction; it is
+truncated there if ``aof-load-truncated`` allows. Other corruption fails the load and leaves the file unchanged, unless
+it is within the last ``aof-load-corrupt-tail-max-size`` bytes.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ if TYPE_CHECKING:
 
 _MAGICS: Final = (b"REDIS", b"VALKEY")
 _MAGIC_BYTES: Final = 6
-#: Bytes of half a command that wait for the rest where the compiled data plane reads; the reader has longer ones.
+#: The largest incomplete command that is buffered for the compiled data plane. Larger ones go to the reader.
 _HALF_MOST: Final = 1 << 16
 
 
 class AofLoader:
-    """Loads one log. Iterate over ``steps()``: after each the engine may serve clients. ``lane``: the engine's compiled
-    data plane, where no command is running."""
+    """Loads one AOF. Iterate over ``steps()``: after each the engine may serve clients. ``lane``: the engine's compiled
+    data plane, if no command is running."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class AofLoader:
         self._folder = folder
         self._disk = disk
         self._log = log
-        # A refusal that ends the replay has to know its place.
+        # If an error is to stop the replay, its exact offset is needed.
         self.lane = lane if engine.config.propagation_error_behavior != "panic" else None
         self.loaded = 0  #: bytes of the files before the one that is being loaded
         self.keys = 0  #: from snapshots
@@ -87,7 +87,7 @@ class AofLoader:
             raise LoadFault(f"The AOF file {path} cannot be read: {error.strerror}") from error
 
     def _load_snapshot(self, file: BinaryIO, path: Path) -> Generator[int, None, tuple[int, bytes]]:
-        """Load what comes before the commands. Returns its bytes, and what was read beyond it."""
+        """Load the RDB preamble. Returns its size and the bytes read beyond it."""
         engine = self._engine
         find = database_finder(engine.config.databases, engine.databases.open)
         loader = RdbLoader(engine.config, find, clock.unix_ms(), keep_expired=True)
@@ -109,12 +109,12 @@ class AofLoader:
     # ---- for the commands of one file
 
     def obey(self) -> Replay:
-        """A replay on the engine."""
+        """A new replay on the engine."""
         self._engine.begin(clock.unix_ms(), obeying=True)
         return Replay(self._engine)
 
     def carry_out(self, replay: Replay, run: Run) -> int | None:
-        """Carry out commands as if nothing had expired yet; see ``Replay.feed``."""
+        """Execute commands as if nothing had expired yet; see ``Replay.feed``."""
         with self._time_of_the_log():
             return replay.feed(run.commands)
 
@@ -133,7 +133,7 @@ class AofLoader:
             self._engine.begin(now)
 
     def cut(self, path: Path, size: int) -> None:
-        """Cut a torn tail off, if the options allow it. Raises LoadFault."""
+        """Truncate an incomplete tail if the options allow it. Raises LoadFault."""
         if not self._engine.config.aof_load_truncated:
             raise LoadFault(
                 f"Unexpected end of file reading the append only file {path} (at offset {size}). You can: 1) Make a "
@@ -146,7 +146,7 @@ class AofLoader:
         self._truncate(path, size)
 
     def cut_corrupt(self, path: Path, size: int) -> bool:
-        """Cut a corrupt tail off if it is short enough; whether it was. Raises LoadFault and OSError."""
+        """Truncate a corrupt tail if it is short enough, and return whether it was. Raises LoadFault and OSError."""
         tail = path.stat().st_size - size
         if tail > self._engine.config.aof_load_corrupt_tail_max_size:
             return False
@@ -164,7 +164,7 @@ class AofLoader:
             raise LoadFault(f"The AOF file {path} cannot be truncated: {error.strerror}") from error
 
     def note(self, replay: Replay, path: Path) -> None:
-        """Say which commands were refused: the writer of the log had carried them out."""
+        """Log the commands that failed in the replay although they succeeded originally."""
         for words, text in replay.refused:
             shown = b" ".join(words)[:120].decode("utf-8", "backslashreplace")
             self._log("warning", f"A command of the AOF file {path.name} is refused: {text}: {shown!r}")
@@ -182,11 +182,11 @@ class _Commands:
         self._manifest = manifest
         self._reader = AofReader(offset)
         self._replay = loader.obey()
-        self._half = b""  #: the beginning of a command, as long as the compiled data plane may have the rest
-        self._transaction_at: int | None = None  #: where the transaction begins that has not ended
+        self._half = b""  #: an incomplete command, buffered for the compiled data plane
+        self._transaction_at: int | None = None  #: the offset of the open transaction
 
     def steps(self, file: BinaryIO, rest: bytes) -> Iterator[int]:
-        """Carry the file out from where it is read. Raises LoadFault."""
+        """Replay the file from its current position. Raises LoadFault."""
         try:
             yield from self._steps(file, rest)
         except AofFault as fault:
@@ -224,7 +224,7 @@ class _Commands:
         self._replay.forget_transaction()
 
     def _feed(self, data: bytes) -> None:
-        """Carry out what came, by the compiled data plane as far as that can."""
+        """Execute a chunk, on the compiled data plane where possible."""
         reader, lane = self._reader, self._loader.lane
         data, self._half = self._half + data, b""
         at = 0
@@ -233,7 +233,7 @@ class _Commands:
             reader.skip(done - at)
             at = done
             if data.startswith(b"#", done):
-                end = data.find(b"\n", done) + 1  # a comment, with a time
+                end = data.find(b"\n", done) + 1  # a timestamp annotation
             if end == 0 and len(data) - done <= _HALF_MOST:
                 self._half = data[done:]
                 return

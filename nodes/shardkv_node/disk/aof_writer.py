@@ -1,5 +1,4 @@
-"""The file that the log grows in: what is recorded is written once a round and brought to disk as ``appendfsync``
-says."""
+"""Appends to the current AOF file: one write per round, and fsyncs according to ``appendfsync``."""
 
 from __future__ import annotations
 
@@ -23,9 +22,9 @@ if TYPE_CHECKING:
 
 
 class AofWriter:
-    """Writes one log. ``changed`` is called when writes have to be refused from now on, or need not be any more;
-    ``give_up`` ends the process, since under ``always`` nothing may be promised that is not on disk; ``held_up`` is
-    told of events that clients had to wait for, and their seconds."""
+    """Writes one AOF. ``changed`` is called when writes start or stop being refused. ``give_up`` exits the process,
+    since under ``always`` no unsynced write may be acknowledged. ``held_up`` receives latency events and their duration
+    in seconds."""
 
     def __init__(
         self,
@@ -49,7 +48,7 @@ class AofWriter:
         self._held_up = held_up
         self._descriptor: int | None = None
         self._unwritten: list[bytes] = []  #: what was recorded in earlier rounds
-        self._retired: list[int] = []  #: files that are to be brought to disk once more and closed
+        self._retired: list[int] = []  #: old files awaiting a final fsync and close
 
     # ---- files
 
@@ -59,8 +58,7 @@ class AofWriter:
         return self._descriptor is not None
 
     def open(self, path: Path) -> None:
-        """From now on append to this file; what was recorded before belongs to the one before. Raises OSError, and then
-        nothing is changed."""
+        """Switch to this file; earlier records go to the previous one. On OSError nothing is changed."""
         self.commit(force=True)
         if self._unwritten:
             raise OSError(errno.EIO, "the log cannot be written")
@@ -74,7 +72,7 @@ class AofWriter:
         self.flushing.open(size)
 
     def close(self) -> None:
-        """Write and bring to disk what there is, and write no more."""
+        """Flush, fsync and close the file."""
         if self._descriptor is None:
             return
         self.sync_now()
@@ -83,7 +81,7 @@ class AofWriter:
         self._forget()
 
     def abandon(self) -> None:
-        """The file is not worth keeping: write no more, and forget what was not written."""
+        """Close the file and discard the unwritten records."""
         if self._descriptor is not None:
             self._disk.close(self._descriptor)
             self._descriptor = None
@@ -101,8 +99,8 @@ class AofWriter:
     # ---- once a round
 
     def commit(self, *, force: bool = False) -> None:
-        """Write what was recorded, before the replies of the round leave. ``force``: however long the disk takes, and
-        even if the last try has failed just now."""
+        """Write the buffer before the round's replies are sent. ``force``: even if the disk is slow or the last attempt
+        has just failed."""
         recorder = self.recorder
         if not recorder and not self._unwritten:
             return
@@ -144,24 +142,24 @@ class AofWriter:
             self._state.buffered += len(data)
 
     def _write(self, descriptor: int, data: bytes) -> tuple[int, OSError | None]:
-        """How much of ``data`` is in the file now, and why not all of it."""
+        """Write ``data``. Returns the bytes written and the error, if any."""
         written = 0
         try:
             while written < len(data):
                 written += self._disk.write(descriptor, data[written:] if written else data)
         except OSError as error:
             if written:
-                # A part of a command must not stay: what comes next would be appended to it.
+                # Remove a partly written command, or the next one would be appended to it.
                 try:
                     self._disk.cut(descriptor, self.flushing.size)
                     written = 0
                 except OSError:
-                    pass  # the rest follows it when there is room again
+                    pass  # the remainder is written once there is space
             return written, error
         return written, None
 
     def _wrote(self, seconds: float) -> None:
-        """A write has taken so long: what may be to blame, and that there was one."""
+        """Report a write's latency, both by likely cause and in general."""
         if self._state.syncing:
             self._held_up("aof-write-pending-fsync", seconds)
         elif self.child_is_working():
@@ -192,7 +190,7 @@ class AofWriter:
             "fsync to complete, this may slow down Redis.",
         )
 
-    # ---- to the disk
+    # ---- fsync
 
     @property
     def _paused(self) -> bool:
@@ -213,7 +211,7 @@ class AofWriter:
         self.flushing.synced_all(now)
 
     def sync_now(self) -> bool:
-        """Write everything and bring it to disk; whether that was possible (the log has it if not)."""
+        """Flush and fsync. Logs a failure and returns whether it succeeded."""
         self.commit(force=True)
         if self._descriptor is None:
             return True
@@ -226,7 +224,7 @@ class AofWriter:
         return not self._unwritten
 
     async def sync_aside(self) -> None:
-        """Bring what is written to disk in another thread, if it is time; and close the files that were left."""
+        """Fsync in a thread if that is due, and close retired files."""
         retired, self._retired = self._retired, []
         for left in retired:
             fault = await _aside(self._retire, left)
@@ -237,7 +235,7 @@ class AofWriter:
         policy = self._config.appendfsync
         descriptor = self._descriptor
         due = policy == EVERYSEC and flushing.sync(policy, now, paused=self._paused) is Sync.ASIDE
-        # After a fault writes are refused, so there may be nothing new to sync: only another try ends that.
+        # After an error writes are refused, so there may be no new data. Retry anyway to clear the error.
         if descriptor is None or not (due or self._state.sync_fault):
             return
         flushing.began(now)
@@ -252,9 +250,9 @@ class AofWriter:
 
     async def _sync_own(self, descriptor: int) -> str:
         try:
-            own = os.dup(descriptor)  # the file may be closed meanwhile, and its number given to another
+            own = os.dup(descriptor)  # the file may be closed meanwhile and its descriptor reused
         except OSError:
-            return self._try_sync(descriptor)  # there are no more numbers: everybody waits
+            return self._try_sync(descriptor)  # out of descriptors: fsync synchronously
         try:
             return await _aside(self._try_sync, own)
         finally:
@@ -268,15 +266,15 @@ class AofWriter:
         return ""
 
     def _synced(self, fault: str) -> None:
-        """It is on disk, or why not."""
+        """Record the result of an fsync."""
         state = self._state
         if fault == state.sync_fault:
             return
         if fault:
             self._log("warning", f"Fail to fsync the AOF file: {fault}")
         else:
-            # What the kernel could not bring to disk it may have thrown away, and not say so again.
-            self._log("warning", "AOF fsync works again. The log is written anew, for the old one may have a gap.")
+            # After a failed fsync the kernel may have dropped the data without reporting it again.
+            self._log("warning", "AOF fsync works again. Rewriting the AOF, because it may have a gap.")
             state.scheduled = True
         state.sync_fault = fault
         self._changed()
@@ -288,7 +286,7 @@ class AofWriter:
 
 
 async def _aside(work: Callable[[int], str], descriptor: int) -> str:
-    """Do something in another thread, or here if the system has none to give."""
+    """Run a function in a thread, or directly if none can be started."""
     try:
         return await trio.to_thread.run_sync(work, descriptor)
     except RuntimeError:

@@ -1,9 +1,8 @@
-"""The node's work with files, in one place.
+"""Crash-safe file operations.
 
-What takes a file's place is written beside it, synced, renamed, and the folder is synced as well: after any crash, and
-whatever the system refuses, there is the old content or the new, and no half file. Whoever asks for it hears of an
-error as an OSError, once; cleaning up after one raises nothing, for the disk that refused to be written to may refuse
-to have files deleted as well.
+To replace a file, a temporary one is written next to it, fsynced and renamed, and then the directory is fsynced. After
+any crash or error the file has either the old or the new content. The caller gets one OSError. Cleanup never raises,
+since a disk that fails writes may also fail deletions.
 """
 
 from __future__ import annotations
@@ -16,23 +15,23 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
-#: What the system says where folders cannot be synced, as on some shared file systems: there renames last without it.
+#: Errors of file systems without directory fsync, such as some shared ones. Renames there are durable without it.
 _NO_FOLDER_SYNC: Final = (errno.EINVAL, errno.EBADF, errno.ENOTSUP)
 
 _undeleted: set[Path] = set()
-"""Temporary files that were to be discarded when the system did not let them go."""
+"""Temporary files whose deletion failed."""
 
 
 class Unsynced(OSError):
-    """A file has taken another's place, but its folder could not be synced: a power cut may undo it."""
+    """A file was replaced but the directory fsync failed, so a power cut may undo the rename."""
 
 
 class TempFile:
-    """A file that is being written, to take the place of another once it is whole. Used by ``with``, behind which there
-    is none under this name."""
+    """A temporary file that replaces another once it is complete. After its ``with`` block the temporary name is
+    gone."""
 
     def __init__(self, path: Path, mode: int = 0o644) -> None:
-        """Make it, or empty what was left behind under its name. Raises OSError."""
+        """Create the file, or truncate a leftover one. Raises OSError."""
         self.path = path
         self.descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, mode)
         self._open = self._there = True
@@ -49,12 +48,12 @@ class TempFile:
         write_all(self.descriptor, data)
 
     def sync(self) -> None:
-        """Bring what is written to disk. Raises OSError."""
+        """Fsync the file. Raises OSError."""
         os.fsync(self.descriptor)
 
     def replace(self, target: Path) -> None:
-        """Take the place of ``target``, for good; what was written must be on disk. Raises OSError: ``Unsynced`` if it
-        stands there all the same."""
+        """Durably rename the fsynced file to ``target``. Raises OSError, or ``Unsynced`` if the rename itself
+        succeeded."""
         self.close()
         os.replace(self.path, target)
         self._there = False
@@ -64,13 +63,13 @@ class TempFile:
             raise Unsynced(error.errno, error.strerror) from error
 
     def close(self) -> None:
-        """Write no more; the file stays for now."""
+        """Close the file without deleting it."""
         if self._open:
             self._open = False
             close(self.descriptor)
 
     def discard(self) -> None:
-        """Delete it, unless it has taken another's place."""
+        """Delete the file unless it has been renamed."""
         self.close()
         if self._there:
             self._there = False
@@ -89,15 +88,14 @@ def write_atomically(path: Path, data: bytes, mode: int = 0o644) -> None:
 
 
 def write_all(descriptor: int, data: bytes) -> None:
-    """Write to a file, a pipe or a socket that blocks until it has everything. Raises OSError."""
+    """Write all data to a blocking file, pipe or socket. Raises OSError."""
     view = memoryview(data)
     while view:
         view = view[os.write(descriptor, view) :]
 
 
 def close(descriptor: int) -> None:
-    """Close a descriptor. It is closed even if the system has something to say: what could not be written was told by
-    the sync before."""
+    """Close a descriptor and ignore errors. The preceding fsync has already reported write failures."""
     try:
         os.close(descriptor)
     except OSError:
@@ -105,8 +103,8 @@ def close(descriptor: int) -> None:
 
 
 def discard(path: Path) -> None:
-    """Delete a temporary file, if it is there. Raises nothing: one that the system does not let go now is deleted after
-    the next that was written."""
+    """Delete a temporary file if it exists. Never raises: a failed deletion is retried after the next file is
+    written."""
     _undeleted.add(path)
     delete_leftovers()
 
@@ -134,15 +132,15 @@ def sync_folder(folder: Path) -> None:
 
 
 class Disk:
-    """What the log of writes asks of the file system, so that a test can let any of it fail. Each may raise OSError,
-    but for ``close`` and ``discard``."""
+    """The AOF's file operations, in one class so that tests can inject failures. All but ``close`` and ``discard`` may
+    raise OSError."""
 
     def open_to_append(self, path: Path) -> int:
-        """A descriptor for a file that is made if it is not there."""
+        """Open a file for appending, creating it if needed."""
         return os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o644)
 
     def write(self, descriptor: int, data: bytes) -> int:
-        """Write as much as the disk takes; how much that was."""
+        """Write as much as possible and return the number of bytes."""
         return os.write(descriptor, data)
 
     def size(self, descriptor: int) -> int:
@@ -150,7 +148,7 @@ class Disk:
         return os.fstat(descriptor).st_size
 
     def sync(self, descriptor: int) -> None:
-        """Bring what is written to disk."""
+        """Fsync a file."""
         os.fsync(descriptor)
 
     def close(self, descriptor: int) -> None:
@@ -158,11 +156,11 @@ class Disk:
         close(descriptor)
 
     def cut(self, descriptor: int, size: int) -> None:
-        """Cut off what was written beyond ``size``."""
+        """Truncate an open file to ``size``."""
         os.ftruncate(descriptor, size)
 
     def truncate(self, path: Path, size: int) -> None:
-        """Cut a file off, for good."""
+        """Truncate a file durably."""
         descriptor = os.open(path, os.O_WRONLY | os.O_CLOEXEC)
         try:
             os.ftruncate(descriptor, size)
@@ -177,7 +175,7 @@ class Disk:
             sync_folder(path.parent)
 
     def rename(self, old: Path, new: Path) -> None:
-        """Move a file, for good."""
+        """Rename a file durably."""
         os.replace(old, new)
         sync_folder(new.parent)
         if old.parent != new.parent:
@@ -188,7 +186,7 @@ class Disk:
         path.unlink(missing_ok=True)
 
     def replace(self, path: Path, data: bytes) -> None:
-        """Put new content in a file's place; after a crash it is the old or the new."""
+        """Replace a file's content atomically."""
         write_atomically(path, data)
 
 
@@ -210,5 +208,5 @@ class FileLock:
             raise
 
     def release(self) -> None:
-        """Let go of the lock."""
+        """Release the lock."""
         close(self._handle)

@@ -1,4 +1,4 @@
-"""Snapshots on their way in: a file into databases, in steps, so that clients can be told how far it is."""
+"""Loads snapshots in steps, so that clients can query the progress."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.proof import RdbProof
 from shardkv.values.corruption import Malformed
 
-#: So many bytes are loaded in a step: some ten milliseconds.
+#: Bytes per step, which takes about ten milliseconds.
 STEP_BYTES: Final = 1 << 18
 
 
@@ -34,7 +34,7 @@ def open_snapshot(path: Path) -> BinaryIO | None:
 
 
 def size_of(file: BinaryIO) -> int:
-    """How many bytes a file has; the position is at its beginning afterwards."""
+    """A file's size. Rewinds the file."""
     size = file.seek(0, 2)
     file.seek(0)
     return size
@@ -56,19 +56,18 @@ def load_steps(file: BinaryIO, loader: RdbLoader, path: Path, step: int = STEP_B
 
 
 def tell_repairs(loader: RdbLoader, what: str, log: Callable[[str, str], None]) -> None:
-    """Say which keys of a snapshot (``what``) contradicted themselves, and were loaded as far as they are sound."""
+    """Log the inconsistent keys of a snapshot (``what``) that were repaired."""
     for line in loader.repairs:
         log("warning", f"{what}: {line}")
     if loader.repaired > len(loader.repairs):
-        log("warning", f"{what}: {loader.repaired} keys were put right in all")
+        log("warning", f"{what}: {loader.repaired} keys were repaired in total")
 
 
 def restore_definitions(
     engine: Engine, loader: RdbLoader | RdbProof, *, flush: bool = True, replace: bool = False
 ) -> None:
-    """Make the functions of a snapshot those of the engine (``flush``), or add them, in place of those of their names
-    only with ``replace``. Its module data take effect with ``Services.loaded``. Raises RdbFault, and then nothing is
-    changed."""
+    """Install a snapshot's functions. ``flush`` removes the existing ones first; ``replace`` overwrites those of the
+    same name. Module data takes effect with ``Services.loaded``. On RdbFault nothing is changed."""
     try:
         services = engine.services.read(loader.module_data, engine.modules.tables.services)
         engine.scripts.restore_libraries(loader.libraries, flush=flush, replace=replace, patient=True)
@@ -82,7 +81,7 @@ def restore_definitions(
 
 
 def load_aside(path: Path, config: Config, now: int, served: bytearray) -> tuple[RdbLoader, dict[int, Database]]:
-    """Load a file into databases of its own, at once. Raises LoadFault."""
+    """Load a file synchronously into separate databases. Raises LoadFault."""
     found: dict[int, Database] = {}
 
     def database(index: int) -> Database:
@@ -94,7 +93,7 @@ def load_aside(path: Path, config: Config, now: int, served: bytearray) -> tuple
 
     file = open_snapshot(path)
     if file is None:
-        raise LoadFault(f"The snapshot {path} cannot be read: it is not there")
+        raise LoadFault(f"The snapshot {path} cannot be read: it does not exist")
     with file:
         loader = RdbLoader(config, database, now, size=size_of(file))
         for _ in load_steps(file, loader, path):
@@ -103,7 +102,7 @@ def load_aside(path: Path, config: Config, now: int, served: bytearray) -> tuple
 
 
 def database_finder(count: int, database: Callable[[int], Database]) -> Callable[[int], Database]:
-    """``database`` with the LookupError that the loader wants where there is none."""
+    """Wrap ``database`` to raise the LookupError that the loader expects for a missing one."""
 
     def find(index: int) -> Database:
         if not 0 <= index < count:

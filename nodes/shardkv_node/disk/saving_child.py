@@ -1,9 +1,8 @@
-"""The saving child: a fork of the node that writes the data set as it stood, while the node goes on serving.
+"""The saving child: a fork that writes a point-in-time copy of the data while the node keeps serving.
 
-There is one at a time, for whoever comes first: a snapshot, a rewrite of the log, the full copy for replicas. Rules of
-the child: it never touches trio, it closes every descriptor that is not its own (or a client that the node drops
-would not see its connection end), it collects no garbage (that would copy the heap), and it leaves by ``os._exit``.
-What it has to say it says through a pipe, a line at a time; the pipe's end is how the node learns that it is gone.
+Only one runs at a time, for a snapshot, an AOF rewrite or a full sync. The child never uses trio, closes all inherited
+descriptors that it does not need (otherwise disconnected clients would not see EOF), collects no garbage (which would
+copy the heap), and exits with ``os._exit``. It reports line by line through a pipe, whose EOF signals its exit.
 """
 
 from __future__ import annotations
@@ -26,11 +25,11 @@ from ..process import clock
 from ..process.process import private_dirty_bytes
 from .durable_files import close
 
-#: The child tells how far it is so often, in seconds.
+#: Seconds between the child's progress reports.
 REPORT_SECONDS: Final = 1.0
-#: Measuring what was copied must not take more than this share of the child's time.
+#: The largest share of the child's time spent on measuring copy-on-write.
 MEASURE_SHARE: Final = 0.01
-#: A child that ends by this signal was told to by somebody: that is no failure (Redis does the same).
+#: As in Redis, a child killed by this signal counts as aborted, not failed.
 ABORT_SIGNAL: Final = signal.SIGUSR1
 
 
@@ -44,19 +43,19 @@ class Report:
         self._keys = 0
 
     def __call__(self, keys: int) -> None:
-        """So many keys are written by now."""
+        """Report the number of keys written so far."""
         self._keys = keys
         if clock.stopwatch() >= self._next:
             self.measure()
 
     def check_parent(self) -> None:
-        """Raise OSError if the node is gone. Called before what the child has written takes an old file's place: a node
-        that was started since may have written a newer one."""
+        """Raise OSError if the node has exited. Called before replacing a file, since a restarted node may have written
+        a newer one."""
         if os.getppid() != self._node:
             raise OSError(errno.ESRCH, "the node has ended")
 
     def measure(self) -> None:
-        """Tell the keys written, and the bytes that the fork has made the kernel copy."""
+        """Report the keys written and the copy-on-write size."""
         started = clock.stopwatch()
         copied = private_dirty_bytes()
         ended = clock.stopwatch()
@@ -64,24 +63,24 @@ class Report:
         self._tell(f"progress {self._keys} {copied}")
 
     def done(self) -> None:
-        """Tell that the work is done."""
+        """Report success."""
         self.measure()
         self._tell("done")
 
     def failed(self, reason: str) -> None:
-        """Tell why the work could not be done."""
+        """Report the reason for a failure."""
         self._tell("failed " + " ".join(reason.split()))
 
     def _tell(self, line: str) -> None:
         try:
             os.write(self._descriptor, line.encode("utf-8", "backslashreplace")[:500] + b"\n")
         except OSError:
-            pass  # nobody listens any more: the node is gone, and the file is still worth finishing
+            pass  # the node has exited; carry on without reports
 
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """How a child ended. ``aborted``: it was told to end, which is nobody's fault; ``reason`` says what went wrong."""
+    """How a child ended. ``aborted``: it was stopped on purpose. ``reason`` describes a failure."""
 
     kind: str
     pid: int
@@ -106,13 +105,13 @@ class Child:
     copied: int = 0  #: bytes copied on write, as last measured
     copied_peak: int = 0
     measured: float = 0.0  #: when that was, 0 before the first time
-    finished: bool = False  #: it has said that its work is done
-    killed: bool = False  #: it was told to end
+    finished: bool = False  #: it has reported success
+    killed: bool = False  #: it was sent the abort signal
     reason: str = ""
     heard: bytes = b""  #: an unfinished line
 
     def hear(self, data: bytes) -> None:
-        """Take in what came through the pipe."""
+        """Process data from the pipe."""
         *lines, self.heard = (self.heard + data).split(b"\n")
         for line in lines:
             verb, _, rest = line.decode("utf-8", "backslashreplace").partition(" ")
@@ -134,8 +133,8 @@ class Children:
         self.running: Child | None = None
         self.forks = 0
         self.last_fork_seconds = 0.0
-        self.forked: Callable[[float], None] | None = None  #: is told how many seconds each fork took
-        self.born: list[Callable[[str], None]] = []  #: are told in the child what it is for
+        self.forked: Callable[[float], None] | None = None  #: called with each fork's duration in seconds
+        self.born: list[Callable[[str], None]] = []  #: called in the child with its kind
         self._started = trio.Event()
 
     def start(
@@ -147,9 +146,9 @@ class Children:
         total: int = 0,
         keep: Iterable[int] = (),
     ) -> Child:
-        """Fork, and run ``work(report)`` in the child; what it raises is its failure. Here, ``done`` is called once
-        when it has ended. ``keep``: descriptors that the child needs. ``total``: keys that it will write. Raises
-        OSError: EBUSY while there is a child, else what the kernel says.
+        """Fork, and run ``work(report)`` in the child; an exception counts as failure. ``done`` is called once in the
+        parent when the child exits. ``keep``: descriptors that the child needs. ``total``: keys that it will write.
+        Raises OSError: EBUSY while there is a child, else the kernel's error.
         """
         if self.running is not None:
             raise OSError(errno.EBUSY, f"a child is active already ({self.running.kind})")
@@ -181,7 +180,7 @@ class Children:
         work(report)
 
     def kill(self) -> None:
-        """Ask the child to end, if there is one; its outcome is told as soon as it has."""
+        """Signal the child to stop, if there is one. Its outcome is reported when it exits."""
         child = self.running
         if child is not None:
             what = "running AOF rewrite child" if child.kind == "aof" else f"saving child ({child.kind})"
@@ -190,14 +189,14 @@ class Children:
             send_signal(child.pid, ABORT_SIGNAL)
 
     def end(self) -> None:
-        """The same, and wait for it: its outcome is told before this returns."""
+        """Stop the child and wait for it. Its outcome is reported before this returns."""
         child = self.running
         if child is not None:
             self.kill()
             self._finish(child)
 
     def facts(self) -> ChildFacts | None:
-        """What INFO tells of the running child."""
+        """The running child's figures for INFO."""
         child = self.running
         if child is None:
             return None
@@ -213,7 +212,7 @@ class Children:
         }
 
     async def run(self) -> None:
-        """Listen to children until cancelled, which ends the one that runs."""
+        """Read the children's reports until cancelled, then stop the running child."""
         try:
             while True:
                 await self._started.wait()
@@ -230,18 +229,18 @@ class Children:
         except trio.ClosedResourceError:
             return  # ended meanwhile
         if child is not self.running:
-            return  # the same, but in the turn in which it had something to say
+            return  # ended in the same turn in which its pipe became readable
         try:
             data = os.read(child.pipe, 65536)
         except BlockingIOError:
-            return  # nothing yet, whatever was said
+            return  # a spurious wakeup
         if data:
             child.hear(data)
         else:
             self._finish(child)
 
     def _finish(self, child: Child) -> None:
-        """The child has ended, or is about to: learn how, and tell whoever started it."""
+        """Reap the child and pass its outcome to ``done``."""
         code = exit_code(child.pid)
         while data := _read_rest(child.pipe):
             child.hear(data)
@@ -253,13 +252,15 @@ class Children:
         aborted = code == -ABORT_SIGNAL
         reason = child.reason
         if code:
-            reason = reason or (f"it was ended by signal {-code}" if code < 0 else "it ended without a word")
+            reason = reason or (
+                f"it was ended by signal {-code}" if code < 0 else "it exited without reporting a result"
+            )
         seconds = clock.stopwatch() - child.started
         child.done(Outcome(child.kind, child.pid, code == 0, aborted, reason, seconds, child.copied_peak))
 
 
 def send_signal(pid: int, number: int) -> None:
-    """Tell a child to end. One that the system keeps no record of may have ended already."""
+    """Signal a child. If children are reaped automatically, it may already be gone."""
     try:
         os.kill(pid, number)
     except ProcessLookupError:
@@ -267,8 +268,7 @@ def send_signal(pid: int, number: int) -> None:
 
 
 def exit_code(pid: int) -> int | None:
-    """Wait for a child's end, and say how it ended; None if the system keeps no record of children, as for a process
-    that was started with SIGCHLD ignored."""
+    """Wait for a child and return its exit code; None if it was reaped automatically (SIGCHLD is ignored)."""
     try:
         return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
     except ChildProcessError:
@@ -291,7 +291,7 @@ def fork() -> int:
 
 
 def _be_child(work: Callable[[Report], None], report: Report, keep: set[int]) -> None:
-    """The child's whole life. Does not return."""
+    """The child's main function. Does not return."""
     code = 1
     try:
         gc.disable()
@@ -309,7 +309,7 @@ def _be_child(work: Callable[[Report], None], report: Report, keep: set[int]) ->
 
 
 def shed_signals() -> None:
-    """Signals are the node's business; what ends a child is SIGKILL, SIGTERM, or ``ABORT_SIGNAL``."""
+    """Remove the node's signal handling. A child is stopped by SIGKILL, SIGTERM or ``ABORT_SIGNAL``."""
     signal.set_wakeup_fd(-1)
     for number in (signal.SIGTERM, ABORT_SIGNAL):
         signal.signal(number, signal.SIG_DFL)
@@ -325,4 +325,4 @@ def close_all_but(keep: set[int]) -> None:
         held = list(range(os.sysconf("SC_OPEN_MAX")))
     for descriptor in held:
         if descriptor > 2 and descriptor not in keep:
-            close(descriptor)  # one of them is gone already: the list was read through it
+            close(descriptor)  # the descriptor used for the listing is already closed

@@ -1,6 +1,6 @@
-"""The node's snapshots: saved by hand, in the background and by the save points; loaded at the start.
+"""The node's snapshots: SAVE, BGSAVE, save points, and loading at startup.
 
-What was saved when, and whether it is time, is known by ``shardkv.persist.snapshots.SnapshotState``; this is its hand.
+``shardkv.persist.snapshots.SnapshotState`` keeps the state and decides when to save; this module does the I/O.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ from .snapshot_files import temporary_path, write_file
 if TYPE_CHECKING:
     from ..process.shutdown import Shutdown
 
-#: How often is looked whether a snapshot is wanted.
+#: Seconds between checks whether a snapshot is due.
 LOOK_SECONDS: Final = 0.1
 _MEBIBYTE: Final = 1 << 20
 
@@ -51,7 +51,7 @@ Remarks: TypeAlias = "Iterable[tuple[bytes, bytes]]"
 
 
 def nothing_to_add() -> Remarks:
-    """No remark."""
+    """No AUX fields."""
     return ()
 
 
@@ -65,9 +65,9 @@ class Snapshots:
         self._log = log
         self.state = engine.snapshots
         self.replication_remarks: Callable[[], Remarks] = nothing_to_add
-        """What a snapshot says of the replication history it belongs to (``repl-id`` ...)."""
-        self.remarks: dict[bytes, bytes] = {}  #: of the file that was loaded last
-        self.left_out: list[tuple[int, bytes]] = []  #: the keys of it whose time was over (``RdbLoader.left_out``)
+        """Returns a snapshot's replication AUX fields (``repl-id`` ...)."""
+        self.remarks: dict[bytes, bytes] = {}  #: the AUX fields of the last file loaded
+        self.left_out: list[tuple[int, bytes]] = []  #: its expired keys (``RdbLoader.left_out``)
         self._file: BinaryIO | None = None
 
     # ---- saving
@@ -112,7 +112,7 @@ class Snapshots:
         )
 
     def save(self) -> None:
-        """Write the file while everybody waits. Raises OSError."""
+        """Save synchronously. Raises OSError."""
         changes = self._engine.databases.changes
         try:
             self._write(self.snapshot(), self.path)
@@ -124,8 +124,7 @@ class Snapshots:
         self._log("notice", "DB saved on disk")
 
     def save_in_background(self, done: Callable[[Outcome], None] | None = None) -> None:
-        """Begin to write the file in a child; ``done`` hears how that ended, after it was accounted here. Raises
-        OSError."""
+        """Start saving in a child. ``done`` gets the outcome after the state is updated. Raises OSError."""
         now = clock.unix_ms() // 1000
         self.state.began(now, self._engine.databases.changes)
         self.state.saves += 1
@@ -180,7 +179,7 @@ class Snapshots:
         try:
             self.save()
         except OSError:
-            return False  # the log has it
+            return False  # already logged
         return True
 
     async def run(self) -> None:
@@ -203,7 +202,7 @@ class Snapshots:
             pass  # it is in the log and in INFO, and will be tried again
 
     def say_farewell(self, order: Shutdown) -> None:
-        """The last snapshot, if there is to be one. Raises OSError."""
+        """Save the final snapshot at shutdown, if one is required. Raises OSError."""
         child = self._children.running
         if child is not None:
             self._log("warning", f"There is a child saving ({child.kind}). Killing it!")
@@ -227,8 +226,7 @@ class Snapshots:
     # ---- loading
 
     def open(self) -> None:
-        """Open the file, if there is one; from then on, and until ``load`` has ended, clients are answered LOADING.
-        Raises LoadFault."""
+        """Open the file if it exists. Clients get LOADING until ``load`` has finished. Raises LoadFault."""
         self._file = open_snapshot(self.path) if self._config.dbfilename else None
         if self._file is not None:
             self._engine.begin_loading(LoadProgress(clock.unix_ms() // 1000, size_of(self._file)))
@@ -240,7 +238,7 @@ class Snapshots:
             return
         started = clock.stopwatch()
         with file:
-            gc.disable()  # all that is made now is meant to stay
+            gc.disable()  # everything allocated now is long-lived
             try:
                 loader = await self._load_slowly(file)
             finally:
@@ -255,8 +253,8 @@ class Snapshots:
         engine, config, progress = self._engine, self._config, self._engine.progress
         assert progress is not None
         find = database_finder(config.databases, engine.databases.open)
-        # Replicas may go on where the snapshot was taken if they are told what is left out of it, as far as the
-        # backlog has room for that.
+        # Replicas can resume from the snapshot's offset if they are sent deletions for its expired keys, provided these
+        # fit in the backlog.
         remembered = config.repl_backlog_size
         loader = RdbLoader(
             config,
@@ -277,7 +275,8 @@ class Snapshots:
         return loader
 
     def is_replica(self) -> bool:
-        """Whether what is loaded is a copy: its primary says what has expired, and may have given it more time."""
+        """Whether this node loads as a replica. It then keeps expired keys, since the primary may have extended their
+        TTL."""
         engine = self._engine
         if engine.cluster is not None:
             return bool(engine.cluster.view.me.is_replica)
@@ -333,18 +332,18 @@ class Snapshots:
 
 
 def number(text: bytes | None) -> int | None:
-    """A remark that is a number; None if it is none."""
+    """An AUX field as a number; None if it is not one."""
     return int(text) if text is not None and text.isdigit() and len(text) < 20 else None
 
 
 def pause(delay: int, keys: int) -> float:
-    """Seconds to wait after so many keys by ``key-load-delay`` or ``rdb-key-save-delay``: microseconds for each key or,
-    if negative, one microsecond for so many keys."""
+    """The delay in seconds for a number of keys under ``key-load-delay`` or ``rdb-key-save-delay``. A value N means N
+    microseconds per key, and -N one microsecond per N keys."""
     return keys * delay / 1e6 if delay >= 0 else keys / -delay / 1e6
 
 
 def paced(snapshot: Snapshot | CommandSnapshot, delay: int, report: Report | None) -> Iterable[bytes]:
-    """The chunks of a snapshot, told of and slowed down as it is written."""
+    """A snapshot's chunks, with progress reports and the configured delay."""
     keys = 0
     for chunk in snapshot:
         yield chunk

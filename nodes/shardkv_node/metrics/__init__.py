@@ -1,1 +1,1 @@
-"""``metrics-port``: the node's numbers for Prometheus."""
+"""``metrics-port``: Prometheus metrics and the dashboard."""

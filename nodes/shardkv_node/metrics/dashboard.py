@@ -1,8 +1,7 @@
 """The dashboard: its page, the documents that the page asks for, and the samples behind them.
 
-Who may say INFO may see it, and of the rest what the same user may ask a node for. Where no password is needed the name
-by which the node was called has to be that of this machine: otherwise any page that somebody visits here could have its
-own name mean this machine, and read along.
+Access requires permission for INFO, and each document requires that of its equivalent command. Without a password the
+Host header must name this machine, which prevents DNS rebinding attacks from web pages.
 """
 
 from __future__ import annotations
@@ -24,11 +23,11 @@ from .history import STEP_SECONDS, History
 from .http import WHO_ASKS, Answer, credentials, refusal
 from .page import page
 
-#: What may stand behind the path of a document.
+#: The query string allowed for a document.
 _AFTER: Final = re.compile(rb"(?:after=([0-9]{1,18}))?")
 _JSON: Final = "application/json"
 _HTML: Final = "text/html; charset=utf-8"
-#: Nothing of it is kept anywhere, taken for anything else, or told to other places.
+#: Headers that disable caching, content sniffing and referrers.
 _CAREFUL: Final = (
     ("Cache-Control", "no-store"),
     ("X-Content-Type-Options", "nosniff"),
@@ -44,7 +43,7 @@ class Dashboard:
         self._history = History()
 
     async def record(self, wanted: Callable[[], bool]) -> None:
-        """Sample what the node does while that is wanted, until cancelled."""
+        """Take samples while the dashboard is enabled, until cancelled."""
         while True:
             if wanted():
                 self._engine.begin(clock.unix_ms())
@@ -54,13 +53,15 @@ class Dashboard:
             await trio.sleep(STEP_SECONDS)
 
     async def answer(self, request: h11.Request) -> Answer | None:
-        """The answer for a path of the dashboard; None for another."""
+        """The response for a dashboard path; None for other paths."""
         path, _, query = request.target.partition(b"?")
         if path != b"/" and path not in DOCUMENTS:
             return None
         if not self._called_by_its_name(request):
             return refusal(
-                403, "Without a password this node is seen only as localhost or by its address: set one, or say that."
+                403,
+                "Without a password the dashboard is only served as localhost or by IP address. Use one of "
+                "these, or set a password.",
             )
         who = credentials(request)
         if not self._engine.access.admits(who, TABLE["info"], [b"INFO"]):
@@ -69,10 +70,10 @@ class Dashboard:
             return await _page()
         document, command, words = DOCUMENTS[path]
         if command != "info" and not self._engine.access.admits(who, TABLE[command], words):
-            return refusal(403, f"This user may not say {b' '.join(words).decode()}.")
+            return refusal(403, f"This user may not run {b' '.join(words).decode()}.")
         after = _AFTER.fullmatch(query)
         if after is None:
-            return refusal(400, "Behind the question mark only after=NUMBER is known: the samples from that one on.")
+            return refusal(400, "The only query parameter is after=NUMBER, the first sample to return.")
         self._engine.begin(clock.unix_ms())
         pieces = []
         for piece in document(self._engine, self._history, int(after[1] or 0)):
@@ -81,7 +82,7 @@ class Dashboard:
         return Answer(b"".join(pieces), _JSON, headers=_CAREFUL)
 
     def _called_by_its_name(self, request: h11.Request) -> bool:
-        """Whether a browser that asks has been led here by somebody who meant this machine."""
+        """Whether the Host header names this machine, which rules out DNS rebinding."""
         if not self._engine.config.protected_mode or not self._engine.access.users.default.lets_everybody_in:
             return True
         called = next((value for name, value in request.headers if name == b"host"), b"localhost").decode("latin-1")

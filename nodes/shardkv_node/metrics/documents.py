@@ -1,5 +1,5 @@
-"""What the dashboard is told, as JSON: the node itself, its cluster, its slow commands. Each document is for users who
-may say the command that tells the same, and is made in steps, between which clients can be served.
+"""The dashboard's JSON documents: the node, its cluster and its slow log. Each requires permission for the equivalent
+command, and is built in steps between which clients are served.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from .history import COLUMNS, KEPT, STEP_SECONDS, History
 
 #: Sections of INFO that cost the same however many clients and keys there are.
 _SECTIONS: Final = ("Server", "Persistence", "Replication")
-#: So many slow commands are told of, and so much of each: nobody reads more on one page.
+#: How many slow log entries are shown, and how much of each.
 SLOW: Final = 50
 SLOW_TEXT: Final = 1000
-#: Nodes of a cluster that are told of in one step.
+#: Cluster nodes serialized per step.
 NODES: Final = 50
-#: Migrations that have ended and are still told of.
+#: How many finished migrations are listed.
 ENDED: Final = 20
 
 _UNHEARD: Final = Liveness(connected=False)
@@ -144,7 +144,7 @@ def _json(value: Any) -> bytes:
     return json.dumps(value, separators=(",", ":")).encode()
 
 
-#: By their paths, with the command that a user has to be allowed.
+#: The documents by path, each with the command that the user needs permission for.
 DOCUMENTS: Final[dict[bytes, tuple[Document, str, list[bytes]]]] = {
     b"/node.json": (node, "info", [b"INFO"]),
     b"/cluster.json": (cluster, "cluster|nodes", [b"CLUSTER", b"NODES"]),

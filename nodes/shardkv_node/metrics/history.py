@@ -1,8 +1,6 @@
-"""What the node did in the last hour: a sample every two seconds, for whoever opens the dashboard after something has
-happened.
+"""The dashboard's history: a sample every two seconds for the last hour.
 
-A sample is made once, however many look at it, and kept as the JSON that they are sent: an array in the order of
-``COLUMNS``.
+Each sample is serialized once for all viewers, as a JSON array in the order of ``COLUMNS``.
 """
 
 from __future__ import annotations
@@ -19,8 +17,8 @@ from shardkv.observation.durations import Durations
 
 STEP_SECONDS: Final = 2.0
 KEPT: Final = 1800
-#: ``at``: Unix seconds; what ends in ``_us``: microseconds that commands took, none without one (or without
-#: latency-tracking); memory in bytes; ``cpu``: share of one core; the others but clients and keys: a second.
+#: ``at``: Unix seconds. ``*_us``: command latency in microseconds, null without commands or latency-tracking. Memory is
+#: in bytes, ``cpu`` a fraction of one core. Clients and keys are counts; the rest are rates per second.
 COLUMNS: Final = (
     "at",
     "commands",
@@ -54,8 +52,7 @@ class History:
         self._durations = Durations()
 
     def sample(self, engine: Engine, now: float) -> None:
-        """Note what has happened since the last call, at ``now`` by a clock that only grows. The first one only begins
-        to measure."""
+        """Record the activity since the last call, at monotonic time ``now``. The first call only sets the baseline."""
         facts = engine.world.facts()
         stats, (hits, misses) = engine.stats, engine.hits_and_misses()
         counters: Numbers = [
@@ -74,7 +71,7 @@ class History:
         if before is None or now <= before[0]:
             return
         passed = now - before[0]
-        # After CONFIG RESETSTAT a counter stands lower than before: it has begun anew.
+        # A counter that decreased was reset by CONFIG RESETSTAT.
         commands, *others = (
             round((value - last if value >= last else value) / passed, 3)
             for value, last in zip(counters, before[1], strict=True)
@@ -93,7 +90,7 @@ class History:
         self.next += 1
 
     def pause(self) -> None:
-        """Nothing is noted for a while: the next sample only begins to measure."""
+        """Stop recording. The next sample only sets the baseline."""
         self._before = None
 
     def since(self, number: int) -> bytes:
@@ -115,7 +112,7 @@ def _all_durations(engine: Engine) -> Durations:
 
 
 def _between(before: Durations, after: Durations) -> Durations:
-    """What has come to them; all of it when they have begun anew."""
+    """The durations added since the last sample, or all of them after a reset."""
     passed = Durations()
     passed.fine = list(map(sub, after.fine, before.fine))
     passed.coarse = {place: count - before.coarse.get(place, 0) for place, count in after.coarse.items()}

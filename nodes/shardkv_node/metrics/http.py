@@ -1,4 +1,4 @@
-"""One HTTP connection, as a server: h11 reads requests, ``answer`` makes answers, and what is no HTTP is told so."""
+"""Serves one HTTP connection: h11 parses requests, ``answer`` builds responses, and invalid requests get an error."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from typing import Final, TypeAlias
 import h11
 import trio
 
-#: The longest head of a request, and the longest body (none of which means anything to us).
+#: The size limits for a request's headers and its body, which is ignored.
 HEAD_MAX: Final = 16 * 1024
 BODY_MAX: Final = 64 * 1024
-#: How long somebody may take to send a request, and then to read the answer.
+#: The timeout for receiving a request, and for sending the response.
 PATIENCE_SECONDS: Final = 30.0
-#: What is sent behind the last request is read and dropped for so long, and so many bytes of it.
+#: Time and byte limits for draining the input after the last request.
 PARTING_SECONDS: Final = 2.0
 PARTING_MAX: Final = 2**20
 TEXT: Final = "text/plain; charset=utf-8"
@@ -27,7 +27,7 @@ _RECEIVE: Final = 16 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What is answered. ``last``: nothing more on this connection."""
+    """An HTTP response. ``last``: close the connection after it."""
 
     body: bytes
     content_type: str = TEXT
@@ -37,14 +37,14 @@ class Answer:
 
 
 def refusal(status: int, text: str, *headers: tuple[str, str], last: bool = False) -> Answer:
-    """An answer that says in a sentence why there is none."""
+    """An error response with a one-sentence explanation."""
     return Answer(f"{text}\n".encode(), status=status, headers=headers, last=last)
 
 
-#: The answer that wants to know who asks.
+#: The response that requests authentication.
 WHO_ASKS: Final = refusal(
     401,
-    "The name and password of a user who may say INFO are asked for (basic authentication).",
+    "Basic authentication is required, as a user who may run INFO.",
     ("WWW-Authenticate", 'Basic realm="shardkv metrics", charset="UTF-8"'),
 )
 
@@ -52,11 +52,11 @@ Answering: TypeAlias = Callable[[h11.Request], Awaitable[Answer]]
 
 
 async def serve(stream: trio.SocketStream, answer: Answering) -> None:
-    """Answer the requests of a connection until its peer has enough, or breaks the rules. Closes nothing. Raises
+    """Answer the requests of a connection until its peer closes it or violates the protocol. Closes nothing. Raises
     BrokenResourceError when the peer is gone."""
     http = h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD_MAX)
     while True:
-        request: h11.Request | Answer | None = refusal(408, "The request did not come to its end.", last=True)
+        request: h11.Request | Answer | None = refusal(408, "The request is incomplete.", last=True)
         with trio.move_on_after(PATIENCE_SECONDS):
             request = await _request(http, stream)
         if request is None:
@@ -74,7 +74,7 @@ async def serve(stream: trio.SocketStream, answer: Answering) -> None:
 
 
 async def _part(stream: trio.SocketStream) -> None:
-    """End the connection in such a way that the answer arrives, though the peer may be sending still."""
+    """Shut down gracefully, so that the response arrives even if the peer is still sending."""
     await stream.send_eof()
     left = PARTING_MAX
     with trio.move_on_after(PARTING_SECONDS):
@@ -83,7 +83,7 @@ async def _part(stream: trio.SocketStream) -> None:
 
 
 async def _request(http: h11.Connection, stream: trio.SocketStream) -> h11.Request | Answer | None:
-    """The next request, its body read and forgotten; a refusal of what is none; None at the end of the connection."""
+    """The next request, with its body discarded; an error response if it is invalid; None at EOF."""
     request: h11.Request | None = None
     body = 0
     try:
@@ -99,18 +99,18 @@ async def _request(http: h11.Connection, stream: trio.SocketStream) -> h11.Reque
             elif isinstance(event, h11.Data):
                 body += len(event.data)
                 if body > BODY_MAX:
-                    return refusal(413, "No body is wanted here, least of all one of this length.", last=True)
+                    return refusal(413, "The request body is too large; none is needed.", last=True)
             elif isinstance(event, h11.EndOfMessage):
                 return request
             else:
                 return None
     except h11.RemoteProtocolError as fault:
-        return refusal(fault.error_status_hint, f"This is no HTTP request: {str(fault).partition(':')[0]}.", last=True)
+        return refusal(fault.error_status_hint, f"Invalid HTTP request: {str(fault).partition(':')[0]}.", last=True)
 
 
 async def _send(http: h11.Connection, stream: trio.SocketStream, answer: Answer, head_only: bool) -> None:
     if http.our_state not in (h11.IDLE, h11.SEND_RESPONSE):
-        return  # there is nobody to answer
+        return  # no response can be sent
     headers = [
         ("Content-Type", answer.content_type),
         ("Content-Length", str(len(answer.body))),
@@ -124,7 +124,7 @@ async def _send(http: h11.Connection, stream: trio.SocketStream, answer: Answer,
 
 
 def credentials(request: h11.Request) -> tuple[bytes, bytes] | None:
-    """Name and password, if the request has some; what cannot be read is nobody's password."""
+    """The request's user name and password, if any. Malformed credentials match no user."""
     for header, shown in request.headers:
         if header == b"authorization":
             scheme, _, rest = shown.partition(b" ")

@@ -1,5 +1,5 @@
-"""The node's metrics, as Prometheus reads them and under the names of redis_exporter. They are the numbers of INFO,
-CLUSTER INFO, LATENCY and SLOWLOG: what counts them is asked, nothing is counted twice.
+"""Prometheus metrics with redis_exporter's names. They read the counters behind INFO, CLUSTER INFO, LATENCY and SLOWLOG
+and keep none of their own.
 
 A scrape is made in small steps (``steps``), between which clients can be served: the families one after the other, and
 long ones in pieces. This module needs prometheus-client, which takes a while to import; the server of the endpoint does
@@ -29,12 +29,12 @@ from .names import COUNTERS, GAUGES, INSTANCE, WORDS
 
 #: A piece of a family has about this many samples.
 PIECE: Final = 50
-#: The durations of so many commands are put together at a time.
+#: The number of command histograms built per step.
 COMMANDS: Final = 8
 #: Sections whose fields are metrics by their names.
 _PLAIN: Final = ("Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Cluster")
-#: The format: the one that every version of Prometheus reads. (redis_exporter's quantiles, from 0 to 100, are none for
-#: OpenMetrics.)
+#: The format: the one that every version of Prometheus reads. (redis_exporter's quantiles, from 0 to 100, are invalid
+#: in OpenMetrics.)
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 
 Fields = dict[str, Any]
@@ -69,14 +69,14 @@ def _pieces(family: Metric) -> Iterator[Metric]:
 
 
 def _without_head(text: bytes) -> bytes:
-    """The samples of a family whose HELP and TYPE lines have been said."""
+    """A family's samples without its HELP and TYPE lines."""
     return b"".join(line for line in text.splitlines(keepends=True) if not line.startswith(b"#"))
 
 
 def families(engine: Engine) -> Iterator[Metric]:
-    """All families of metrics, each asked for when its turn comes; a long one may come in parts."""
+    """All metric families, collected lazily. A long one may come in parts."""
     facts = engine.world.facts()
-    yield _gauge("up", "Whether the node answers.", 1)
+    yield _gauge("up", "Whether the node is up.", 1)
     known: Fields = {}
     for title in _PLAIN:
         fields = dict(SECTIONS[title](engine, facts))
@@ -125,8 +125,8 @@ def _counter(name: str, doc: str, value: float) -> Metric:
 def _identity(fields: Fields) -> Iterator[Metric]:
     started = int(fields["server_time_usec"]) // 10**6 - int(fields["uptime_in_seconds"])
     yield _gauge("start_time_seconds", "When the node was started, in Unix seconds.", started)
-    yield _gauge("latest_fork_seconds", "How long the last fork took.", fields["latest_fork_usec"] / 1e6)
-    info = GaugeMetricFamily("redis_instance_info", "What the node is, in its labels.", labels=INSTANCE)
+    yield _gauge("latest_fork_seconds", "Duration of the last fork.", fields["latest_fork_usec"] / 1e6)
+    info = GaugeMetricFamily("redis_instance_info", "Information about the node, in labels.", labels=INSTANCE)
     info.add_metric([str(fields[name]) for name in INSTANCE], 1)
     yield info
 
@@ -134,8 +134,12 @@ def _identity(fields: Fields) -> Iterator[Metric]:
 def _replicas(fields: Fields) -> Iterator[Metric]:
     """The replicas of a primary, and the primary of a replica."""
     labels = ("slave_ip", "slave_port", "slave_state")
-    offset = GaugeMetricFamily("redis_connected_slave_offset_bytes", "What a replica has acknowledged.", labels=labels)
-    lag = GaugeMetricFamily("redis_connected_slave_lag_seconds", "How long ago it was heard.", labels=labels)
+    offset = GaugeMetricFamily(
+        "redis_connected_slave_offset_bytes", "Offset acknowledged by the replica.", labels=labels
+    )
+    lag = GaugeMetricFamily(
+        "redis_connected_slave_lag_seconds", "Seconds since the replica's last acknowledgement.", labels=labels
+    )
     for field, shown in fields.items():
         if field.startswith("slave") and field[5:].isdigit():
             found = pairs(shown)
@@ -148,7 +152,9 @@ def _replicas(fields: Fields) -> Iterator[Metric]:
     primary = (str(fields["master_host"]), str(fields["master_port"]))
     read_only = str(fields["slave_read_only"])
     info = GaugeMetricFamily(
-        "redis_slave_info", "What a replica is.", labels=("master_host", "master_port", "read_only")
+        "redis_slave_info",
+        "Information about this replica, in labels.",
+        labels=("master_host", "master_port", "read_only"),
     )
     info.add_metric((*primary, read_only), 1)
     yield info
@@ -160,16 +166,16 @@ def _replicas(fields: Fields) -> Iterator[Metric]:
     }
     for name, value in numbers.items():
         of_link = GaugeMetricFamily(
-            f"redis_{name}", "Of the link to the primary.", labels=("master_host", "master_port")
+            f"redis_{name}", "Status of the link to the primary.", labels=("master_host", "master_port")
         )
         of_link.add_metric(primary, value)
         yield of_link
 
 
 _OF_DATABASE: Final = (
-    ("keys", "db_keys", "Keys of a database.", 1.0),
-    ("expires", "db_keys_expiring", "Those of them that expire.", 1.0),
-    ("avg_ttl", "db_avg_ttl_seconds", "How long they have left on average.", 0.001),
+    ("keys", "db_keys", "Keys in the database.", 1.0),
+    ("expires", "db_keys_expiring", "Keys with an expiry.", 1.0),
+    ("avg_ttl", "db_avg_ttl_seconds", "Average TTL of keys with an expiry.", 0.001),
     ("subexpiry", "db_keys_with_expiring_items", "Hashes with fields that expire.", 1.0),
 )
 
@@ -186,8 +192,8 @@ def _commands(engine: Engine) -> Iterator[Metric]:
     used = [(name, stats) for name, stats in engine.stats.by_command.items() if _was_sent(stats)]
     for name, doc in (
         ("commands_total", "Calls of a command."),
-        ("commands_duration_seconds_total", "The time that they took."),
-        ("commands_rejected_calls_total", "Calls that were refused before they were carried out."),
+        ("commands_duration_seconds_total", "Total time spent in the command."),
+        ("commands_rejected_calls_total", "Calls rejected before execution."),
         ("commands_failed_calls_total", "Calls that ended with an error."),
     ):
         family = CounterMetricFamily(f"redis_{name}", doc, labels=("cmd",))
@@ -212,7 +218,9 @@ def _durations(engine: Engine) -> Iterator[Metric]:
     """As LATENCY HISTOGRAM and INFO latencystats show them, in microseconds; a few commands at a time."""
     timed = [(name, stats) for name, stats in engine.stats.by_command.items() if stats.durations.calls]
     for start in range(0, len(timed), COMMANDS):
-        histogram = HistogramMetricFamily("redis_commands_latencies_usec", "How long calls took.", labels=("cmd",))
+        histogram = HistogramMetricFamily(
+            "redis_commands_latencies_usec", "Command latency histogram.", labels=("cmd",)
+        )
         for name, stats in timed[start : start + COMMANDS]:
             durations = stats.durations
             buckets = [(str(float(most)), float(passed)) for most, passed in durations.cumulative()]
@@ -221,7 +229,7 @@ def _durations(engine: Engine) -> Iterator[Metric]:
         yield histogram
     wanted = engine.config.latency_tracking_info_percentiles
     for start in range(0, len(timed), COMMANDS):
-        summary = SummaryMetricFamily("redis_latency_percentiles_usec", "The same as percentiles.", labels=("cmd",))
+        summary = SummaryMetricFamily("redis_latency_percentiles_usec", "Command latency percentiles.", labels=("cmd",))
         for name, stats in timed[start : start + COMMANDS]:
             for share, found in zip(wanted, stats.durations.percentiles(wanted) if wanted else (), strict=True):
                 summary.add_sample("redis_latency_percentiles_usec", {"cmd": name, "quantile": f"{share:g}"}, found)
@@ -251,18 +259,22 @@ def _cluster(engine: Engine) -> Iterator[Metric]:
 
 def _observed(engine: Engine) -> Iterator[Metric]:
     """The latency monitor and the slow log."""
-    last = GaugeMetricFamily("redis_latency_spike_last", "When an event last took long.", labels=("event_name",))
-    took = GaugeMetricFamily("redis_latency_spike_duration_seconds", "How long it took then.", labels=("event_name",))
+    last = GaugeMetricFamily(
+        "redis_latency_spike_last", "Time of the event's last latency spike.", labels=("event_name",)
+    )
+    took = GaugeMetricFamily(
+        "redis_latency_spike_duration_seconds", "Duration of the event's last latency spike.", labels=("event_name",)
+    )
     for event, at, milliseconds, _ in engine.observer.latency.latest():
         last.add_metric((event,), at)
         took.add_metric((event,), milliseconds / 1e3)
     yield from (last, took)
     slow_log = engine.observer.slow_log
     newest = slow_log.newest(1)
-    yield _gauge("slowlog_length", "How many slow commands are remembered.", len(slow_log))
-    yield _gauge("slowlog_last_id", "The number of the last one.", newest[0].id if newest else 0)
+    yield _gauge("slowlog_length", "Entries in the slow log.", len(slow_log))
+    yield _gauge("slowlog_last_id", "ID of the last slow log entry.", newest[0].id if newest else 0)
     took_last = newest[0].amount / 1e6 if newest else 0.0
-    yield _gauge("last_slow_execution_duration_seconds", "How long that one took.", took_last)
+    yield _gauge("last_slow_execution_duration_seconds", "Duration of the last slow command.", took_last)
     for kind, log in engine.command_logs.items():
         name = f"commandlog_{kind.decode().replace('-', '_')}_length"
-        yield _gauge(name, "How many entries a log of COMMANDLOG has.", len(log))
+        yield _gauge(name, "Entries in each COMMANDLOG log.", len(log))

@@ -1,6 +1,6 @@
-"""What fields of INFO and of CLUSTER INFO are called as metrics: the names of redis_exporter, so that dashboards and
-alerts made for it work unchanged. All have ``redis_`` before them; the fields of CLUSTER INFO keep their names unless
-they stand here."""
+"""The metric names of INFO and CLUSTER INFO fields. They are redis_exporter's, so that dashboards and alerts made for
+it work unchanged. All have the prefix ``redis_``; the fields of CLUSTER INFO keep their names unless they are listed
+here."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ GAUGES: Final = {
     "active_defrag_misses": "defrag_misses",
     "active_defrag_key_hits": "defrag_key_hits",
     "active_defrag_key_misses": "defrag_key_misses",
-    # Counters, whose names there lack the suffix of one.
+    # Counters whose redis_exporter names lack the usual suffix.
     "unexpected_error_replies": "unexpected_error_replies",
     "total_error_replies": "total_error_replies",
     "dump_payload_sanitizations": "dump_payload_sanitizations",
@@ -169,7 +169,7 @@ COUNTERS: Final = {
     "cluster_stats_messages_received": "cluster_messages_received_total",
 }
 
-#: What INFO says in words.
+#: Numeric values for INFO's status words.
 WORDS: Final = {"ok": 1.0, "err": 0.0, "fail": 0.0}
 
 #: The labels of ``redis_instance_info``, which are fields of INFO.

@@ -1,7 +1,7 @@
-"""The page of the dashboard: one document that needs nothing else, put together from the files in ``page/``.
+"""The dashboard page: one self-contained document, assembled from the files in ``page/``.
 
-The browser is told the digests of its styles and scripts, and runs nothing but them, whatever the texts hold that are
-shown: that is what ``policy`` is for.
+``policy`` lists the digests of its styles and scripts, so the browser runs nothing else, whatever the displayed data
+contains.
 """
 
 from __future__ import annotations

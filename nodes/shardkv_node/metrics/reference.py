@@ -15,7 +15,7 @@ serves them at `/metrics`, in the text format of Prometheus and under the names 
 |---|---|---|
 """
 _MORE: Final = """
-Beside these, with labels:
+Metrics with labels:
 
 | metric | labels |
 |---|---|

@@ -1,9 +1,8 @@
-"""The HTTP endpoint on ``metrics-port``: /metrics for Prometheus, the dashboard for people, and /health for
-whoever only wants to know whether there is a node.
+"""The HTTP endpoint on ``metrics-port``: /metrics for Prometheus, the dashboard, and /health for liveness checks.
 
-Whoever asks is treated as a client that says INFO: protected mode keeps strangers out, and where the default user needs
-a password, a user's name and password are asked for (HTTP's basic authentication). Nothing that is sent here changes
-anything, and a scrape is made in small steps, so that it holds nobody up.
+Access follows the rules for INFO: protected mode rejects remote peers, and if the default user has a password, HTTP
+basic authentication is required. The endpoint is read-only, and a scrape runs in small steps so that it does not stall
+clients.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ from .http import WHO_ASKS, Answer, credentials, refusal, serve
 if TYPE_CHECKING:
     from .dashboard import Dashboard
 
-#: More connections at once than this are turned away.
+#: The limit of concurrent connections.
 CONNECTIONS_MAX: Final = 32
 
 
@@ -45,7 +44,7 @@ class MetricsServer:
     # ---- listening
 
     def listen(self, socks: Sequence[socket.socket]) -> None:
-        """Answer who comes to these listening sockets."""
+        """Accept connections on these sockets."""
         if socks:
             self._wanted.set()
         for sock in socks:
@@ -54,7 +53,7 @@ class MetricsServer:
                 self._nursery.start_soon(self._welcome, *self._listeners[sock])
 
     def stop_listening(self, socks: Sequence[socket.socket]) -> None:
-        """Answer nobody there any more, and close them."""
+        """Stop accepting on these sockets and close them."""
         for sock in socks:
             listener, scope = self._listeners.pop(sock)
             scope.cancel()
@@ -84,30 +83,31 @@ class MetricsServer:
             async with stream:
                 await serve(stream, partial(self._answer, stream.socket.getpeername()))
         except (trio.BrokenResourceError, OSError):
-            pass  # whoever asked is gone
+            pass  # the peer has disconnected
         finally:
             self._connections -= 1
 
     async def _answer(self, peer: object, request: h11.Request) -> Answer:
         if self._connections > CONNECTIONS_MAX:
-            return refusal(503, "Too many ask at once.", last=True)
+            return refusal(503, "Too many connections.", last=True)
         if self._denies(peer):
-            return refusal(403, "Protected mode is on, and no password is set: only this host may ask.")
+            return refusal(403, "Protected mode is on, and no password is set: only local connections are allowed.")
         if request.method not in (b"GET", b"HEAD"):
-            return refusal(405, "GET and HEAD are answered here.", ("Allow", "GET, HEAD"))
+            return refusal(405, "Only GET and HEAD are supported.", ("Allow", "GET, HEAD"))
         match request.target.split(b"?", 1)[0]:
             case b"/metrics":
                 return await self._metrics(request)
             case b"/health":
                 return Answer(b"ok\n")
         shown = await (await self._shown()).answer(request)
-        return refusal(404, "There are /, /metrics and /health here.") if shown is None else shown
+        return refusal(404, "Not found. The paths are /, /metrics and /health.") if shown is None else shown
 
     async def _shown(self) -> Dashboard:
         """The dashboard. Many nodes never need it, so it is imported when it is first wanted."""
         if self._dashboard is None:
             module = await _imported("shardkv_node.metrics.dashboard")
-            self._dashboard = self._dashboard or module.Dashboard(self._engine)  # somebody else may have been quicker
+            # Another request may have created it meanwhile.
+            self._dashboard = self._dashboard or module.Dashboard(self._engine)
         return self._dashboard
 
     async def _metrics(self, request: h11.Request) -> Answer:
@@ -123,5 +123,5 @@ class MetricsServer:
 
 
 async def _imported(module: str) -> Any:
-    """A module. That takes a while, which from a thread leaves the others their turns."""
+    """Import a module in a thread, so that clients are served meanwhile."""
     return await trio.to_thread.run_sync(import_module, module)

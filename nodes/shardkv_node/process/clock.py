@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
-#: Seconds that only grow, for durations.
+#: Monotonic seconds, for durations.
 stopwatch: Final[Callable[[], float]] = time.perf_counter
 
 
@@ -22,7 +22,7 @@ def unix_us() -> int:
 
 
 class SteadyClock:
-    """Unix time in seconds that does not jump when somebody sets the machine's clock: anchored once, then counted."""
+    """Unix time in seconds that ignores changes of the system clock: read once, then advanced monotonically."""
 
     __slots__ = ("_anchor",)
 
@@ -35,8 +35,8 @@ class SteadyClock:
 
 
 def log_stamp(style: str = "legacy") -> str:
-    """The time as it stands in a log line, in a style of ``log-timestamp-format``. ``legacy``: local time, such as ``23
-    Nov 2026 15:04:05.678``; ``iso8601``: ``2026-11-23T15:04:05.678+01:00``; ``milliseconds``: since 1970."""
+    """A log line's timestamp, in a style of ``log-timestamp-format``. ``legacy``: local time, such as
+    ``23 Nov 2026 15:04:05.678``; ``iso8601``: ``2026-11-23T15:04:05.678+01:00``; ``milliseconds``: since 1970."""
     now = time.time_ns() // 1_000_000
     if style == "milliseconds":
         return str(now)
@@ -49,7 +49,7 @@ def log_stamp(style: str = "legacy") -> str:
 
 @contextmanager
 def measured(told: Callable[[str, float], None], event: str) -> Iterator[None]:
-    """Tell how many seconds this took, as an event of the latency monitor."""
+    """Report the block's duration as a latency monitor event."""
     started = stopwatch()
     yield
     told(event, stopwatch() - started)

@@ -13,8 +13,8 @@ _BYTEWISE: Final = frozenset({"c", "posix", "c.utf8", "c.utf-8"})
 
 
 def use(name: str) -> Collation | None:
-    """Compare by a locale from now on; what makes a key to compare of a text, or None where texts compare as their
-    bytes do. Raises ValueError for a locale that the system does not have, and then nothing is changed."""
+    """Switch to a locale and return its sort key function, or None if it compares bytewise. An unknown locale raises
+    ValueError and changes nothing."""
     try:
         found = locale.setlocale(locale.LC_COLLATE, name)
     except locale.Error as error:
@@ -27,4 +27,4 @@ def _key(text: bytes) -> str:
     try:
         return locale.strxfrm(shown)
     except OSError:
-        return shown  # the C library knows no such letter
+        return shown  # the C library cannot collate this character

@@ -1,5 +1,5 @@
-"""What is left of a crash (``crash-log-enabled``): when code that is not Python brings the process down, the stacks of
-Python are written to where the log goes."""
+"""Crash reports (``crash-log-enabled``): if native code crashes the process, the Python stacks are written to the
+log."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .logs import Log
 
 
 class Crashes:
-    """Whether crashes are told of, and where."""
+    """Whether and where crashes are reported."""
 
     def __init__(self, config: Config, log: Log) -> None:
         self._config = config
@@ -22,7 +22,7 @@ class Crashes:
         self._file: IO[str] | None = None
 
     def watch(self) -> None:
-        """Obey the options as they are now."""
+        """Apply the current options."""
         if not self._config.crash_log_enabled:
             faulthandler.disable()
             return
@@ -31,12 +31,12 @@ class Crashes:
         faulthandler.enable(self._file)
 
     def options_changed(self, changed: frozenset[str]) -> None:
-        """Obey the options as they are now."""
+        """Apply the current options."""
         if "crash-log-enabled" in changed:
             self.watch()
 
     def _open(self) -> IO[str]:
-        """The log for writing, which stays open, for there may be no time to open it."""
+        """Open the log in advance, since that may be impossible during a crash."""
         if not self._log.path:
             return sys.stderr
         try:

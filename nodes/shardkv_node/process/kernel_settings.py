@@ -1,6 +1,5 @@
-"""How the kernel treats the node and its saving children: whom it kills first when memory is short (``oom-score-adj``),
-on which processors they run (the ``-cpulist`` options), and with pages of which size (``disable-thp``). Linux only;
-elsewhere the options do nothing."""
+"""Kernel settings for the node and its children: OOM killer priority (``oom-score-adj``), CPU affinity (the
+``-cpulist`` options) and transparent huge pages (``disable-thp``). Linux only; elsewhere the options do nothing."""
 
 from __future__ import annotations
 
@@ -22,30 +21,30 @@ _CHILD: Final = 2
 
 
 class KernelSettings:
-    """The score and the processors of one node. ``is_replica``: as what it stands."""
+    """One node's OOM score and CPU affinity. ``is_replica`` returns its current role."""
 
     def __init__(self, config: Config, is_replica: Callable[[], bool], log: Callable[[str, str], None]) -> None:
         self._config = config
         self._is_replica = is_replica
         self._log = log
-        self._given: int | None = None  #: what it had, by somebody else's will, before it took one of its own
+        self._given: int | None = None  #: the inherited score, before the node set its own
 
     def take(self) -> None:
-        """At the start: what cannot be had is logged, and the node goes on."""
+        """Apply the options at startup. Failures are only logged."""
         if self._config.disable_thp and huge_pages_are_always_on():
             self._refuse_huge_pages()
         self._pin("server-cpulist", self._config.server_cpulist)
         self.role_changed()
 
     def role_changed(self) -> None:
-        """It may be a replica now, or none any more."""
+        """Update the OOM score for the new role."""
         try:
             self._score(int(self._is_replica()))
         except OSError as error:
             self._log("warning", f"Unable to write oom_score_adj: {error.strerror}")
 
     def options_changed(self, changed: frozenset[str]) -> None:
-        """Obey the options as they are now. Raises ReplyError, and then the score is what it was."""
+        """Apply the current options. On ReplyError the score is unchanged."""
         for option in _OPTIONS:
             if option in changed:
                 try:
@@ -59,7 +58,7 @@ class KernelSettings:
                 return
 
     def born(self, kind: str) -> None:
-        """In a child that was forked for something."""
+        """Apply a child's settings, in the forked child."""
         try:
             self._score(_CHILD)
         except OSError:
@@ -70,7 +69,7 @@ class KernelSettings:
             self._pin("aof-rewrite-cpulist", self._config.aof_rewrite_cpulist)
 
     def _score(self, place: int) -> None:
-        """Have the score for a place in ``oom-score-adj-values``. Raises OSError."""
+        """Set the score from this index of ``oom-score-adj-values``. Raises OSError."""
         mode = self._config.oom_score_adj
         if mode == "no":
             if self._given is not None:
@@ -85,7 +84,7 @@ class KernelSettings:
         self._given = given
 
     def _refuse_huge_pages(self) -> None:
-        """The process is given small pages only, from now on."""
+        """Disable transparent huge pages for this process."""
         try:
             refused = ctypes.CDLL(None, use_errno=True).prctl(_PR_SET_THP_DISABLE, 1, 0, 0, 0)
         except (OSError, AttributeError):
@@ -100,7 +99,7 @@ class KernelSettings:
         try:
             os.sched_setaffinity(0, processors(text))
         except (ValueError, OSError, AttributeError) as error:
-            self._log("warning", f"{option} '{text}' cannot be had: {error}")
+            self._log("warning", f"{option} '{text}' cannot be applied: {error}")
 
 
 def huge_pages_are_always_on(switch: Path = _HUGE_PAGES) -> bool:
@@ -126,6 +125,6 @@ def processors(text: str) -> set[int]:
         first, dash, last = span.partition("-")
         start, end, step = int(first), int(last) if dash else int(first), int(stride or 1)
         if start < 0 or end < start or step < 1:
-            raise ValueError(f"{part!r} is no range of processors")
+            raise ValueError(f"{part!r} is not a CPU range")
         found.update(range(start, end + 1, step))
     return found

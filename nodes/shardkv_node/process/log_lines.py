@@ -1,6 +1,6 @@
-"""How an event of the log is written: Redis's form, logfmt, or JSON (``log-format``).
+"""Log line formats: Redis's, logfmt or JSON (``log-format``).
 
-The last two are for programs: one line an event, whatever its text holds, and fields with the names of Valkey's logfmt.
+The last two are machine-readable: always one line per event, with the field names of Valkey's logfmt.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Final
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """One event. ``role``: primary, replica, child, or starting for what is no node yet."""
+    """One event. ``role``: primary, replica, child, or starting before the node exists."""
 
     pid: int
     role: str
@@ -64,7 +64,7 @@ def _quoted(text: str) -> str:
 
 
 def _clean(text: str) -> str:
-    """Without halves of surrogate pairs, which stand for bytes that are no UTF-8."""
+    """The text without lone surrogates, which represent invalid UTF-8."""
     return text.encode("utf-8", "backslashreplace").decode()
 
 

@@ -1,4 +1,4 @@
-"""The log: where its lines go. How they look is ``log_lines``'s.
+"""The log's destinations. ``log_lines`` has the formats.
 
 The file is opened for each line, as Redis does, so that it can be rotated under the node; without ``logfile`` lines go
 to standard output.
@@ -42,7 +42,7 @@ class Log:
 
     @property
     def level(self) -> str:
-        """The least level that is written."""
+        """The minimum level that is logged."""
         return LEVELS[self._from] if self._from < len(LEVELS) else "nothing"
 
     @level.setter
@@ -50,7 +50,7 @@ class Log:
         self._from = LEVELS.index(name) if name in LEVELS else len(LEVELS)
 
     def node_is_here(self, is_replica: Callable[[], bool]) -> None:
-        """This process is the node from now on; what it forks are its children. ``is_replica``: as what it speaks."""
+        """Mark this process as the node, and its forks as children. ``is_replica`` returns the role to log."""
         self._serving = os.getpid()
         self._is_replica = is_replica
 
@@ -62,7 +62,7 @@ class Log:
         return "replica" if self._is_replica() else "primary"
 
     def __call__(self, level: str, text: str) -> None:
-        """Write an event, if its level is asked for. In the legacy form each line of ``text`` is one of the log."""
+        """Log an event if its level is enabled. In the legacy format each line of ``text`` becomes a log line."""
         if LEVELS.index(level) < self._from:
             return
         record = Record(os.getpid(), self._role(), log_stamp(self.stamp), level, text)
@@ -72,7 +72,7 @@ class Log:
                 syslog.syslog(_PRIORITIES[level], line.encode("utf-8", "backslashreplace").decode().replace("\0", "?"))
 
     def banner(self, text: str, in_short: str) -> None:
-        """Write text as it is; where lines have a form, ``in_short`` as one of them."""
+        """Write text verbatim. Structured formats log ``in_short`` instead."""
         if self.format == "legacy":
             self._write(text)
         else:
@@ -96,7 +96,7 @@ class Log:
                 sys.stdout.buffer.write(data)
                 sys.stdout.buffer.flush()
             except (OSError, ValueError):
-                pass  # nobody reads our standard output any more; the node goes on
+                pass  # standard output is closed; keep running
             return
         try:
             handle = os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)

@@ -1,4 +1,4 @@
-"""The process around the node: descriptors, memory figures, pid file, background."""
+"""Process utilities: descriptor limits, memory figures, the pid file and daemonizing."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ RESERVED_DESCRIPTORS = 64
 
 
 def raise_descriptor_limit(clients: int) -> int:
-    """Ask the system for descriptors for so many clients; how many clients it allows."""
+    """Raise the descriptor limit for this many clients. Returns how many it allows."""
     wanted = clients + RESERVED_DESCRIPTORS
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft != resource.RLIM_INFINITY and soft < wanted:
-        # Beyond the hard limit only who is privileged comes.
+        # Raising the hard limit needs privileges.
         for target, ceiling in ((wanted, hard), (wanted, wanted), (hard, hard)):
             try:
                 resource.setrlimit(resource.RLIMIT_NOFILE, (target, ceiling))
@@ -46,8 +46,7 @@ def resident_bytes() -> int:
 
 
 def private_dirty_bytes() -> int:
-    """Memory that this process shares with nobody because it was written to: in a forked child, and in its parent,
-    what copy-on-write has cost. 0 where the system does not tell."""
+    """This process's private dirty memory, which after a fork is the cost of copy-on-write. 0 if it is unavailable."""
     try:
         with open("/proc/self/smaps_rollup", "rb") as rollup:
             for line in rollup:
@@ -64,7 +63,7 @@ def trim_heap() -> None:
     try:
         ctypes.CDLL(None).malloc_trim(0)
     except (OSError, AttributeError):
-        return  # another C library, which has no such word
+        return  # this C library has no malloc_trim
 
 
 def machine_bytes() -> int:
@@ -81,9 +80,9 @@ def cpu_seconds() -> tuple[float, float, float, float]:
 def tune_collector() -> None:
     """Keep the cycle collector away from the data.
 
-    What lives long is frozen, young objects are looked at in larger portions, and the oldest generation is never walked
-    by itself: a pass over a million containers would stall every client. The engine makes no cycles on the way of a
-    request.
+    Long-lived objects are frozen, young ones are collected in larger batches, and the oldest generation is never
+    collected automatically: a pass over a million containers would stall every client. Serving a request creates no
+    cycles.
     """
     gc.freeze()
     gc.enable()
@@ -91,8 +90,8 @@ def tune_collector() -> None:
 
 
 def open_standard_streams() -> None:
-    """Have /dev/null where standard input, output or error are closed: else the next file or socket would be given the
-    number, and with it what is printed. Must run before anything is opened."""
+    """Open /dev/null for closed standard streams. Otherwise the next file or socket would get that descriptor and
+    receive printed output. Must run before anything is opened."""
     for name, descriptor, mode in (("stdin", 0, "r"), ("stdout", 1, "w"), ("stderr", 2, "w")):
         try:
             os.fstat(descriptor)
@@ -124,12 +123,13 @@ def write_pid_file(path: Path) -> bool:
 
 
 class Insisted(BaseException):
-    """Somebody asks again that the node end, and at once."""
+    """A repeated signal demands an immediate exit."""
 
 
 @contextmanager
 def insistence(*, heard: bool) -> Iterator[None]:
-    """Have SIGINT raise ``Insisted`` meanwhile, if it is to be heard: nobody reads signals while everybody waits."""
+    """If enabled, make SIGINT raise ``Insisted`` in this block. The signal task cannot run while the node is
+    blocked."""
 
     def insist(number: int, frame: object) -> NoReturn:
         raise Insisted

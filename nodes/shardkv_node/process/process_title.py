@@ -1,4 +1,4 @@
-"""What the process list shows of the node (``set-proc-title``, ``proc-title-template``), and of its saving children."""
+"""The process title of the node (``set-proc-title``, ``proc-title-template``), and of its saving children."""
 
 from __future__ import annotations
 
@@ -16,23 +16,23 @@ _CHILDREN: Final = {"rdb": "shardkv-rdb-bgsave", "aof": "shardkv-aof-rewrite"}
 
 
 class ProcessTitle:
-    """The title, kept true as options change."""
+    """Keeps the title up to date as options change."""
 
     def __init__(self, config: Config, config_file: Path | None) -> None:
         self._config = config
         self._config_file = config_file
 
     def show(self, title: str = PROGRAM) -> None:
-        """Show this process by a name, as the template has it."""
+        """Set the title from the template and this name."""
         if self._config.set_proc_title:
             setproctitle(filled(self._config.proc_title_template, self._parts(title)).rstrip())
 
     def show_child(self, kind: str) -> None:
-        """The same in a child that was forked for something."""
+        """Set the title in a forked child."""
         self.show(_CHILDREN.get(kind, f"shardkv-{kind}"))
 
     def options_changed(self, changed: frozenset[str]) -> None:
-        """Obey the options as they are now."""
+        """Apply the current options."""
         if changed & {"proc-title-template", "port", "tls-port", "bind"}:
             self.show()
 

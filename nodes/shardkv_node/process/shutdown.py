@@ -7,8 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Shutdown:
-    """How the node is to stop. ``save``: a last snapshot; None: if there are save points. ``force``: whatever goes
-    wrong."""
+    """How the node is to stop. ``save``: a last snapshot; None: if there are save points. ``force``: ignore errors."""
 
     save: bool | None
     force: bool

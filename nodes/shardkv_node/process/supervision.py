@@ -1,4 +1,4 @@
-"""Telling whoever supervises the process how it is doing: systemd by messages to its socket, upstart by stopping."""
+"""Notifies a supervisor: systemd through its socket, upstart by SIGSTOP."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Supervisor:
     """``kind``: no, upstart or systemd. ``environment`` is the process's own, where supervisors announce themselves."""
 
     def __init__(self, option: str, environment: MutableMapping[str, str], log: Say) -> None:
-        """``option`` is that of the configuration: ``auto`` takes whoever announces themselves."""
+        """``option`` is the configured value; ``auto`` detects the supervisor from the environment."""
         self._log = log
         self._environment = environment
         self.kind = "no"
@@ -63,4 +63,4 @@ class Supervisor:
             with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
                 sock.sendto(message.encode(), address)
         except OSError as error:
-            self._log("warning", f"Can't tell systemd: {error.strerror}")
+            self._log("warning", f"Can't notify systemd: {error.strerror}")

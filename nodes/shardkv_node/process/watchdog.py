@@ -1,6 +1,5 @@
-"""The watchdog (``watchdog-period``): when the node has done one thing for longer than that, the log is told what, as a
-stack. A thread in C looks at it, so that also what never lets go of Python's lock is seen; the log has it as soon as
-the node is back."""
+"""The watchdog (``watchdog-period``): logs a stack trace when the node is blocked for longer than the period. A C
+thread captures it, so code that holds the GIL is caught too. It is logged when the node resumes."""
 
 from __future__ import annotations
 
@@ -15,7 +14,7 @@ import trio
 
 from shardkv.config import Config
 
-#: The thread is told this often in a period that all is well.
+#: How many times per period the timer is reset.
 _SIGNS: Final = 4
 _TICKS_LEAST: Final = 2
 
@@ -31,14 +30,14 @@ class Watchdog:
         self._keep_lowest()
 
     def options_changed(self, changed: frozenset[str]) -> None:
-        """Obey the options as they are now, and at once: what is asked of the node next may take long."""
+        """Apply the current options at once, since the very next command may be slow."""
         if "watchdog-period" in changed:
             self._keep_lowest()
             self._all_is_well()
             self._changed.set()
 
     def _keep_lowest(self) -> None:
-        """As in Redis a period is two turns of the timers at least."""
+        """As in Redis, the period is at least two timer ticks."""
         period, least = self._config.watchdog_period, _TICKS_LEAST * 1000 // self._config.hz
         if 0 < period < least:
             self._config.assign(Config.watchdog_period, least)
@@ -60,7 +59,7 @@ class Watchdog:
                 self._stacks.close()
 
     def _all_is_well(self) -> None:
-        """Have the thread wait for another period, if there is one."""
+        """Reset the timer, if a period is set."""
         period = self._config.watchdog_period / 1000
         if not period:
             faulthandler.cancel_dump_traceback_later()
@@ -69,9 +68,7 @@ class Watchdog:
             try:
                 self._stacks = tempfile.TemporaryFile()  # noqa: SIM115  # it lives as long as the watchdog
             except OSError as error:
-                self._log(
-                    "warning", f"The watchdog has no place for what it sees, and does not watch: {error.strerror}"
-                )
+                self._log("warning", f"The watchdog cannot create its report file and is off: {error.strerror}")
                 return
         faulthandler.dump_traceback_later(period, file=self._stacks)
 

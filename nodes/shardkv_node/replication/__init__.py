@@ -1,1 +1,1 @@
-"""Both sides of a replica's link: sending snapshots and the stream, and taking them in."""
+"""The I/O of replication: sending and receiving snapshots and the stream."""

@@ -1,4 +1,4 @@
-"""The node's replication manager: the world in which ``shardkv.engine.replication.replication`` acts."""
+"""The node's replication manager: performs the I/O for ``shardkv.engine.replication.replication``."""
 
 from __future__ import annotations
 
@@ -28,32 +28,32 @@ TICK_SECONDS: Final = 0.1
 
 
 class LoggedOffset:
-    """Up to which offset of the replication stream everything is on disk in the log."""
+    """Tracks the replication offset up to which the AOF is fsynced."""
 
     def __init__(self, engine: Engine, append_only: AppendOnly) -> None:
         self._engine = engine
         self._append_only = append_only
-        self._marks: deque[tuple[int, int]] = deque()  #: (size of the log's file, offset of the stream) at a time
+        self._marks: deque[tuple[int, int]] = deque()  #: pairs of (AOF file size, replication offset)
         self._reached = 0
 
     @property
     def offset(self) -> int | None:
-        """The offset, None without a log."""
+        """The offset, None without an AOF."""
         self.look()
         return self._reached if self._append_only.state.enabled else None
 
     def look(self) -> None:
-        """Note how far file and stream are now, and see which of what was noted is on disk."""
+        """Record the current file size and offset, and advance to the last pair that is fsynced."""
         writer, marks = self._append_only.writer, self._marks
         if not writer.is_open or self._append_only.state.awaiting_base:
             return
         size, synced = writer.flushing.size, writer.flushing.synced
         if marks and marks[-1][0] > size:
-            marks.clear()  # it is another file
+            marks.clear()  # a new file has started
         if not writer.recorder and not self._append_only.state.buffered:
             offset = self._engine.replication.history.offset
             if marks and marks[-1][0] == size:
-                marks.pop()  # the stream went on with what no log has (PING)
+                marks.pop()  # the stream advanced without an AOF write (PING)
             marks.append((size, offset))
         while marks and marks[0][0] <= synced:
             self._reached = marks.popleft()[1]
@@ -86,7 +86,7 @@ class ReplicationManager:
         snapshots.replication_remarks = self._remarks
 
     def restore(self) -> None:
-        """Take up the history of the snapshot that was loaded, and follow the primary of the configuration."""
+        """Restore the replication ids from the loaded snapshot, and replicate the configured primary."""
         remarks = self._snapshots.remarks
         replication_id, offset = remarks.get(b"repl-id", b""), number(remarks.get(b"repl-offset"))
         selected = number(remarks.get(b"repl-stream-db")) or 0
@@ -117,7 +117,7 @@ class ReplicationManager:
         self._reactor.flush_woken()
 
     def _remarks(self) -> Iterator[tuple[bytes, bytes]]:
-        """What a snapshot says of the history that it belongs to."""
+        """A snapshot's replication AUX fields."""
         replication = self._replication
         replication.flush()
         history = replication.history
@@ -126,7 +126,7 @@ class ReplicationManager:
             yield b"repl-id", history.id.encode()
             yield b"repl-offset", b"%d" % history.offset
 
-    # ---- what the engine asks for
+    # ---- for the engine
 
     def follow(self) -> None:
         """See ``Transport``."""

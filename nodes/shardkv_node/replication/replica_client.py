@@ -1,4 +1,4 @@
-"""The replica's end of replication: dials the primary, and does what ``ReplicaLink`` says, in one task."""
+"""The replica's I/O: one task that connects to the primary and performs the effects of ``ReplicaLink``."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ from ..clients.tls import SecureSocket, Tls
 from ..process import clock
 from .replica_intake import DirectIntake, FileIntake, IntakeFault, intake_for
 
-#: One read.
+#: Bytes per read.
 RECEIVE: Final = 1 << 17
 
 
@@ -57,20 +57,20 @@ class ReplicaClient:
         self._intake: DirectIntake | FileIntake | None = None
         self._full_sync = FullSync("", 0)
         self._same_history = False
-        self._read_fault = ""  #: why nothing could be read the last time
+        self._read_fault = ""  #: the last read error
         self._todo: deque[Effect] = deque()
-        self._unlogged: list[bytes] = []  #: what the primary is told once the log has it
+        self._unlogged: list[bytes] = []  #: acknowledgements that wait for the AOF
         self.loaded: list[Callable[[], None]] = []  #: called when all data have been replaced
-        self.unreachable: frozenset[tuple[str, int]] = frozenset()  #: by order of DEBUG PARTITION
-        self.may_dial: Callable[[], bool] = lambda: True  #: whether the primary is where it was, as far as is known
+        self.unreachable: frozenset[tuple[str, int]] = frozenset()  #: set by DEBUG PARTITION
+        self.may_dial: Callable[[], bool] = lambda: True  #: whether the primary's address is confirmed
 
     def follow(self) -> None:
-        """The link is another one, or gone."""
+        """Handle a replaced or removed link."""
         self._changed.set()
         self._scope.cancel()
 
     def break_link(self) -> None:
-        """End the connection (CLIENT KILL): the next look at it finds that it is lost."""
+        """Shut the connection down (CLIENT KILL). The next read detects the loss."""
         if self._sock is not None:
             try:
                 self._sock.shutdown(socket.SHUT_RDWR)
@@ -79,16 +79,16 @@ class ReplicaClient:
 
     @property
     def _parted(self) -> bool:
-        """Whether nothing passes between this node and its primary, as in a network that has parted."""
+        """Whether a simulated partition separates this node from its primary."""
         return self._replication.address in self.unreachable
 
     def go_on(self) -> None:
-        """Look again at what has come of the stream, though no more may have come."""
+        """Process the buffered stream again, even without new data."""
         self._wait.cancel()
 
     def tell(self, data: bytes) -> None:
-        """Send a few bytes to the primary, without waiting: an acknowledgement that does not fit is made up for by the
-        next one. Where durability is by quorum and the log is synced always, what is acknowledged is in the log."""
+        """Send a few bytes to the primary without blocking. A dropped acknowledgement is superseded by the next. With
+        quorum durability and ``appendfsync always``, it is sent only after the AOF write."""
         config = self._engine.config
         if config.durability == "quorum" and config.appendfsync == "always" and self._engine.aof.enabled:
             self._unlogged.append(data)
@@ -100,7 +100,7 @@ class ReplicaClient:
             try:
                 self._sock.send(data)
             except OSError:
-                pass  # full, or broken: reading will tell
+                pass  # full or broken; the next read detects the latter
 
     async def run(self) -> None:
         """Until cancelled."""
@@ -145,15 +145,15 @@ class ReplicaClient:
                 self._todo += link.lost(now, "Connection with master lost.")
 
     def _answer(self) -> None:
-        """What the stream has brought about goes out: to clients and replicas first, then to the primary."""
+        """Send the output caused by the stream: to clients and replicas first, then to the primary."""
         self._reactor.flush_woken()
         unlogged, self._unlogged = self._unlogged, []
         if unlogged:
             self._say(b"".join(unlogged))
 
     async def _receive(self, link: ReplicaLink) -> bytes | None:
-        """What comes next: bytes, none for the end of the connection, None for the link's deadline, and whenever there
-        is something else to do. As long as nothing but the stream comes, that is applied within."""
+        """The next bytes; empty at EOF; None at the link's deadline or if there is other work. Plain stream data is
+        applied without returning."""
         wait = max(0.0, link.deadline - clock.stopwatch())
         sock = self._sock
         if sock is None or self._parted:
@@ -172,8 +172,8 @@ class ReplicaClient:
         return b"" if self._ended else None
 
     async def _stream(self, link: ReplicaLink, sock: socket.socket | SecureSocket) -> None:
-        """Have the reactor call for each piece of the stream, until there is something else to do: to wake this task
-        for each costs more than to apply it."""
+        """Let the reactor apply the stream until there is other work. Waking this task for each chunk would cost more
+        than applying it."""
         fd = sock.fileno()
         self._reactor.attend(fd, lambda: self._take_in(link, sock))
         try:
@@ -182,7 +182,7 @@ class ReplicaClient:
             self._reactor.dismiss(fd)
 
     def _take_in(self, link: ReplicaLink, sock: socket.socket | SecureSocket) -> None:
-        """A piece of the stream has come."""
+        """Read and apply a chunk of the stream."""
         data = self._read(sock)
         if data is None:
             return
@@ -201,14 +201,14 @@ class ReplicaClient:
         self._wait.cancel()
 
     def _read(self, sock: socket.socket | SecureSocket) -> bytes | None:
-        """What has come; None if that is only a part of a TLS record."""
+        """The received bytes; None for an incomplete TLS record."""
         try:
             data = sock.recv(RECEIVE)
         except BlockingIOError:
             return None
         except OSError as error:
             reason = error.strerror or str(error)
-            if reason != self._read_fault:  # told once, however often it is tried again
+            if reason != self._read_fault:  # logged once across retries
                 self._log("warning", f"I/O error reading from MASTER: {reason}")
             self._read_fault = reason
             return b""
@@ -270,7 +270,7 @@ class ReplicaClient:
             self._todo += link.connected(now)
 
     async def _enter(self, sock: socket.socket) -> str:
-        """Use a connected socket from now on, inside TLS if that is asked for; the reason if that fails."""
+        """Adopt a connected socket, with TLS if configured. Returns the reason if that fails."""
         if not self._engine.config.tls_replication:
             self._sock = sock
             return ""
@@ -297,7 +297,7 @@ class ReplicaClient:
             self._todo += link.lost(clock.stopwatch(), "Connection with master lost: nothing can be sent.")
 
     def _fail(self, link: ReplicaLink, reason: str) -> None:
-        """Give this connection up; what was still to be done with it is void."""
+        """Abandon this connection and its pending effects."""
         self._todo.clear()
         self._todo += link.fail(clock.stopwatch(), reason)
 
@@ -322,11 +322,11 @@ class ReplicaClient:
         except StreamFault as fault:
             self._fail(link, f"Protocol error from master: {fault}")
         except Exception as error:
-            # A bug of ours. What was applied of the stream is not known any more: everything is asked for anew.
+            # An internal error. It is unknown how much was applied, so request a full sync.
             text = "".join(traceback.format_exception(error)).rstrip()
             self._log("warning", f"=== BUG: a command of the primary raised; please report this\n{text}")
             self._replication.lose_track()
-            self._fail(link, "A command of the primary could not be carried out: synchronizing anew")
+            self._fail(link, "A command of the primary could not be executed: starting a full sync")
 
     # ---- the snapshot
 
@@ -344,7 +344,7 @@ class ReplicaClient:
                 self._fail(link, f"Failed trying to load the MASTER synchronization DB: {fault}")
 
     async def _load(self, link: ReplicaLink) -> None:
-        """Make the snapshot this node's data; the primary hears of us meanwhile."""
+        """Load the snapshot, sending keepalives to the primary meanwhile."""
         intake, replication = self._intake, self._replication
         if intake is None:
             return
@@ -365,7 +365,7 @@ class ReplicaClient:
         self._todo.extendleft(reversed(link.loaded(clock.stopwatch(), sync.offset)))
 
     async def _go_through(self, link: ReplicaLink, steps: Iterator[None]) -> None:
-        """Take steps that last, and serve clients and the link between them. Raises IntakeFault."""
+        """Run long steps, serving clients and the link between them. Raises IntakeFault."""
         for _ in steps:
             self._engine.begin(clock.unix_ms())
             for effect in link.tick(clock.stopwatch(), 0, None):
@@ -381,7 +381,7 @@ class ReplicaClient:
 
 
 def _why(error: OSError) -> str:
-    """The reason of a failed connection in the system's words."""
+    """The system's error text for a failed connection."""
     cause = error.__cause__
     if isinstance(cause, OSError):
         error = cause

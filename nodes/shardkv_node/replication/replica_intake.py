@@ -1,10 +1,9 @@
-"""A primary's snapshot on its way into this node: through a file, or straight into databases that stand aside.
+"""Receives a primary's snapshot, through a file or directly into separate databases.
 
-Through a file (``repl-diskless-load disabled``) the old data stay until the whole snapshot is here, its check sum is
-right, and it was read to its end: so it is known that it can be loaded. Only then they go. The old ``dump.rdb`` stays
-until the new data are in memory. Straight in, the snapshot is loaded as it comes: into databases aside that take the
-place of the old ones at the end (``swapdb``), or where there are no old ones (``on-empty-db``). Either way a snapshot
-that breaks off, is damaged or of a version that cannot be read leaves the node with what it had.
+With a file (``repl-diskless-load disabled``), the old data is dropped only after the whole snapshot has arrived, passed
+its checksum and been parsed once. The old ``dump.rdb`` stays until the new data is in memory. A diskless load parses
+the snapshot as it arrives, into separate databases that are swapped in at the end (``swapdb``), or only if the node is
+empty (``on-empty-db``). Either way, a truncated, corrupt or unsupported snapshot leaves the old data intact.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ from ..disk.durable_files import TempFile
 from ..disk.loading import STEP_BYTES, database_finder, restore_definitions, size_of, tell_repairs
 from ..process import clock
 
-#: A snapshot ends with so many bytes of check sum, since version 5 of the format.
+#: The size of the trailing checksum, present since RDB version 5.
 _SUM: Final = 8
 _SUM_SINCE: Final = 5
 
@@ -38,7 +37,7 @@ class IntakeFault(Exception):
 
 
 class DirectIntake:
-    """Loads a snapshot as it arrives, into databases aside. ``serving``: clients are served from the old data
+    """Loads a snapshot as it arrives, into separate databases. ``serving``: clients are served from the old data
     meanwhile, which belong to the same history."""
 
     def __init__(self, engine: Engine, size: int | None, *, serving: bool) -> None:
@@ -59,7 +58,7 @@ class DirectIntake:
         return self._found[index]
 
     def take(self, data: bytes) -> None:
-        """A piece. Raises IntakeFault."""
+        """Load a chunk. Raises IntakeFault."""
         try:
             self.loader.feed(data)
         except RdbFault as fault:
@@ -67,8 +66,7 @@ class DirectIntake:
         self._progress.loaded = self.loader.offset
 
     def prove(self) -> Iterator[None]:
-        """All pieces are here: find out, in steps, whether they can take the place of what there is. Raises
-        IntakeFault, and then nothing has changed."""
+        """Verify in steps that the complete snapshot can replace the data. On IntakeFault nothing has changed."""
         try:
             self.loader.finish()
             restore_definitions(self._engine, self.loader)
@@ -77,7 +75,7 @@ class DirectIntake:
         yield None
 
     def steps(self) -> Iterator[None]:
-        """Make them this node's data."""
+        """Swap in the new data."""
         engine = self._engine
         engine.databases.empty()
         for index, database in self._found.items():
@@ -86,7 +84,7 @@ class DirectIntake:
         yield None
 
     def close(self) -> None:
-        """It is over, one way or the other."""
+        """Clean up after success or failure."""
         if self._serving:
             self._engine.loading_aside = False
         else:
@@ -94,7 +92,8 @@ class DirectIntake:
 
 
 class FileIntake:
-    """Keeps a snapshot in a file beside ``path`` until it is whole, then loads it. ``path`` None: the file goes."""
+    """Stores a snapshot in a file next to ``path``, then loads it. If ``path`` is None, the file is deleted
+    afterwards."""
 
     def __init__(self, engine: Engine, size: int | None, path: Path | None, log: Callable[[str, str], None]) -> None:
         """Raises OSError."""
@@ -105,7 +104,7 @@ class FileIntake:
         folder = Path(engine.config.dir) if path is None else path.parent
         self._file = TempFile(folder / f"temp-{clock.unix_ms() // 1000}.{os.getpid()}.rdb")
         self._head = b""
-        self._tail = b""  #: the last bytes so far, which the check sum is not made of
+        self._tail = b""  #: the last bytes so far, excluded from the checksum
         self._crc = 0
         self._loading = False
         self.loader = self._new_loader()
@@ -116,7 +115,7 @@ class FileIntake:
         return RdbLoader(engine.config, find, clock.unix_ms(), keep_expired=True, size=self._size)
 
     def take(self, data: bytes) -> None:
-        """A piece. Raises IntakeFault."""
+        """Write a chunk. Raises IntakeFault."""
         try:
             self._file.write(data)
         except OSError as error:
@@ -130,7 +129,7 @@ class FileIntake:
         self._tail = whole[-_SUM:]
 
     def _judge_version(self) -> None:
-        """The first bytes are here, and tell whether the rest is worth waiting for."""
+        """Check the header, to reject an unsupported snapshot early."""
         try:
             for _ in RdbReader(self._engine.config).feed(self._head):
                 pass
@@ -138,8 +137,8 @@ class FileIntake:
             raise IntakeFault(f"the snapshot cannot be loaded: {fault}") from None
 
     def prove(self) -> Iterator[None]:
-        """All pieces are here: find out, in steps, whether they can be loaded. Raises IntakeFault, and then nothing has
-        changed. Where there is nothing to lose, loading tells."""
+        """Verify in steps that the complete file can be loaded. On IntakeFault nothing has changed. An empty node skips
+        the trial parse."""
         checked = self._verify()
         engine = self._engine
         if _holds_nothing(engine):
@@ -157,13 +156,13 @@ class FileIntake:
             raise self._unreadable(error) from error
 
     def _verify(self) -> bool:
-        """Whether there is a check sum, and it is right. Raises IntakeFault if it is wrong."""
-        version = self._head[-3:]  # of REDIS0011 as of VALKEY080
+        """Whether the file has a checksum. Raises IntakeFault if it is wrong."""
+        version = self._head[-3:]  # works for both REDIS0011 and VALKEY080
         told = int.from_bytes(self._tail, "little")
         if not told or not version.isdigit() or int(version) < _SUM_SINCE:
             return False
         if told != self._crc:
-            raise IntakeFault("the snapshot's check sum is wrong")
+            raise IntakeFault("the snapshot's checksum is wrong")
         return True
 
     def _unreadable(self, error: OSError) -> IntakeFault:
@@ -200,7 +199,7 @@ class FileIntake:
             raise IntakeFault(f"the snapshot cannot be loaded: {fault}") from None
 
     def _keep(self) -> None:
-        """Make the file the node's own snapshot, if it is to have one. If that fails it has the data in memory."""
+        """Keep the file as the node's snapshot, if it needs one. On failure the data is still in memory."""
         if self._path is None:
             return
         try:
@@ -210,7 +209,7 @@ class FileIntake:
             self._log("warning", f"The primary's snapshot cannot be kept as {self._path}: {error.strerror}")
 
     def close(self) -> None:
-        """It is over, one way or the other."""
+        """Clean up after success or failure."""
         self._file.discard()
         if self._loading:
             self._engine.end_loading()
@@ -227,7 +226,7 @@ def _holds_nothing(engine: Engine) -> bool:
 def intake_for(
     engine: Engine, size: int | None, *, same_history: bool, log: Callable[[str, str], None]
 ) -> DirectIntake | FileIntake:
-    """Take a snapshot in as ``repl-diskless-load`` says. Raises OSError."""
+    """The intake that ``repl-diskless-load`` selects. Raises OSError."""
     config = engine.config
     empty = not any(database.size for database in engine.databases.opened)
     choice = config.repl_diskless_load

@@ -1,8 +1,7 @@
 """The primary's end of a full synchronization: a snapshot from the saving child, through a file or a pipe, to replicas.
 
-A replica's connection stays with the reactor; while its snapshot is sent, a second descriptor of the same socket is
-written here, and the reactor has nothing to say to it. A replica that is dropped meanwhile has its socket shut down,
-which ends what is waiting for it here.
+A replica's connection stays with the reactor, which sends nothing during the transfer. This module writes to a
+duplicate descriptor. Dropping the replica shuts the socket down, which ends any wait here.
 """
 
 from __future__ import annotations
@@ -34,12 +33,12 @@ if TYPE_CHECKING:
 
 #: Bytes that are read from the file or the pipe at a time.
 PORTION: Final = 1 << 18
-#: Until the reactor has sent what stands before the snapshot.
+#: The polling interval until the reactor has sent the data that precedes the snapshot.
 _SHORT: Final = 0.001
 
 
 class Transfer:
-    """One replica's socket, while its snapshot is on its way."""
+    """One replica's socket during its snapshot transfer."""
 
     def __init__(self, replica: Replica, sock: Sharing) -> None:
         self.replica = replica
@@ -56,11 +55,11 @@ class Transfer:
                 with trio.move_on_after(timeout) as waiting:
                     await trio.lowlevel.wait_writable(self._sock)
                 if waiting.cancelled_caught:
-                    raise TimeoutError(f"it took nothing for {timeout:g} seconds") from None
+                    raise TimeoutError(f"it read nothing for {timeout:g} seconds") from None
         return len(data)
 
     def abort(self) -> None:
-        """The replica is gone: whoever waits for its socket goes on."""
+        """Shut the socket down, which wakes any task that waits for it."""
         self.gone = True
         try:
             self._sock.shutdown(socket.SHUT_RDWR)
@@ -68,7 +67,7 @@ class Transfer:
             pass  # it was not connected any more
 
     def close(self) -> None:
-        """Give the second descriptor back; the connection goes on."""
+        """Close the duplicate descriptor. The connection stays open."""
         self._sock.close()
 
 
@@ -94,11 +93,11 @@ class SnapshotSender:
         self._idle_file = False  #: a file is being written that is of use to replicas alone
 
     def make(self, order: Snapshot) -> None:
-        """Begin a snapshot, unless a child is at work: it is ordered again soon."""
+        """Start a snapshot, unless a child is running; it is then requested again soon."""
         if self._children.running is not None:
             return
         if order.to_file and order.for_valkey and have_field_times(self._engine.databases):
-            order = replace(order, to_file=False)  # a file of the node's own is to be of Redis's form
+            order = replace(order, to_file=False)  # the node's own file must be in Redis's format
         target = "disk" if order.to_file else "replicas sockets"
         self._log("notice", f"Starting BGSAVE for SYNC with target: {target}")
         try:
@@ -107,13 +106,13 @@ class SnapshotSender:
             else:
                 self._begin_pipe(order)
         except OSError as error:
-            told = order.to_file and not _is_apart(order)  # by whoever saves the node's own file
+            told = order.to_file and not _is_apart(order)  # already logged by the regular BGSAVE
             self._log("warning", "BGSAVE for replication failed" + ("" if told else f": {error.strerror}"))
             for replica in order.replicas:
                 self._drop(replica, "no snapshot could be made")
 
     def forget(self, replica: Replica) -> None:
-        """A replica is gone. A file that none waits for any more is not worth the child that writes it."""
+        """Remove a replica, and stop the child if its file is no longer needed."""
         transfer = self._transfers.get(replica.id)
         if transfer is not None:
             transfer.abort()
@@ -254,7 +253,7 @@ class SnapshotSender:
             self._finish(transfer, to_file=False)
 
     async def _send_to(self, transfers: list[Transfer], data: bytes) -> list[Transfer]:
-        """Send to each; those that are left."""
+        """Send to each replica and return those still connected."""
         left: list[Transfer] = []
         for transfer in transfers:
             try:
@@ -269,10 +268,9 @@ class SnapshotSender:
     # ---- both
 
     async def _open(self, replica: Replica) -> Transfer | None:
-        """The replica's socket, when what stands before the snapshot is sent; None if the replica is gone, or has to
-        go."""
+        """The replica's socket, once its pending output is sent; None if the replica is gone or must be dropped."""
         session = self._engine.sessions.get(replica.id)
-        # The reactor tells nobody when a socket has taken everything.
+        # The reactor has no notification for a drained socket, so poll.
         while session is not None and not session.closed and (session.out or session.unsent):  # noqa: ASYNC110  # so
             await trio.sleep(_SHORT)
         try:
@@ -296,7 +294,7 @@ class SnapshotSender:
             self._reactor.flush_woken()
 
     def _give_up(self, replica: Replica, error: OSError) -> None:
-        """A snapshot cannot be sent."""
+        """Disconnect a replica whose transfer failed."""
         if isinstance(error, TimeoutError):
             name = f"{replica.shown_address}:{replica.port}"
             self._log("warning", f"Disconnecting timedout replica (full sync): {name}")
@@ -328,5 +326,5 @@ class _Ending:
 
 
 def _write_pipe(descriptor: int, snapshot: RdbSnapshot, delay: int, report: Report) -> None:
-    """In the child."""
+    """Write the snapshot to the pipe, in the child."""
     write_descriptor(descriptor, paced(snapshot, delay, report))

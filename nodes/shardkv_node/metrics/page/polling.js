@@ -36,7 +36,7 @@ async function news() {
     charts.samples = [];
     commands.before = [];
   }
-  if (!told) throw new Error("This user may not say INFO.");
+  if (!told) throw new Error("This user may not run INFO.");
   const samples = told.samples.map((row) => Object.fromEntries(told.columns.map((column, place) => [column, row[place]])));
   charts.samples = [...charts.samples, ...samples].slice(-told.kept);
   charts.pause = 3 * told.step_seconds;
@@ -76,7 +76,7 @@ function draw(told) {
   showDisk(told);
   commands.draw(told);
   showSlow(told, known.entries);
-  if (known.refused.has("/slow.json")) byId("slow-summary").textContent = "This user may not say SLOWLOG GET";
+  if (known.refused.has("/slow.json")) byId("slow-summary").textContent = "This user may not run SLOWLOG GET";
 }
 
 /** Says what is wrong, once; what is shown meanwhile is old. */
