@@ -1,4 +1,4 @@
-"""A real cluster for one test: it loses a primary, and nothing else.
+"""A real cluster in a test: it loses a primary but no data.
 
 python examples/cluster_in_a_test.py
 """
@@ -9,7 +9,7 @@ import shardkv
 
 
 def main() -> None:
-    """Write, kill who holds it, read."""
+    """Write keys, kill a primary, and read them back."""
     with shardkv.Cluster(shards=3, replicas=1) as cluster, cluster.client(decode_responses=True) as client:
         for name in ("ada", "grace", "barbara"):
             client.set(f"user:{name}", name.title())

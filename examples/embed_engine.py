@@ -1,4 +1,4 @@
-"""Redis's behaviour as an object in your own process: no server, no socket, and time that moves when you say so.
+"""The engine as an object in your own process: no server, no socket, and a clock that you control.
 
 python examples/embed_engine.py
 """
@@ -12,7 +12,7 @@ from shardkv.errors import ReplyError
 
 
 def main() -> None:
-    """Store, expire, wait, and be refused."""
+    """Show writes, expiry, a blocking command and an error."""
     store = Embedded(now=1_700_000_000_000, rng=Random(0))
     store("SET", "session:ada", "logged in", "EX", 60)
     print("ttl:", store("TTL", "session:ada"))
@@ -20,7 +20,7 @@ def main() -> None:
     print("a minute later:", store("GET", "session:ada"))
 
     worker, producer = store.other(), store
-    assert worker("BLPOP", "jobs", 0) is None  # it waits
+    assert worker("BLPOP", "jobs", 0) is None  # the client is blocked
     producer("RPUSH", "jobs", "paint the fence")
     print("the worker got:", worker.reply())
 

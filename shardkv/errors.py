@@ -1,7 +1,7 @@
-"""Errors that a client is told of: a code, a text, and nothing else.
+"""Error replies: a code and a message.
 
-A ``ReplyError`` is the client's fault (or the state of the node, told to the client); an ``assert`` is ours; an
-``OSError`` is the world's and is handled at the node. The texts are Redis's to the letter, for programs match on them.
+A ``ReplyError`` reports a client's mistake or the node's state. A failed ``assert`` is a bug. An ``OSError`` is handled
+by the node package. The texts match Redis's exactly, because programs depend on them.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class ReplyError(Exception):
         return self.text.split(" ", 1)[0]
 
     def as_reply(self) -> Self:
-        """The same without the way that it came: who keeps that in a variable keeps itself, until cycles are sought."""
+        """Drop the traceback, which would form a reference cycle with a frame that keeps the error in a variable."""
         return self.with_traceback(None)
 
 
@@ -36,7 +36,7 @@ class WrongType(ReplyError):
 
 
 class Loading(ReplyError):
-    """There is nothing true to answer, or to change, before the data set is whole."""
+    """The dataset is still loading."""
 
     def __init__(self) -> None:
         super().__init__("LOADING Redis is loading the dataset in memory")
@@ -57,14 +57,14 @@ class SyntaxFault(ReplyError):
 
 
 class NotAnInteger(ReplyError):
-    """A word that must be a 64-bit signed integer is none."""
+    """An argument is not a 64-bit signed integer."""
 
     def __init__(self) -> None:
         super().__init__("ERR value is not an integer or out of range")
 
 
 class NotAFloat(ReplyError):
-    """A word that must be a float is none."""
+    """An argument is not a float."""
 
     def __init__(self) -> None:
         super().__init__("ERR value is not a valid float")

@@ -1,4 +1,4 @@
-"""Rate limits: ``LIMIT.TAKE user:7 100 60`` lets a hundred requests a minute pass.
+"""Rate limits: ``LIMIT.TAKE user:7 100 60`` allows 100 requests per minute.
 
 Load it with ``shardkv-node --loadmodule examples/modules/rate_limiter.py``. A key holds the time at which its budget is
 full again (the generic cell rate algorithm), and expires then.

@@ -11,7 +11,7 @@ class Listed(Protocol):
 
     @property
     def name(self) -> str:
-        """In lower case; that of a subcommand holds a bar: ``config|get``."""
+        """Lower case; a subcommand is written as ``config|get``."""
 
     @property
     def parent(self) -> str | None:
@@ -45,20 +45,19 @@ class Catalog:
         }
 
     def find(self, name: str) -> Listed | None:
-        """The command of a name in any case."""
+        """Look up a command by name, ignoring case."""
         return self._by_name.get(name.lower())
 
     def family(self, command: Listed) -> frozenset[str]:
-        """The names that a rule for a command means: its own and those of its subcommands."""
+        """The names that a rule for this command covers: its own and its subcommands'."""
         return frozenset((command.name, *(sub.name for sub in command.subcommands.values())))
 
     def category(self, name: str) -> frozenset[str] | None:
-        """The commands of a category, with all subcommands of a container that is in it; None if there is none of that
-        name."""
+        """The commands of a category, including all subcommands of its containers; None for an unknown category."""
         return self.names if name.lower() == "all" else self._by_category.get(name.lower())
 
     def members(self, category: str) -> list[str] | None:
-        """The commands that are in a category by their own right (ACL CAT), or None."""
+        """The commands that are directly in a category (ACL CAT), or None."""
         if category.lower() not in self._by_category:
             return None
         return [command.name for command in self._by_name.values() if category.lower() in command.categories]

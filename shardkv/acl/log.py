@@ -1,4 +1,4 @@
-"""The log of refusals (ACL LOG): the newest first, equal ones counted together."""
+"""The ACL LOG: denied requests, newest first, with repeats grouped."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from typing import Final
 
 from .selector import Reason
 
-#: Equal refusals within this time of each other are one entry, in milliseconds.
+#: Identical denials within this many milliseconds share an entry.
 GROUPED: Final = 60_000
-#: How many of the newest entries are looked through for an equal one.
+#: How many recent entries are searched for a match.
 LOOKED_AT: Final = 10
 
 
 @dataclass(slots=True)
 class Entry:
-    """One kind of refusal. Times are Unix milliseconds."""
+    """A group of identical denials. Times are Unix milliseconds."""
 
     number: int
     reason: Reason
@@ -39,7 +39,7 @@ class Entry:
 
 
 class RefusalLog:
-    """The newest refusals. ``numbers`` go on after ``clear``."""
+    """The most recent denials. Entry IDs keep increasing after ``clear``."""
 
     __slots__ = ("_entries", "_next")
 
@@ -50,7 +50,7 @@ class RefusalLog:
     def add(
         self, reason: Reason, context: str, object: bytes, user: bytes, client: bytes, now: int, longest: int
     ) -> None:
-        """Note a refusal at ``now`` (Unix milliseconds); at most ``longest`` entries are kept."""
+        """Record a denial at ``now`` (Unix milliseconds); at most ``longest`` entries are kept."""
         for entry in islice(self._entries, LOOKED_AT):
             if entry._is_like(reason, context, object, user, now):
                 self._entries.remove(entry)
@@ -69,7 +69,7 @@ class RefusalLog:
         return islice(self._entries, most)
 
     def clear(self) -> None:
-        """Forget all."""
+        """Remove all entries."""
         self._entries.clear()
 
     def __len__(self) -> int:

@@ -1,4 +1,4 @@
-"""The words of ACL SETUSER, one by one: each changes a user or a selector, or is refused with Redis's reason."""
+"""Applies ACL SETUSER rules to a user or selector. Invalid rules get Redis's error texts."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _PERMISSIONS: Final = {b"R": READ, b"W": WRITE, b"RW": READ | WRITE, b"WR": READ
 
 
 class RuleFault(Exception):
-    """A word that is no rule, or changes nothing. ``reason`` is Redis's text."""
+    """An invalid or redundant rule. ``reason`` is Redis's text."""
 
     def __init__(self, word: bytes, reason: str) -> None:
         super().__init__(reason)
@@ -53,7 +53,7 @@ def is_name(word: bytes) -> bool:
 
 
 def joined(words: Sequence[bytes]) -> list[bytes]:
-    """Rules, with the words between parentheses as one. Raises Unmatched."""
+    """Join the words within parentheses into single rules. Raises Unmatched."""
     rules: list[bytes] = []
     opened: list[bytes] = []
     for word in words:
@@ -132,7 +132,7 @@ _WORDS: Final[dict[bytes, Callable[[User], None]]] = {
 
 
 def _selector(rule: bytes, catalog: Catalog, open_channels: bool) -> Selector:
-    """The selector that a rule in parentheses describes; one whose quotes are unbalanced says nothing, as in Redis."""
+    """Parse a parenthesized selector. With unbalanced quotes it is empty, as in Redis."""
     made = Selector(all_channels=open_channels)
     for word in split_words(to_text(rule[1:-1])) or ():
         try:
@@ -201,7 +201,7 @@ def _set_category(selector: Selector, rule: bytes, catalog: Catalog) -> None:
 
 
 def _allow_command(selector: Selector, rule: bytes, catalog: Catalog) -> None:
-    """A command, a subcommand, or a command with a certain first word, which is deprecated but kept."""
+    """Apply a rule for a command, a subcommand, or a command's first argument (deprecated)."""
     name = to_text(rule[1:])
     container, bar, part = name.rpartition("|")
     command = catalog.find(container if bar else name)

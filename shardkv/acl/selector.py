@@ -1,4 +1,4 @@
-"""A selector: which commands, keys and channels it allows, and the rule words that say so."""
+"""An ACL selector: the commands, keys and channels that it allows, and their form as rules."""
 
 from __future__ import annotations
 
@@ -10,18 +10,19 @@ from ..config.quoting import to_text
 from ..values.globs import Matcher, glob
 from .catalog import Catalog, Listed
 
-#: What a request does with a key, and what a pattern allows: a sum of these.
+#: Permission bits that a request needs and a key pattern grants.
 READ: Final = 1
 WRITE: Final = 2
-#: A key and what is done with it, or a channel and whether it is a pattern: (position, need).
+#: (position, need). For a key, need is its permission bits; for a channel, whether it is a pattern.
 Use: TypeAlias = tuple[int, int]
 
 _LETTERS: Final = {READ: "%R~", WRITE: "%W~", READ | WRITE: "~"}
 
 
 class Reason(IntEnum):
-    """Why a request is refused. Of several selectors the one that came furthest tells: the order is that of the
-    checks."""
+    """Why a request is denied, in the order of the checks. The selector that passed the most checks gives the
+    reason.
+    """
 
     COMMAND = 1
     KEY = 2
@@ -39,7 +40,7 @@ class Selector:
         self.allowed: frozenset[str] = frozenset()
         self.first_words: dict[str, dict[str, None]] = {}  #: commands that are allowed with these first words only
         self.base = False  #: the rules below start from ``+@all``
-        self.rules: dict[str, bool] = {}  #: what was allowed or forbidden since, in order
+        self.rules: dict[str, bool] = {}  #: later allow and deny rules, in order
         self.all_keys = False
         self.keys: dict[bytes, int] = {}
         self.all_channels = all_channels
@@ -47,7 +48,7 @@ class Selector:
         self._matchers: dict[bytes, Matcher] = {}
 
     def copy(self) -> Selector:
-        """Another one that allows the same."""
+        """An independent copy."""
         made = Selector(all_channels=self.all_channels)
         made.allowed = self.allowed
         made.first_words = {name: dict(words) for name, words in self.first_words.items()}
@@ -59,14 +60,14 @@ class Selector:
     # ---- changing
 
     def set_all(self, allow: bool, catalog: Catalog) -> None:
-        """``+@all`` and ``-@all``: what was said before counts no longer."""
+        """``+@all`` and ``-@all``: discard all earlier command rules."""
         self.allowed = catalog.names if allow else frozenset()
         self.base = allow
         self.rules.clear()
         self.first_words.clear()
 
     def set_commands(self, allow: bool, rule: str, names: frozenset[str]) -> None:
-        """Allow or forbid commands, by a rule that is noted in place of those it covers."""
+        """Allow or deny commands. The rule replaces earlier ones that it covers."""
         self.allowed = self.allowed | names if allow else self.allowed - names
         for name in names & self.first_words.keys():
             del self.first_words[name]
@@ -78,7 +79,7 @@ class Selector:
         self._note(True, f"{command.name}|{word}")
 
     def _note(self, allow: bool, rule: str) -> None:
-        """A new rule replaces one for the same, and for parts of it (``config`` those of ``config|get``)."""
+        """Record a rule, replacing those for the same command or its subcommands (``config`` covers ``config|get``)."""
         rule = rule.lower()
         for held in [held for held in self.rules if held == rule or held.startswith(f"{rule}|")]:
             del self.rules[held]
@@ -104,14 +105,14 @@ class Selector:
         self.all_channels = allow
         self.channels.clear()
 
-    # ---- asking
+    # ---- checking
 
     def refuses(
         self, command: str, open_to_all: bool, words: Sequence[bytes], keys: Iterable[Use], channels: Iterable[Use]
     ) -> tuple[Reason, int] | None:
-        """Why a request is not allowed and the word that it fails at, or None if it is.
+        """The reason for denying a request and the position of the offending word; None if it is allowed.
 
-        ``open_to_all``: the command needs no right of its own (AUTH). ``keys`` and ``channels`` are those in ``words``.
+        ``open_to_all``: the command needs no permission (AUTH). ``keys`` and ``channels`` are those in ``words``.
         """
         if not open_to_all and command not in self.allowed and not self._allows_first_word(command, words):
             return Reason.COMMAND, 0
@@ -130,14 +131,14 @@ class Selector:
         return allowed is not None and len(words) > 1 and to_text(words[1]).lower() in allowed
 
     def allows_key(self, key: bytes, need: int) -> bool:
-        """Whether one pattern allows all of ``need``: READ, WRITE, both, or 0 for nothing but its existence."""
+        """Whether one pattern allows all of ``need``: READ, WRITE, both, or 0 to check only that the key exists."""
         if self.all_keys:
             return True
         matchers = self._matchers
         return any(granted & need == need and matchers[pattern](key) for pattern, granted in self.keys.items())
 
     def allows_channel(self, channel: bytes, is_pattern: bool) -> bool:
-        """Whether a channel matches, or a pattern is one of those that are allowed, letter by letter."""
+        """Whether a channel matches an allowed pattern. A pattern must equal one exactly."""
         if self.all_channels:
             return True
         if is_pattern:
@@ -147,7 +148,7 @@ class Selector:
 
     @property
     def reads_every_key(self) -> bool:
-        """Whether there is no key that may not be read."""
+        """Whether all keys may be read."""
         return self.all_keys or bool(self.keys.get(b"*", 0) & READ)
 
     # ---- showing

@@ -1,4 +1,4 @@
-"""A user: whether they may come in, with which passwords, and what they may do then."""
+"""An ACL user: its status, passwords and permissions."""
 
 from __future__ import annotations
 
@@ -10,17 +10,17 @@ from typing import Final
 from ..config.quoting import to_text
 from .selector import Reason, Selector, Use
 
-#: Compared with when there is no password to compare with, so that an unknown name takes as long as a wrong password.
-_NOBODY: Final = "0" * 64
+#: A dummy hash to compare with, so that an unknown user takes as long as a wrong password.
+_DUMMY_HASH: Final = "0" * 64
 
 
 def hashed(password: bytes) -> str:
-    """A password as it is kept: SHA-256 in hexadecimal digits."""
+    """The stored form of a password: SHA-256 in hexadecimal."""
     return sha256(password).hexdigest()
 
 
 class User:
-    """One user. Changed by ``rules`` only, and then told to ``refresh``."""
+    """One user. Changed by ``rules`` only, after which ``refresh`` must be called."""
 
     __slots__ = ("enabled", "name", "needs_no_password", "passwords", "sanitizes", "selectors", "unrestricted")
 
@@ -28,10 +28,10 @@ class User:
         self.name = name
         self.enabled = False
         self.needs_no_password = False
-        self.sanitizes = True  #: what was said of checking payloads; RESTORE checks them anyhow
+        self.sanitizes = True  #: the sanitize-payload flag; RESTORE always validates
         self.passwords: dict[str, None] = {}
         self.selectors = [Selector(all_channels=all_channels)]
-        self.unrestricted = False  #: may do everything, so that nothing has to be asked
+        self.unrestricted = False  #: has all permissions, so checks are skipped
 
     @property
     def root(self) -> Selector:
@@ -39,7 +39,7 @@ class User:
         return self.selectors[0]
 
     def become(self, other: User) -> None:
-        """Take over everything but the name: clients that are this user notice at once."""
+        """Copy everything but the name in place, so that connected clients are affected at once."""
         self.enabled = other.enabled
         self.needs_no_password = other.needs_no_password
         self.sanitizes = other.sanitizes
@@ -48,7 +48,7 @@ class User:
         self.unrestricted = other.unrestricted
 
     def refresh(self, every_command: frozenset[str]) -> None:
-        """Set ``unrestricted`` anew."""
+        """Recompute ``unrestricted``."""
         self.unrestricted = any(
             selector.all_keys and selector.all_channels and selector.allowed >= every_command
             for selector in self.selectors
@@ -56,18 +56,18 @@ class User:
 
     @property
     def lets_everybody_in(self) -> bool:
-        """Whether a client is this user without a word."""
+        """Whether the user is enabled and needs no password."""
         return self.enabled and self.needs_no_password
 
     def accepts(self, password: bytes) -> bool:
-        """Whether a password opens the door. Takes the same time whichever byte is wrong."""
+        """Check a password in constant time."""
         digest = hashed(password)
         matches = False
-        for held in self.passwords or (_NOBODY,):
+        for held in self.passwords or (_DUMMY_HASH,):
             matches |= compare_digest(held, digest)
         return self.enabled and (self.needs_no_password or (matches and bool(self.passwords)))
 
-    # ---- rights
+    # ---- permissions
 
     def refuses(
         self,
@@ -77,7 +77,7 @@ class User:
         keys: Sequence[Use] = (),
         channels: Sequence[Use] = (),
     ) -> tuple[Reason, int] | None:
-        """Why a request is not allowed by any selector and the word that it fails at; None if it is allowed."""
+        """None if a selector allows the request; otherwise the reason and the position of the offending word."""
         furthest = (Reason.COMMAND, 0)
         for selector in self.selectors:
             refusal = selector.refuses(command, open_to_all, words, keys, channels)
@@ -89,14 +89,14 @@ class User:
     def reads_every_key_with(
         self, command: str, words: Sequence[bytes], keys: Sequence[Use], channels: Sequence[Use] = ()
     ) -> bool:
-        """Whether a selector allows the request and, beside its own keys, to read all others (SORT BY and GET)."""
+        """Whether one selector allows both the request and reading every key (SORT BY and GET)."""
         return self.unrestricted or any(
             selector.reads_every_key and selector.refuses(command, False, words, keys, channels) is None
             for selector in self.selectors
         )
 
     def keeps_subscriptions(self, channels: Iterable[bytes], patterns: Iterable[bytes]) -> bool:
-        """Whether subscriptions to these are still allowed, whatever the selector."""
+        """Whether each of these subscriptions is still allowed by some selector."""
         return all(any(s.allows_channel(name, False) for s in self.selectors) for name in channels) and all(
             any(s.allows_channel(name, True) for s in self.selectors) for name in patterns
         )
@@ -104,7 +104,7 @@ class User:
     # ---- showing
 
     def flags(self) -> list[str]:
-        """The words of what is no password and no selector."""
+        """The user's flags as rule words."""
         words = ["on" if self.enabled else "off"]
         if self.needs_no_password:
             words.append("nopass")
@@ -123,5 +123,5 @@ class User:
 
 
 def nobody() -> User:
-    """Stands for a user that does not exist, where a password has to be refused in the same time."""
+    """A stand-in for an unknown user, so that authentication fails in the same time."""
     return User(b"")

@@ -1,4 +1,4 @@
-"""All users of a node: made, changed and deleted by rules; read from lines and written as lines."""
+"""The users of a node: created, changed and deleted by rules, and loaded from and saved to ACL files."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ DEFAULT: Final = b"default"
 
 
 def _hint(word: bytes) -> str:
-    """What the writer of a line that begins with ``word`` did not know."""
+    """A hint about a common mistake in a line that starts with ``word``."""
     if word.startswith(b"#"):
         return " (an ACL file has no comments)"
-    return " (a no-break space does not part words)" if to_bytes(NO_BREAK) in word else ""
+    return " (a no-break space does not separate arguments)" if to_bytes(NO_BREAK) in word else ""
 
 
 class FileFault(Exception):
-    """Lines that make no users. ``str()`` tells of every fault, in one line."""
+    """An invalid ACL file. ``str()`` lists all errors on one line."""
 
 
 class Users:
@@ -39,14 +39,14 @@ class Users:
         self._by_name: dict[bytes, User] = {DEFAULT: self.default}
 
     def _first(self) -> User:
-        """The default user as a node without any configuration has it: may come in and do everything."""
+        """The unconfigured default user: enabled, without a password, and with all permissions."""
         return self.changed(self.new(DEFAULT), (b"on", b"nopass", b"~*", b"&*", b"+@all"))
 
     def new(self, name: bytes) -> User:
-        """A user that nobody knows of yet, who may do nothing."""
+        """A new, unregistered user without permissions."""
         return User(name, all_channels=self._open_channels())
 
-    # ---- asking
+    # ---- checking
 
     def get(self, name: bytes) -> User | None:
         """The user of that name."""
@@ -57,7 +57,7 @@ class Users:
         return iter([self._by_name[name] for name in sorted(self._by_name)])
 
     def authenticated(self, name: bytes, password: bytes) -> User | None:
-        """The user who comes in by this name and password. An unknown name takes as long as a wrong password."""
+        """The user with this name and password. An unknown name takes as long as a wrong password."""
         user = self._by_name.get(name)
         return user if (user or nobody()).accepts(password) else None
 
@@ -72,12 +72,11 @@ class Users:
         return made
 
     def planned(self, name: bytes, words: Sequence[bytes]) -> User:
-        """What the user of that name, there already or new, would be after these rules. Raises RuleFault and
-        Unmatched."""
+        """The existing or new user as these rules would leave it. Changes nothing. Raises RuleFault and Unmatched."""
         return self.changed(self._by_name.get(name) or self.new(name), joined(words))
 
     def settle(self, planned: User) -> User:
-        """Make a plan true; the user as clients hold it."""
+        """Apply the result of ``planned`` and return the live user object."""
         user = self._by_name.setdefault(planned.name, planned)
         if user is not planned:
             user.become(planned)
@@ -104,11 +103,11 @@ class Users:
         self.settle(self.changed(self.default, rules))
 
     def remove(self, name: bytes) -> User | None:
-        """Delete a user, who is returned; None if there was none."""
+        """Delete a user and return it; None if it does not exist."""
         return self._by_name.pop(name, None)
 
     def replace(self, users: Iterable[User]) -> None:
-        """These are the users from now on; without a default one among them it becomes what it is at first."""
+        """Replace all users. If ``default`` is not among them, it is reset."""
         by_name = {user.name: user for user in users}
         self.default.become(by_name.pop(DEFAULT) if DEFAULT in by_name else self._first())
         self._by_name = {DEFAULT: self.default, **by_name}
@@ -153,21 +152,22 @@ class Users:
             faults.append(f"{where}: Unmatched parenthesis in selector definition.")
             return None
         user = self.new(name)
-        told = False  # only unknown names tell of the word at fault, which may be a password otherwise, and only once
+        reported = False  # quote the rule only for unknown names, since it may be a password; report other errors once
         for rule in rules:
             try:
                 apply(user, rule.strip(b"\t\r\n"), self.catalog, open_channels=self._open_channels())
             except RuleFault as fault:
                 if fault.reason == UNKNOWN:
                     faults.append(f"{where}: Error in applying operation '{to_text(rule)}': {fault.reason}. ")
-                elif not told:
+                elif not reported:
                     faults.append(f"{where}: {fault.reason}. ")
-                    told = True
+                    reported = True
         return user
 
     def declare(self, line: Sequence[str], found: dict[bytes, User]) -> None:
-        """Add the user of a configuration line (the words behind ``user``) to those ``found`` before. Raises
-        RuleFault."""
+        """Add the user of a configuration line (the words after ``user``) to those ``found`` before. Raises
+        RuleFault.
+        """
         name, *words = (to_bytes(word) for word in line)
         if name in found:
             raise RuleFault(name, "Duplicate user found. A user can only be defined once in config files")

@@ -1,1 +1,1 @@
-"""What a node remembers of how it has been doing: slow commands, slow moments, durations, and a view for onlookers."""
+"""Monitoring data: command logs, latency events and histograms, hot keys, slot statistics and MONITOR output."""

@@ -1,5 +1,4 @@
-"""Logs of commands that stand out: the last ones that took long, whose requests were large, or whose replies were; the
-newest first, each with its words cut to a readable size."""
+"""Logs of slow commands, large requests and large replies. Entries are newest first, with truncated arguments."""
 
 from __future__ import annotations
 
@@ -9,9 +8,9 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Final
 
-#: A remembered request has at most this many words, the last of which tells how many more there were.
+#: Maximum words per entry. The last one reports how many were omitted.
 WORDS_MAX: Final = 32
-#: A remembered word has at most this many bytes, and behind them how many more there were.
+#: Maximum bytes per word. A suffix reports how many were omitted.
 WORD_MAX: Final = 128
 
 
@@ -30,7 +29,7 @@ class Entry:
 
 
 class CommandLog:
-    """Commands that stand out in one way. Ids go on for ever; ``most`` (an option) may change between calls."""
+    """One command log. IDs are never reused; the limit ``most`` may change between calls."""
 
     __slots__ = ("_entries", "_next")
 
@@ -51,7 +50,7 @@ class CommandLog:
         most: int,
         limits: tuple[int, int] = (WORDS_MAX, WORD_MAX),
     ) -> None:
-        """Remember a command, and forget the oldest beyond ``most``. ``limits``: see ``shortened``."""
+        """Add an entry and drop the oldest beyond ``most``. For ``limits`` see ``shortened``."""
         self._entries.appendleft(Entry(self._next, at, amount, shortened(words, *limits), address, name, len(words)))
         self._next += 1
         while len(self._entries) > most:
@@ -62,7 +61,7 @@ class CommandLog:
         return list(islice(self._entries, len(self._entries) if count == -1 else count))
 
     def reset(self) -> None:
-        """Forget all entries."""
+        """Remove all entries."""
         self._entries.clear()
 
 

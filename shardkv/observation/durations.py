@@ -1,7 +1,7 @@
-"""How long the calls of a command took: a histogram of durations with two significant digits, as Redis keeps one.
+"""A command's latency histogram, with two significant digits as in Redis.
 
 Up to ``FINE_MAX`` microseconds durations are counted in eighths of a microsecond, in a plain list that the hot path
-adds to directly; longer ones in 128 classes for each power of two of nanoseconds, up to a second.
+adds to directly; longer ones in 128 buckets for each power of two of nanoseconds, up to a second.
 """
 
 from __future__ import annotations
@@ -11,15 +11,15 @@ from collections.abc import Iterator, Sequence
 from itertools import accumulate
 from typing import Final
 
-#: Classes of the fine part: ``fine[int(microseconds * FINE_SCALE)]``.
+#: Buckets of the fine part: ``fine[int(microseconds * FINE_SCALE)]``.
 FINE_SCALE: Final = 8
 FINE: Final = 256
 FINE_MAX: Final = FINE / FINE_SCALE
 
-_EIGHTH: Final = 1000 // FINE_SCALE  #: nanoseconds of a fine class
+_EIGHTH: Final = 1000 // FINE_SCALE  #: nanoseconds per fine bucket
 _LONGEST: Final = 1_000_000_000
-_DIGITS: Final = 8  #: bits that are told apart
-#: The classes in which LATENCY HISTOGRAM shows them, as nanoseconds: powers of two from a microsecond on.
+_DIGITS: Final = 8  #: significant bits
+#: The buckets of LATENCY HISTOGRAM in nanoseconds: powers of two from one microsecond.
 _SHOWN: Final = tuple(1024 << power for power in range(21))
 
 
@@ -39,7 +39,7 @@ class Durations:
         return self.fine
 
     def add(self, microseconds: float, count: int = 1) -> None:
-        """So many calls took so long each."""
+        """Record a number of calls of equal duration."""
         if microseconds < FINE_MAX:
             self.prepare()[int(microseconds * FINE_SCALE)] += count
         else:
@@ -47,12 +47,12 @@ class Durations:
             self.coarse[place] = self.coarse.get(place, 0) + count
 
     def reset(self) -> None:
-        """Forget all, in place: the hot path holds on to the list."""
+        """Clear in place, because the hot path keeps a reference to the list."""
         self.fine[:] = [0] * len(self.fine)
         self.coarse.clear()
 
     def classes(self) -> Iterator[tuple[int, int]]:
-        """The longest duration of each class that is not empty, in nanoseconds, and its count; the shortest first."""
+        """The upper bound in nanoseconds and the count of each non-empty bucket, in ascending order."""
         for place, count in enumerate(self.fine):
             if count:
                 yield (place + 1) * _EIGHTH - 1, count
@@ -60,18 +60,18 @@ class Durations:
 
     @property
     def calls(self) -> int:
-        """How many were counted."""
+        """The number of recorded calls."""
         return sum(self.fine) + sum(self.coarse.values())
 
     def percentiles(self, wanted: Sequence[float]) -> list[float]:
-        """The durations in microseconds below which these shares (in percent) of the calls lie. There was a call."""
+        """The durations at these percentiles, in microseconds. Requires at least one call."""
         durations, counts = zip(*self.classes(), strict=True)
         passed = list(accumulate(counts))
         needed = [max(1, int(share / 100 * passed[-1] + 0.5)) for share in wanted]
         return [durations[min(bisect_left(passed, calls), len(passed) - 1)] / 1000 for calls in needed]
 
     def cumulative(self) -> list[tuple[int, int]]:
-        """As LATENCY HISTOGRAM shows it: (microseconds, calls up to that), where the second number grows."""
+        """(microseconds, cumulative calls) for each non-empty bucket of LATENCY HISTOGRAM."""
         classes = list(self.classes())
         shown: list[tuple[int, int]] = []
         for bound in _SHOWN:
@@ -82,6 +82,6 @@ class Durations:
 
 
 def _highest(nanoseconds: int) -> int:
-    """The longest duration that is not told apart from this one."""
+    """The upper bound of this duration's bucket."""
     below = max(0, nanoseconds.bit_length() - _DIGITS)
     return (nanoseconds >> below << below) + (1 << below) - 1

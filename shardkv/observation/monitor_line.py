@@ -1,4 +1,4 @@
-"""What MONITOR shows of a request: one line, with every byte that is no printable ASCII escaped."""
+"""Formats a request as a MONITOR line, escaping all bytes that are not printable ASCII."""
 
 from __future__ import annotations
 

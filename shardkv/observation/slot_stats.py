@@ -1,4 +1,4 @@
-"""What each slot of a node has cost since it came here: processor time, and bytes from and to clients."""
+"""CPU time and client traffic per slot, since this node took over the slot."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ class SlotStats:
 
     def __init__(self, slots: int) -> None:
         self._columns = [array("d", bytes(8 * slots)) for _ in METRICS]
-        self._used: dict[int, None] = {}  #: slots that something was counted for
+        self._used: dict[int, None] = {}  #: slots with counts
 
     def add(self, slot: int, seconds: float, received: int, sent: int) -> None:
-        """Something was done for a slot, with so many bytes of requests and replies."""
+        """Add CPU time, request bytes and reply bytes to a slot."""
         self._used[slot] = None
         busy, into, out = self._columns
         busy[slot] += seconds * 1e6
@@ -36,12 +36,12 @@ class SlotStats:
         return self._columns[METRICS.index(metric)].__getitem__
 
     def keep(self, wanted: Callable[[int], bool]) -> None:
-        """Forget what was counted for other slots."""
+        """Reset the counters of all other slots."""
         for slot in [slot for slot in self._used if not wanted(slot)]:
             del self._used[slot]
             for column in self._columns:
                 column[slot] = 0.0
 
     def reset(self) -> None:
-        """Forget all."""
+        """Remove all entries."""
         self.keep(lambda slot: False)

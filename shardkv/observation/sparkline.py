@@ -1,4 +1,4 @@
-"""Numbers drawn with letters: a column each, four rows high, below it the number's label from top to bottom."""
+"""An ASCII bar chart: one column per sample, four rows high, with vertical labels below."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Final
 
 ROWS: Final = 4
-#: From low to high within a row, and what stands in the rows below.
+#: Characters for the top of a bar, from low to high, and for the rows below it.
 _LEVELS: Final = "_o#"
 _BELOW: Final = "|"
 

@@ -1,7 +1,7 @@
-"""Who subscribes to what: channels by their exact name, by pattern, and shard channels, which live in a hash slot.
+"""The subscription table: channels, patterns and shard channels (which belong to a hash slot).
 
-A subscriber is any object that keeps its own side in three ordered sets. Both sides change together, in here only.
-Everything is kept in the order in which it was subscribed to, so that the same history delivers in the same order.
+Each subscriber also holds its own subscriptions in three ordered sets. Only this module changes either side. Everything
+is kept in subscription order, so that delivery order is deterministic.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from ..values.globs import Matcher, glob
 
 
 class Subscriber(Hashable, Protocol):
-    """One who listens: three ordered sets of names, changed by ``Channels`` alone."""
+    """A subscriber: three ordered sets of names, changed only by ``Channels``."""
 
     @property
     def channels(self) -> dict[bytes, None]:
@@ -33,7 +33,7 @@ S = TypeVar("S", bound=Subscriber)
 
 
 class Way(Enum):
-    """How something is subscribed to; the value is what the commands and confirmations put before their verb."""
+    """The kind of subscription. Its value is the prefix of the command and confirmation names."""
 
     EXACT = ""
     PATTERN = "p"
@@ -47,13 +47,13 @@ class Channels(Generic[S]):
 
     def __init__(self) -> None:
         self._subscribers: dict[Way, dict[bytes, dict[S, None]]] = {way: {} for way in Way}
-        self.exact = self._subscribers[Way.EXACT]  #: who listens to a channel by its name
+        self.exact = self._subscribers[Way.EXACT]  #: subscribers by channel name
         self._matchers: dict[bytes, Matcher] = {}
 
     # ---- changing
 
     def subscribe(self, who: S, name: bytes, way: Way = Way.EXACT) -> bool:
-        """Add a subscription; False if it was there."""
+        """Add a subscription; False if it already existed."""
         own = own_names(who, way)
         if name in own:
             return False
@@ -65,7 +65,7 @@ class Channels(Generic[S]):
         return True
 
     def unsubscribe(self, who: S, name: bytes, way: Way = Way.EXACT) -> bool:
-        """Take a subscription away; False if there was none."""
+        """Remove a subscription; False if there was none."""
         own = own_names(who, way)
         if name not in own:
             return False
@@ -74,7 +74,7 @@ class Channels(Generic[S]):
         return True
 
     def forget(self, who: S) -> None:
-        """Take all subscriptions of one subscriber away."""
+        """Remove all subscriptions of a subscriber."""
         for way in Way:
             own = own_names(who, way)
             for name in own:
@@ -82,8 +82,9 @@ class Channels(Generic[S]):
             own.clear()
 
     def drop_shards(self, gone: Callable[[bytes], bool]) -> list[tuple[S, bytes, int]]:
-        """End every subscription to a shard channel that is no longer served here; who had which, and how many that one
-        has left."""
+        """Remove subscriptions to shard channels that this node no longer serves. Returns the subscriber, channel and
+        remaining count for each.
+        """
         held = self._subscribers[Way.SHARD]
         dropped = []
         for name in [name for name in held if gone(name)]:
@@ -101,29 +102,29 @@ class Channels(Generic[S]):
             if way is Way.PATTERN:
                 del self._matchers[name]
 
-    # ---- asking
+    # ---- checking
 
     def __bool__(self) -> bool:
-        """Whether anybody listens to channels or patterns."""
+        """Whether any channel or pattern has subscribers."""
         return bool(self._subscribers[Way.EXACT] or self._matchers)
 
     def listeners(self, name: bytes, way: Way) -> list[S]:
-        """Who has subscribed to exactly this name, as a list that stays as it is while messages go out."""
+        """A copy of this name's subscriber list, safe to iterate during delivery."""
         return list(self._subscribers[way].get(name, ()))
 
     def matching(self, channel: bytes) -> Iterator[tuple[bytes, list[S]]]:
-        """Each pattern that fits a channel, with its subscribers."""
+        """Each pattern that matches a channel, with its subscribers."""
         if self._matchers:
             held = self._subscribers[Way.PATTERN]
             for pattern in [pattern for pattern, matches in self._matchers.items() if matches(channel)]:
                 yield pattern, list(held[pattern])
 
     def count(self, name: bytes, way: Way = Way.EXACT) -> int:
-        """How many have subscribed to exactly this name."""
+        """The number of subscribers of exactly this name."""
         return len(self._subscribers[way].get(name, ()))
 
     def names(self, way: Way = Way.EXACT) -> list[bytes]:
-        """Every name or pattern that somebody has subscribed to."""
+        """All names or patterns that have subscribers."""
         return list(self._subscribers[way])
 
     def total(self, way: Way = Way.EXACT) -> int:
@@ -131,7 +132,7 @@ class Channels(Generic[S]):
         return len(self._subscribers[way])
 
     def check(self, subscribers: list[S]) -> None:
-        """Assert that both sides agree. ``subscribers``: everybody there is."""
+        """Assert that both sides agree. ``subscribers``: all subscribers."""
         for way, held in self._subscribers.items():
             assert all(held.values()), "a name without subscribers is kept"
             pairs = {(who, name) for name, several in held.items() for who in several}
@@ -140,7 +141,7 @@ class Channels(Generic[S]):
 
 
 def own_names(who: Subscriber, way: Way) -> dict[bytes, None]:
-    """The subscriber's own side of one way."""
+    """The subscriber's own set for one kind of subscription."""
     if way is Way.EXACT:
         return who.channels
     return who.patterns if way is Way.PATTERN else who.shard_channels

@@ -52,7 +52,7 @@ class Wanted:
 
 @lru_cache(maxsize=64)
 def wanted(letters: str) -> Wanted | None:
-    """What the letters of ``notify-keyspace-events`` ask for; None when no event could reach anybody."""
+    """What the letters of ``notify-keyspace-events`` ask for; None when no event would be published."""
     by_key, by_event = "K" in letters, "E" in letters
     classes = letters.replace("A", ALL)
     events = frozenset(event for event, letter in CLASS_OF.items() if letter in classes)
@@ -62,10 +62,10 @@ def wanted(letters: str) -> Wanted | None:
 
 
 def key_channel(database: int, key: bytes) -> bytes:
-    """The channel that tells what happens to a key."""
+    """The keyspace channel of a key."""
     return b"__keyspace@%d__:%b" % (database, key)
 
 
 def event_channel(database: int, event: str) -> bytes:
-    """The channel that tells to which keys something happens."""
+    """The keyevent channel of an event."""
     return b"__keyevent@%d__:%b" % (database, event.encode())

@@ -1,8 +1,8 @@
-"""Client-side caching: who may hold which key in a cache of its own, and who must hear that it has changed.
+"""Client-side caching: tracks which clients may have cached a key and must receive its invalidation.
 
-A machine without input or output: clients are numbers, and what it returns says whom to tell. In the *default* mode it
-remembers every key that a client has read, until the key changes once. In *broadcast* mode it remembers nothing but
-prefixes, and gathers the keys that changed until the end of a round (``broadcasts``).
+This module does no I/O: clients are IDs, and methods return the clients to notify. *Default* mode tracks each key that
+a client reads until it next changes. *Broadcast* mode stores only prefixes, and collects changed keys until the end of
+the round (``broadcasts``).
 """
 
 from __future__ import annotations
@@ -20,24 +20,24 @@ class Tracking:
 
     redirect: int = 0  #: the client that gets the messages instead, 0: none
     broadcast: bool = False
-    optin: bool = False  #: only what follows CLIENT CACHING YES is remembered
-    optout: bool = False  #: what follows CLIENT CACHING NO is not remembered
-    noloop: bool = False  #: a client is not told of its own changes
+    optin: bool = False  #: track only after CLIENT CACHING YES
+    optout: bool = False  #: do not track after CLIENT CACHING NO
+    noloop: bool = False  #: no invalidations for the client's own writes
     caching: bool = False  #: CLIENT CACHING was given for the next command
     broken: bool = False  #: the client that should get the messages is gone
     prefixes: dict[bytes, None] = field(default_factory=dict)
-    prefixes_bytes: int = 0  #: the length of all of them
+    prefixes_bytes: int = 0  #: total length of the prefixes
 
     @property
     def remembers(self) -> bool:
-        """Whether the keys of the command that runs are to be remembered."""
+        """Whether the current command's keys should be tracked."""
         if self.broadcast:
             return False
         return self.caching if self.optin else not (self.optout and self.caching)
 
     @property
     def flags(self) -> list[bytes]:
-        """What CLIENT TRACKINGINFO tells of it."""
+        """The flags for CLIENT TRACKINGINFO."""
         told = [
             (b"on", True),
             (b"bcast", self.broadcast),
@@ -53,33 +53,31 @@ class Tracking:
 
 @dataclass(slots=True)
 class _Prefix:
-    """One broadcast prefix: who asked for it, and which keys have changed since the last round, with who changed each
-    last (0: nobody)."""
+    """A broadcast prefix: its clients, and the keys changed in this round with their last writer (0: none)."""
 
     clients: dict[int, None] = field(default_factory=dict)
     changed: dict[bytes, int] = field(default_factory=dict)
 
 
 class InvalidationTable:
-    """All tracking of one node. ``clients`` maps the number of each tracked client to its settings."""
+    """All tracking of one node. ``clients`` maps the ID of each tracked client to its settings."""
 
     __slots__ = ("_prefixes", "_readers", "clients", "items")
 
     def __init__(self) -> None:
         self.clients: dict[int, Tracking] = {}
         self.items = 0  #: pairs of a key and a client that has read it
-        # A key's only reader stands there by itself: nearly all keys have one, and a dict for each would cost more than
-        # the key.
+        # A single reader is stored as a bare ID. Most keys have only one, and a dict would be larger than the key.
         self._readers: OrderedDict[bytes, int | dict[int, None]] = OrderedDict()
         self._prefixes: dict[bytes, _Prefix] = {}
 
     def __bool__(self) -> bool:
-        """Whether a change of a key could concern anybody."""
+        """Whether a key change could cause an invalidation."""
         return bool(self.clients or self._readers)
 
     @property
     def keys(self) -> int:
-        """How many keys are remembered."""
+        """How many keys are tracked."""
         return len(self._readers)
 
     @property
@@ -90,10 +88,10 @@ class InvalidationTable:
     # ---- on and off
 
     def turn_on(self, client: int, wish: Tracking, prefixes: Sequence[bytes]) -> Tracking:
-        """Begin to track a client, or change how. ``wish`` has the new settings, ``prefixes`` are added to those it has
-        (none at all: every key).
+        """Enable or reconfigure tracking for a client. ``wish`` has the new settings, ``prefixes`` are added to those
+        it has (none at all: every key).
 
-        Returns the settings that hold from now on. Raises ReplyError for what does not go together.
+        Returns the resulting settings. Raises ReplyError for incompatible options.
         """
         held = self.clients.get(client)
         _refuse_mismatch(held, wish, prefixes)
@@ -113,7 +111,7 @@ class InvalidationTable:
         return held
 
     def turn_off(self, client: int) -> None:
-        """Track a client no more. What it has read stays remembered, as it may come back and must hear of changes."""
+        """Disable tracking for a client. Its keys stay in the table, in case it enables tracking again."""
         held = self.clients.pop(client, None)
         if held is None:
             return
@@ -124,7 +122,7 @@ class InvalidationTable:
                 del self._prefixes[prefix]
 
     def leave(self, client: int) -> None:
-        """A client is gone for good. After the last one, nothing that was remembered concerns anybody."""
+        """Remove a disconnected client. The table is cleared when the last one leaves."""
         self.turn_off(client)
         if not self.clients:
             self._clear()
@@ -149,8 +147,7 @@ class InvalidationTable:
             self.items += 1
 
     def overflow(self, most: int) -> list[tuple[bytes, list[int]]]:
-        """Forget keys until ``most`` are left (0: no limit), those first that were remembered first; each with whom to
-        tell."""
+        """Evict the oldest keys until ``most`` are left (0: no limit). Gives each key with the clients to notify."""
         forgotten = []
         while most and len(self._readers) > most:
             key, held = self._readers.popitem(last=False)
@@ -160,8 +157,7 @@ class InvalidationTable:
     # ---- changes
 
     def changed(self, key: bytes, writer: int, running: int) -> tuple[list[int], bool]:
-        """A key has changed. Returns whom to tell at once, and whether this is the first of a round that somebody wants
-        to have broadcast.
+        """Record a key change. Returns the clients to notify now, and whether it is the round's first broadcast.
 
         ``writer`` is the client that changed it, 0 for a key that expired or was evicted; ``running`` the client whose
         command that happened in, 0 for none.
@@ -175,12 +171,12 @@ class InvalidationTable:
         return ([] if held is None else self._concerned(held, running)), first
 
     def flushed(self) -> list[int]:
-        """Keys were deleted in bulk: every tracked client is to forget all it has."""
+        """Keys were deleted in bulk: every tracked client must clear its cache."""
         self._clear()
         return list(self.clients)
 
     def broadcasts(self) -> list[tuple[int, list[bytes]]]:
-        """The end of a round: whom to tell of which keys, prefix by prefix."""
+        """Collect the round's broadcasts: the clients and keys for each prefix."""
         due: list[tuple[int, list[bytes]]] = []
         for _, state in sorted(self._prefixes.items()):
             if not state.changed:
@@ -198,20 +194,20 @@ class InvalidationTable:
 
     @property
     def awaiting(self) -> int | None:
-        """A client that ``broadcasts`` would look at, None if there is none."""
+        """Any client with a pending broadcast, or None."""
         for state in self._prefixes.values():
             if state.changed:
                 return next(iter(state.clients))
         return None
 
     def _concerned(self, held: int | dict[int, None], running: int) -> list[int]:
-        """Which of a forgotten key's readers are to be told."""
+        """The readers of a removed key that must be notified."""
         readers = [held] if isinstance(held, int) else list(held)
         self.items -= len(readers)
         told = []
         for client in readers:
             tracking = self.clients.get(client)
-            # Who has switched to broadcasts since then does not want to hear of single keys.
+            # Skip clients that have since switched to broadcast mode.
             if tracking is not None and not tracking.broadcast and not (tracking.noloop and client == running):
                 told.append(client)
         return told

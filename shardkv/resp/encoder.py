@@ -1,4 +1,4 @@
-"""Replies into bytes: the only place that knows RESP2 from RESP3. ``replies`` has the table of what becomes what."""
+"""Encodes replies as RESP2 or RESP3. ``replies`` lists the mapping of Python types."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ from .replies import (
 TABLE_SIZE: Final = 1024
 
 BULK_HEADER: Final[list[bytes]] = [b"$%d\r\n" % length for length in range(TABLE_SIZE)]
-"""The header of a bulk string of that many bytes."""
+"""Bulk string headers by length."""
 INTEGER: Final[list[bytes]] = [b":%d\r\n" % value for value in range(TABLE_SIZE)]
-"""The integer reply of that value."""
+"""Integer replies by value."""
 ARRAY_HEADER: Final[list[bytes]] = [b"*%d\r\n" % length for length in range(TABLE_SIZE)]
-"""The header of an array of that many elements."""
+"""Array headers by length."""
 
 LARGE: Final = 256 * 1024
-"""A string of more bytes is sent as it is held: to copy one of half a gigabyte takes a quarter of a second."""
+"""Longer strings are sent without copying; a copy of 512 MB takes a quarter of a second."""
 
 CRLF: Final = b"\r\n"
 OK_BYTES: Final = b"+OK\r\n"
@@ -46,9 +46,9 @@ EMPTY_ARRAY: Final = b"*0\r\n"
 TRUE3: Final = b"#t\r\n"
 FALSE3: Final = b"#f\r\n"
 
-#: What stands between two bulk strings, by the length of the second.
+#: The separator between two bulk strings, by the length of the second.
 _BETWEEN: Final[list[bytes]] = [b"\r\n" + header for header in BULK_HEADER]
-#: Shorter arrays are not worth a look at whether all elements are bulk strings.
+#: Only arrays of at least this length are checked for the all-bulk-strings fast path.
 _MANY: Final = 16
 _ONLY_BYTES: Final = {bytes}
 
@@ -56,7 +56,7 @@ _LINE_ENDS: Final = bytes.maketrans(b"\r\n", b"  ")
 
 
 def encode(reply: Reply, resp3: bool) -> bytes:
-    """The bytes of ``reply`` in RESP3 or else RESP2; ``b""`` for NO_REPLY. Raises TypeError for what is no reply."""
+    """The bytes of ``reply`` in RESP3 or else RESP2; ``b""`` for NO_REPLY. Raises TypeError for other types."""
     kind = type(reply)
     if kind is bytes:
         size = len(reply)
@@ -71,8 +71,7 @@ def encode(reply: Reply, resp3: bool) -> bytes:
 
 
 def respond(out: list[bytes], reply: Reply, resp3: bool) -> None:
-    """Appends the bytes of ``reply`` to what is to be sent, without copying a large string in it. Raises TypeError for
-    what is no reply."""
+    """Append the encoded ``reply`` to the output without copying large strings. Raises TypeError for other types."""
     kind = type(reply)
     if kind is bytes:
         size = len(reply)
@@ -85,13 +84,13 @@ def respond(out: list[bytes], reply: Reply, resp3: bool) -> None:
     elif reply is None:
         out.append(NULL3 if resp3 else NULL2)
     else:
-        parts: list[bytes] = []  # apart, lest a part of what turns out to be no reply is sent
+        parts: list[bytes] = []  # separate, so that a failed encoding sends nothing
         encode_into(parts, reply, resp3)
         out += parts
 
 
 def encode_into(parts: list[bytes], reply: Reply, resp3: bool) -> None:
-    """Appends the bytes of ``reply`` to ``parts``, in pieces. Raises TypeError for what is no reply."""
+    """Appends the bytes of ``reply`` to ``parts``, in pieces. Raises TypeError for other types."""
     worker = _WORKERS.get(type(reply))
     if worker is None:
         worker = _find_worker(reply)
@@ -99,8 +98,7 @@ def encode_into(parts: list[bytes], reply: Reply, resp3: bool) -> None:
 
 
 def encode_bulks(items: Sequence[bytes], sizes: set[int]) -> bytes:
-    """An array of bulk strings of these sizes, all of them ``bytes``, the same in both protocols: much quicker than one
-    by one."""
+    """Fast path for an array of ``bytes`` with these sizes. The encoding is the same in both protocols."""
     count = len(items)
     if not count:
         return EMPTY_ARRAY
@@ -290,7 +288,7 @@ _WORKERS: Final[dict[type, _Worker]] = {
 }
 
 _FALLBACK: Final = (ReplyError, Encoded, Simple, bytes, bytearray, bool, int, float, dict, list, tuple)
-"""Bases in the order they are tried for a type that has no worker of its own."""
+"""Bases in the order they are tried for a type that has no encoder of its own."""
 
 
 def _find_worker(reply: Reply) -> _Worker:

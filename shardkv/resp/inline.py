@@ -1,4 +1,4 @@
-"""Words of an inline request: split at blanks, quoted like a shell's (Redis's sdssplitargs)."""
+"""Splits an inline request at spaces, with shell-like quoting (Redis's sdssplitargs)."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, annotation_typing=False
-"""The sums of INCRBYFLOAT and INCREX by the machine itself, where its long doubles are x86's: for plain decimals."""
+"""Native sums for INCRBYFLOAT and INCREX on plain decimals, on platforms with x86 long doubles."""
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 
@@ -50,7 +50,7 @@ cdef bytes formatted(long double number):
 
 
 def sum_of(bytes old not None, bytes by not None):
-    """``old + by`` as INCRBYFLOAT stores it; None where the plain function has to see to it."""
+    """``old + by`` as INCRBYFLOAT stores it; None to fall back to the Python version."""
     cdef long double first = 0, second = 0
     return formatted(first + second) if parsed(old, &first) and parsed(by, &second) else None
 

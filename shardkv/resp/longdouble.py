@@ -61,9 +61,9 @@ def _round(numerator: int, denominator: int) -> LongDouble | None:
 
 
 def parse_long_double(word: bytes) -> LongDouble | None:
-    """The number that ``word`` writes; None for an infinity.
+    """Parse a long double; None for an infinity.
 
-    Raises NotAFloat for what C's strtold does not take whole, for nan, and for what is too large or too small.
+    Raises NotAFloat if C's strtold would not consume the whole word, for nan, and on overflow or underflow.
     """
     if len(word) > _MAX_WORD:
         raise NotAFloat
@@ -80,7 +80,7 @@ def parse_long_double(word: bytes) -> LongDouble | None:
         return 0, 0
     sign = -1 if word[:1] == b"-" else 1
     power = match[4] or b"0"
-    # An exponent of more digits than this decides alone; its value is never needed (nor is it safe to compute).
+    # An exponent with this many digits is certainly out of range, and unsafe to compute.
     magnitude = power.lstrip(b"+-").lstrip(b"0")
     scale = int(magnitude or b"0") if len(magnitude) <= 6 else 10**6
     if power[:1] == b"-":
@@ -136,7 +136,7 @@ def _decimal(value: int) -> bytes:
 def incr_by_float(old: bytes, by: bytes) -> bytes:
     """``old + by`` as INCRBYFLOAT and HINCRBYFLOAT store it.
 
-    Raises NotAFloat when either is none, ReplyError when the sum is not finite.
+    Raises NotAFloat when either is not a number, ReplyError when the sum is not finite.
     """
     if sum_of is not None and (quick := sum_of(old, by)) is not None:
         return quick
@@ -155,7 +155,7 @@ def _exact(value: LongDouble | None, negative: bool) -> Exact:
 
 
 def parse_exact(word: bytes) -> Exact:
-    """The long double that ``word`` writes. Raises NotAFloat."""
+    """Parse a long double to its exact value. Raises NotAFloat."""
     return _exact(parse_long_double(word), word.startswith(b"-"))
 
 

@@ -19,7 +19,7 @@ HEXADECIMAL: Final = re.compile(
 INFINITY: Final = re.compile(rb"([+-]?)inf(?:inity)?", re.IGNORECASE)
 
 _EXACT: Final = float(2**62)
-"""Up to here a double without a fraction is written as the integer it is."""
+"""Integral doubles up to this are formatted as integers."""
 
 
 def parse_int(word: bytes) -> int:
@@ -61,7 +61,7 @@ def parse_signed_count(word: bytes) -> int:
 
 
 def parse_float(word: bytes) -> float:
-    """A double as C's strtod reads it, whole: decimal, hexadecimal, infinities.
+    """Parse a whole word like C's strtod: decimal, hexadecimal or infinity.
 
     Raises NotAFloat for anything else, for nan, and for what is too large or too small for a double.
     """
@@ -91,8 +91,7 @@ def parse_float(word: bytes) -> float:
 
 
 def parse_prefix_float(word: bytes) -> float:
-    """A double as ranges of scores and SORT read it: up to a NUL, nothing at all is 0, and what is too large is
-    infinite.
+    """Parse a double for score ranges and SORT: it ends at a NUL, empty means 0, and overflow gives infinity.
 
     Raises NotAFloat.
     """

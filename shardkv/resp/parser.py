@@ -1,13 +1,12 @@
-"""Bytes of a client into requests.
+"""Parses a client's byte stream into requests.
 
-``hiredis.Reader`` cuts requests in C but believes nearly anything: it takes integers, nulls and nested arrays, knows no
-limits, and does not say where it stands. So every chunk is first screened for headers that would make it reserve
-memory, and what it returns is proven; only then is it taken. Whatever cannot be proven is parsed again by
-``CarefulParser``, which is the truth and owns each request that a chunk's end cut in two.
+``hiredis.Reader`` is fast but lax: it accepts integers, nulls and nested arrays, has no limits, and does not report its
+position. So each chunk is first screened for headers that would make it allocate too much, and its result is verified
+before use. Anything that fails verification is parsed again by ``CarefulParser``, the reference parser, which also
+handles requests that span chunks.
 
-Where hiredis stands is found out by a probe: a request that nobody else can send is fed behind the chunk. If it comes
-out as the last request, the chunk ended between two requests; if the chunk ended inside one, the probe is swallowed by
-it.
+To find hiredis's position, an unguessable probe request is fed after the chunk. If the probe is returned as the last
+request, the chunk ended on a request boundary. Otherwise an incomplete request consumed it.
 """
 
 from __future__ import annotations
@@ -37,21 +36,21 @@ class RequestParser:
 
     ``fault`` is set, with the requests before it returned, when the stream breaks the protocol; nothing is parsed after
     that. ``max_bulk`` (bytes) and ``authenticated`` may be changed between calls. While ``authenticated`` is False,
-    requests are limited to 10 words of 16384 bytes; a larger one behind other requests (AUTH may be among them) waits
-    until those were run: **call** ``feed(b"")`` **after running them**.
+    requests are limited to 10 words of 16384 bytes; a larger one after other requests (AUTH may be among them) waits
+    until those have run: **call** ``feed(b"")`` **after running them**.
     """
 
     __slots__ = ("_careful", "_probe", "_probe_words", "_reader", "authenticated", "max_bulk", "settled")
 
     def __init__(self, *, max_bulk: int = 512 * 1024 * 1024, probe: bytes = b"a probe for tests") -> None:
-        """``probe``: bytes that no client can guess; one who could would confuse its own connection's parser."""
+        """``probe``: unguessable bytes. A client that guessed them could only confuse its own connection."""
         self.max_bulk = max_bulk
         self._probe_words = [probe]
         self._probe = pack_command((probe,))
         self.authenticated = True
         self._careful = CarefulParser(max_bulk=max_bulk)
         self._reader = Reader()
-        self.settled = True  #: at the boundary of two requests of a sound stream
+        self.settled = True  #: on a request boundary, with no error
 
     @property
     def fault(self) -> str | None:
@@ -60,7 +59,7 @@ class RequestParser:
 
     @property
     def pending(self) -> int:
-        """Bytes that were fed of a request that is not complete."""
+        """The number of bytes buffered for an incomplete request."""
         return self._careful.pending
 
     def feed(self, data: bytes) -> list[list[bytes]]:
@@ -84,12 +83,12 @@ class RequestParser:
             while request := gets():  # an empty list or a null ends it too; the careful parser goes on from there
                 requests.append(request)
         except HiredisError:
-            pass  # it says why in words of its own; the careful parser finds the place again
+            pass  # its message differs from Redis's; the reference parser reports the error
         if requests and requests[-1] == self._probe_words:
             del requests[-1]
             if _only_bulks(data, requests) or _proven_end(data, requests) == len(data):
                 return requests
-        self._reader = Reader()  # the old one stands inside a request, or is broken
+        self._reader = Reader()  # the old one is in the middle of a request, or is broken
         end = _proven_end(data, requests)
         if not 0 <= end <= len(data) and requests:
             del requests[-1]  # the probe has completed it
@@ -103,7 +102,7 @@ class RequestParser:
         requests: list[list[bytes]] = []
         if self._careful.pending and self.authenticated:
             rest = self._run_careful(data, requests, once=True)
-            # At a boundary again, with nothing pending: the rest takes the other way through feed.
+            # On a boundary again, so the rest can take the fast path.
             return requests + self.feed(rest) if rest else requests
         self._run_careful(data, requests)
         return requests
@@ -120,8 +119,8 @@ class RequestParser:
 def _single(data: bytes) -> list[bytes] | None:
     """The words of ``data`` if it is exactly one request of up to four words, the commonest chunk of all; else None.
 
-    What stands between the line ends is compared with the one encoding that these words have. Written out, this takes a
-    third of the time of a loop, or of hiredis with a proof.
+    The lines are compared with the canonical encoding of these words. Unrolled, this takes a third of the time of a
+    loop, or of hiredis with verification.
     """
     parts = data.split(b"\r\n", 10)
     count = len(parts)
@@ -158,7 +157,7 @@ def _single(data: bytes) -> list[bytes] | None:
 
 
 def _plain_lines(data: bytes) -> list[list[bytes]] | None:
-    """The requests of ``data`` if it is whole inline lines without anything that asks for care; else None.
+    """The requests of ``data`` if it consists of complete, simple inline requests; else None.
 
     That is: no quote, no NUL (it hides the rest of a line), no star (a line might begin with it), every line ended by
     CRLF.
@@ -191,10 +190,10 @@ def _proven_end(data: bytes, requests: list[list[bytes]]) -> int:
 
 
 def _only_bulks(data: bytes, requests: list[list[bytes]]) -> bool:
-    """Whether hiredis can only have met arrays of bulk strings: its other types begin a line with another sign.
+    """Whether the data can only hold arrays of bulk strings. Other RESP types start a line with another marker.
 
-    Words that are no bytes (integers, nulls, nested arrays) do not join. As integers the search for a sign is three
-    times cheaper than as bytes, and only where one is found it matters whether it begins a line.
+    Integers, nulls and nested arrays make the join fail. Searching for a marker as an integer is three times faster
+    than as bytes; only a match needs the check for a line start.
     """
     # In this order: + = ( ~ | % >
     if (
@@ -218,8 +217,8 @@ def _counted_end(data: bytes, requests: list[list[bytes]]) -> int:
     """The same by arithmetic, which is three times faster; -1 when it proves nothing.
 
     With none of ``+ ( = ~ | % >`` in ``data`` and bytes for every word, hiredis can only have met arrays and bulk
-    strings, whose headers it takes in canonical form only; so lengths and counts tell where the requests end. (What
-    stands behind a bulk string in place of its line end is skipped unread, here as in the careful parser.)
+    strings, whose headers it takes in canonical form only; so lengths and counts tell where the requests end. (The two
+    bytes after a bulk string are skipped unread, here as in the careful parser.)
     """
     # In this order: + = ( ~ | % > (as integers the search for one is three times cheaper).
     if 43 in data or 61 in data or 40 in data or 126 in data or 124 in data or 37 in data or 62 in data:

@@ -1,8 +1,8 @@
-"""The request grammar in full: the truth that the fast parser must agree with.
+"""The reference parser for requests, which the fast parser must agree with.
 
-Everything about a broken stream is decided here, as redis-server 7.0 decides it, and never depends on how the bytes
-were cut. Three oddities of Redis are kept since clients can see them: a header ends at its CR (the byte after it is
-skipped unread), a bulk string at its length (the two bytes after it are skipped), and a NUL hides the rest of a line.
+It reports protocol errors as redis-server 7.0 does, however the stream is chunked. Three oddities of Redis are kept
+since clients can see them: a header ends at its CR (the byte after it is skipped unread), a bulk string at its length
+(the two bytes after it are skipped), and a NUL hides the rest of a line.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from .inline import split_words
 from .numbers import parse_int
 
 MAX_LINE: Final = 64 * 1024
-"""Bytes without a line end that are waited for, in an inline request or in a header."""
+"""Maximum length of an unterminated inline request or header."""
 
 MAX_ARGUMENTS: Final = 2**31 - 1
 MAX_ARGUMENTS_UNAUTHENTICATED: Final = 10
@@ -53,12 +53,12 @@ class CarefulParser:
         self.authenticated = True
         self.fault: str | None = None
         self.pending = 0
-        self._held = b""  # the start of a line whose end is not here yet
+        self._held = b""  # an incomplete line
         self._missing = 0  # arguments of the request that are still to come
         self._arguments: list[bytes] = []
-        #: What is here of a bulk string that a chunk's end cut. A BytesIO gives its bytes away without copying them.
+        #: A partial bulk string. BytesIO can return its content without a copy.
         self._bulk = BytesIO()
-        self._bulk_left = 0  # bytes it still wants, its line end included
+        self._bulk_left = 0  # bytes still missing, including CRLF
 
     def feed(self, data: bytes, requests: list[list[bytes]], *, once: bool = False) -> bytes:
         """Appends the complete requests in ``data`` to ``requests``.
@@ -127,7 +127,7 @@ class CarefulParser:
         if count > MAX_ARGUMENTS:
             return self._fail("invalid multibulk length")
         if count > MAX_ARGUMENTS_UNAUTHENTICATED and not self.authenticated:
-            # AUTH may be among the requests that are not run yet: the verdict waits for the next call.
+            # An earlier request that has not run yet may be AUTH, so decide on the next call.
             return _WAIT if busy else self._fail("unauthenticated multibulk length")
         self._missing = max(count, 0)
         return end + 2
@@ -172,7 +172,7 @@ class CarefulParser:
         return position
 
     def _continue_bulk(self, data: bytes) -> int:
-        """Adds ``data`` to the bulk string that was cut; the position after it."""
+        """Adds ``data`` to the partial bulk string; the position after it."""
         left = self._bulk_left
         if left > 2:
             self._bulk.write(data[: left - 2])

@@ -1,4 +1,4 @@
-"""What a command may answer with.
+"""The reply types that commands can return.
 
 A command returns plain Python values and the encoder gives each its RESP2 or RESP3 form:
 

@@ -1,21 +1,21 @@
-"""Cuts what another server says into replies, and leaves each in its own bytes.
+"""Splits another server's output into raw replies.
 
-Who passes replies on need not know what is in them, only where one ends; so they reach the client to the byte.
+A proxy only needs to know where each reply ends, and relays its bytes unchanged.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-_TEXTS: Final = frozenset(b"$=!")  #: the length of a text stands in front of it
-_ONE_EACH: Final = frozenset(b"*~>")  #: as many values follow
-_PAIRS: Final = frozenset(b"%|")  #: twice as many
+_TEXTS: Final = frozenset(b"$=!")  #: length-prefixed strings
+_ONE_EACH: Final = frozenset(b"*~>")  #: followed by N values
+_PAIRS: Final = frozenset(b"%|")  #: followed by 2 * N values
 _ATTRIBUTE: Final = ord("|")
 _LINES: Final = frozenset(b"+-:_#,(")
 
 
 class NotAReply(Exception):
-    """What came is no reply, nor can the next one be found."""
+    """The stream is not valid RESP and cannot be resynchronized."""
 
 
 class ReplyCutter:
@@ -25,11 +25,11 @@ class ReplyCutter:
 
     def __init__(self) -> None:
         self._held = bytearray()
-        self._at = 0  #: how much of what is held was looked at
-        self._left = 1  #: values that the reply in front still needs
+        self._at = 0  #: bytes of the buffer already scanned
+        self._left = 1  #: values missing from the current reply
 
     def feed(self, data: bytes) -> list[bytes]:
-        """The replies that are whole with these bytes. Raises NotAReply."""
+        """The replies that these bytes complete. Raises NotAReply."""
         text: bytes | bytearray = data
         if self._held:
             self._held += data
@@ -53,7 +53,7 @@ class ReplyCutter:
             elif kind in _PAIRS:
                 left += 2 * max(_number(text, at + 1, line), 0)
                 if kind == _ATTRIBUTE:
-                    left += 1  # what it belongs to comes behind it
+                    left += 1  # an attribute precedes its value
             elif kind not in _LINES:
                 raise NotAReply(f"a reply can't begin with {bytes(text[at : at + 16])!r}")
             at = after
@@ -73,13 +73,13 @@ def _number(text: bytes | bytearray, start: int, end: int) -> int:
     try:
         return int(text[start:end])
     except ValueError:
-        raise NotAReply(f"{bytes(text[start:end][:32])!r} is no length") from None
+        raise NotAReply(f"{bytes(text[start:end][:32])!r} is not a length") from None
 
 
 def elements(reply: bytes) -> list[bytes]:
-    """The elements of an array or set, each in its own bytes. Raises NotAReply for what is neither."""
+    """The raw elements of an array or set. Raises NotAReply for other types."""
     if reply[0] not in _ONE_EACH:
-        raise NotAReply(f"{reply[:32]!r} is no array")
+        raise NotAReply(f"{reply[:32]!r} is not an array")
     return ReplyCutter().feed(reply[reply.index(b"\r\n") + 2 :])
 
 
@@ -89,4 +89,4 @@ def text_of(reply: bytes) -> bytes | None:
         return None if reply == b"$-1\r\n" else reply[reply.index(b"\r\n") + 2 : -2]
     if reply == b"_\r\n":
         return None
-    raise NotAReply(f"{reply[:32]!r} is no string")
+    raise NotAReply(f"{reply[:32]!r} is not a string")

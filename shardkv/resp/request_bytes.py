@@ -1,4 +1,4 @@
-"""Words into the bytes of a request: the one form in which logs, replicas and peers are sent commands."""
+"""Encodes requests for the AOF, replicas and peers."""
 
 from __future__ import annotations
 
@@ -7,5 +7,5 @@ from typing import Final, cast
 
 from hiredis import pack_command
 
-#: The array of bulk strings that these words make. In C; its published types are narrower than what it takes.
+#: Encodes words as an array of bulk strings, in C. Its type stubs are narrower than what it accepts.
 pack_request: Final = cast("Callable[[tuple[bytes, ...]], bytes]", pack_command)

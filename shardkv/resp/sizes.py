@@ -16,13 +16,12 @@ def request_size(words: Sequence[bytes]) -> int:
 
 
 def reply_sizes(pieces: Iterable[bytes]) -> list[int]:
-    """The sizes of whole replies that stand one behind the other, cut into pieces anywhere; large strings among them
-    are not copied."""
+    """The sizes of consecutive complete replies, given in arbitrary chunks. Large strings are not copied."""
     sizes: list[int] = []
     size = 0  #: of the reply so far
     left = 1  #: elements of it that are still to come
     body = 0  #: bytes of a string that are still to come, with its line end
-    line = b""  #: the beginning of an element, while it is not whole
+    line = b""  #: an incomplete header line
     for piece in pieces:
         at = 0
         while at < len(piece):

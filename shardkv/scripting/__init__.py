@@ -1,1 +1,1 @@
-"""Lua: the sandbox, the `redis` table, replies across the border, scripts and libraries of functions."""
+"""Lua scripting: the sandbox, the `redis` table, reply conversion, the script cache and function libraries."""

@@ -1,9 +1,9 @@
-"""The ``redis`` table: what a script may call that is not Lua.
+"""The ``redis`` table that scripts use.
 
-Each method here becomes a C function in Lua. Two rules hold for all of them. An error is raised by ``_raise``: always
-the same exception, whose text waits in ``_raised`` until the sandbox fetches it, so that no Python object is left in
-a script's hands. And nothing is given to Lua without room for it: running out of memory outside of Lua's own protected
-calls would end the process (``Room``).
+Each method becomes a C function in Lua and follows two rules. Errors go through ``_raise``, which always raises the
+same exception and leaves the text in ``_raised`` for the sandbox, so that no Python object reaches a script. And memory
+is checked before a value is passed to Lua (``Room``), because a failed allocation outside a protected call would abort
+the process.
 """
 
 from __future__ import annotations
@@ -30,25 +30,25 @@ CONSTANTS: Final[dict[bytes, int]] = {
     b"REPL_ALL": 3,
 }
 
-#: The names in the table for EVAL, and those of them that functions have not.
+#: The table's members for EVAL, and those that are not available to functions.
 NAMES: Final = (
     b"call", b"pcall", b"error_reply", b"status_reply", b"sha1hex", b"log", b"setresp", b"set_repl",
     b"replicate_commands", b"breakpoint", b"debug", b"acl_check_cmd",
 )  # fmt: skip
 EVAL_ONLY: Final = (b"replicate_commands", b"breakpoint", b"debug")
-#: What the sandbox wants for itself.
+#: Callbacks used only by the sandbox.
 _OWN: Final = (
     b"take", b"poll", b"speaks_resp3", b"format_double", b"memfind", b"keep_frames", b"register_function",
     b"mind_the_time", b"no_memory",
 )  # fmt: skip
 
-#: Functions of Lua's own libraries that are written in Lua here.
+#: Standard Lua functions that the sandbox reimplements in Lua.
 GUARDED: Final = frozenset(
     b"pcall xpcall next pairs rawget rawset getmetatable setmetatable collectgarbage loadstring load create resume "
     b"wrap rep reverse lower upper find match gmatch gfind gsub insert remove sort foreach maxn".split()
 )
 
-#: A string up to this is always affordable (``host.RESERVE``).
+#: Strings up to this size always fit (``host.RESERVE``).
 _SMALL: Final = 16384
 
 _NOT_WORDS: Final = ReplyError("ERR Lua redis lib command arguments must be strings or integers")
@@ -57,14 +57,14 @@ _NO_MEMORY: Final = ReplyError("ERR not enough memory: the script needs more tha
 
 
 class Raised(Exception):
-    """What every error of the API is to Lua; there is one instance for each interpreter."""
+    """The exception for all API errors. Each interpreter has one instance."""
 
 
 class Room(Protocol):
-    """How much more Lua may hold."""
+    """Checks Lua's remaining memory."""
 
     def has_room(self, size: int) -> bool:
-        """Whether so many bytes can be given to Lua. Collects garbage before it says no."""
+        """Whether Lua can allocate this many bytes, after a garbage collection if necessary."""
 
 
 class Api:
@@ -78,7 +78,7 @@ class Api:
         self._table = table
         self._room = room
         self._used = used
-        self.ceiling = 0  #: while Lua holds fewer bytes than this there is room for small things
+        self.ceiling = 0  #: below this usage, small values need no check
         self._text = b""
         self._call = port.call
 
@@ -90,7 +90,7 @@ class Api:
         raise self.raised
 
     def no_memory(self) -> NoReturn:
-        """The script has filled its memory."""
+        """Raise the error for exceeding the memory limit."""
         self._raise(_NO_MEMORY)
 
     def take(self) -> bytes:
@@ -143,7 +143,7 @@ class Api:
         return self._call(list(words))
 
     def _can_hold(self, size: int) -> bool:
-        """Whether a string can be given to Lua without further questions."""
+        """Whether a string fits in Lua's memory without further checks."""
         return size <= _SMALL and self._used() <= self.ceiling
 
     def _words(self, words: tuple[Any, ...]) -> list[bytes] | ReplyError:
@@ -178,7 +178,7 @@ class Api:
             return self._table({b"err": b"ERR wrong number or type of arguments"})
         text = texts[0].removesuffix(b"\r\n")
         if b" " not in text:
-            # A single word is no code: it is the message.
+            # A single word is the message, not an error code.
             return self._table({b"err": b"ERR " + text.removeprefix(b"-")})
         return self._table({b"err": text.removeprefix(b"-")})
 
@@ -222,7 +222,7 @@ class Api:
         self.port.log(int(level), b" ".join(words))
 
     def set_repl(self, *flags: Any) -> None:
-        """redis.set_repl: who gets what follows."""
+        """redis.set_repl: sets where later writes are propagated."""
         if len(flags) != 1:
             self._raise(ReplyError("ERR redis.set_repl() requires one argument."))
         value = _integer(flags[0])
@@ -231,7 +231,7 @@ class Api:
         self.port.set_audience(value)
 
     def replicate_commands(self, *ignored: Any) -> bool:
-        """redis.replicate_commands: so it is, always."""
+        """redis.replicate_commands: effects replication is always on."""
         return True
 
     def breakpoint(self, *ignored: Any) -> bool:
@@ -239,7 +239,7 @@ class Api:
         return False
 
     def debug(self, *values: Any) -> None:
-        """redis.debug: words for the debugger, when there is one."""
+        """redis.debug: prints to the debugger, if one is attached."""
 
     def register_function(self, *given: Any) -> None:
         """redis.register_function(name, callback), or one table of named arguments."""
@@ -254,7 +254,7 @@ class Api:
     # ---- what the sandbox itself needs
 
     def mind_the_time(self) -> None:
-        """The short way has answered much."""
+        """Check the time limit after the fast path has returned a lot of data."""
         self.port.mind_the_time()
 
     def poll(self) -> bytes | None:
@@ -275,11 +275,11 @@ class Api:
         return at + 1 if at >= 0 else None
 
     def keep_frames(self, dump: bytes) -> bytes | None:
-        """What was compiled, with the frames of those calls kept that errors need."""
+        """Patch compiled code to keep the stack frames that error messages need (see ``bytecode``)."""
         return keep_frames(dump, GUARDED)
 
     def functions(self, *, quickened: bool) -> dict[bytes, Callable[..., Any]]:
-        """Everything that the sandbox wants, by name. ``quickened``: with a short way of Python's before redis.call."""
+        """All callbacks for the sandbox, by name. ``quickened``: put a Python fast path in front of redis.call."""
         made = {name: getattr(self, name.decode()) for name in (*NAMES, *_OWN)}
         if quickened:
             for name in (b"call", b"pcall"):
@@ -292,7 +292,7 @@ def _is_text(value: Any) -> bool:
 
 
 def _integer(value: Any) -> int:
-    """A Lua value as C's integer: what is no number is 0."""
+    """Convert a Lua value to a C integer; a non-number is 0."""
     if isinstance(value, bytes):
         try:
             value = float(value)
@@ -309,7 +309,7 @@ def lua_text(number: float) -> bytes:
 
 
 def _name(value: Any) -> bytes | None:
-    """A value that may stand for a text."""
+    """Convert a value that Lua can use as a string."""
     if isinstance(value, bytes):
         return value
     return lua_text(value) if _is_text(value) else None

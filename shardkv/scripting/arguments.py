@@ -1,7 +1,7 @@
-"""Arguments as functions in C read them: lauxlib's checks, with its complaints.
+"""Argument checks equivalent to lauxlib's, with the same error messages.
 
 An argument is what lupa makes of a Lua value: None, bool, int or float (a whole number is an int), bytes, or an object
-of lupa's. Places are counted from 1.
+of lupa's. Positions are counted from 1.
 """
 
 from __future__ import annotations
@@ -23,19 +23,19 @@ _NAMES: Final = {type(None): b"nil", bool: b"boolean", int: b"number", float: b"
 
 
 def type_name(value: Any) -> bytes:
-    """What Lua's ``type`` says."""
+    """What Lua's ``type`` returns."""
     name = _NAMES.get(type(value))
     return name if name is not None else lua_type(value).encode()
 
 
 def wrong_type(arguments: tuple[Any, ...], place: int, wanted: bytes) -> ArgumentFault:
-    """The complaint about an argument of another type."""
+    """The error for an argument of the wrong type."""
     got = type_name(arguments[place - 1]) if place <= len(arguments) else b"no value"
     return ArgumentFault(place, wanted + b" expected, got " + got)
 
 
 def text_number(text: bytes) -> float | None:
-    """The number that Lua reads in a string; None if it is none. As C, it ends at a byte 0."""
+    """Parse a string as a Lua number; None if invalid. As in C, it ends at a NUL."""
     text = text.split(b"\0", 1)[0]
     if found := _DECIMAL.fullmatch(text):
         return float(found[1])
@@ -61,12 +61,12 @@ def integer(arguments: tuple[Any, ...], place: int, default: int | None = None) 
     if default is not None and (place > len(arguments) or arguments[place - 1] is None):
         return default
     value = number(arguments, place)
-    # What does not fit is in C the least of integers, on the machines that count.
+    # On x86-64, C converts out-of-range values to the minimum integer.
     return int(value) if isfinite(value) and -(2.0**63) <= value < 2.0**63 else -(1 << 63)
 
 
 def c_int(value: int) -> int:
-    """What is left of an integer in 32 bits."""
+    """Truncate an integer to 32 bits."""
     return (value + 0x80000000 & 0xFFFFFFFF) - 0x80000000
 
 

@@ -1,4 +1,4 @@
-"""The library bit: arithmetic on 32 bits, as LuaBitOp has it.
+"""The bit library: 32-bit operations compatible with LuaBitOp.
 
 A number becomes an integer by adding 2^52 + 2^51 and taking the low half of the result, which rounds to the nearest
 and is exact up to 2^51. Results are signed. All functions try the usual case first, small whole numbers.
@@ -42,7 +42,7 @@ def _signed(bits: int) -> int:
 
 
 def _folding(operation: _Operation) -> Callable[..., int]:
-    """band, bor, bxor: any number of arguments. C takes the first, then the others from the last on."""
+    """band, bor, bxor: any number of arguments. C takes the first, then the others in reverse order."""
 
     def careful(*arguments: Any) -> int:
         first = _bits(arguments, 1)
@@ -105,7 +105,7 @@ _FUNCTIONS: Final[dict[bytes, Callable[..., Any]]] = {
 
 
 def _quick(operation: _Operation) -> Callable[..., int | None]:
-    """An operation on two integers that are not negative and not large; it declines everything else."""
+    """A fast path for two small non-negative integers. It declines other arguments."""
 
     def two(first: Any = None, second: Any = None, *more: Any) -> int | None:
         if more or type(first) is not int or type(second) is not int:

@@ -1,9 +1,9 @@
-"""Calls in tail position that keep their frame.
+"""Rewrites some tail calls in Lua bytecode so that they keep the caller's frame.
 
-A script's ``return string.rep()`` replaces the script's own frame by that of ``rep`` where ``rep`` is written in Lua,
-as the guarded functions of the sandbox are; then an error could not tell the line any more. With functions of C, which
-Redis has there, the frame stays. So in what has just been compiled, tail calls of the guarded functions' names (and of
-what a call has returned) are made plain calls: the compiler has put a RETURN of all results behind every one of them.
+The sandbox's guarded functions are written in Lua, so ``return string.rep()`` replaces the script's frame and an error
+loses its line number. In Redis they are C functions, and the frame stays. To match that, tail calls to guarded names
+(or to the result of a call) are turned into plain calls. This is safe because the compiler emits a RETURN of all
+results after every tail call.
 
 The input is always what ``string.dump`` made in this process, never anything from outside.
 """
@@ -24,7 +24,7 @@ _CONSTANT: Final = 256  #: operands from here on are constants
 
 
 class _Walker:
-    """Goes through a dump and changes it on the way."""
+    """Walks a bytecode dump and patches it in place."""
 
     def __init__(self, dump: bytes, names: frozenset[bytes]) -> None:
         self.data = bytearray(dump)
@@ -44,7 +44,7 @@ class _Walker:
         return bytes(self.data[start : self.at - 1]) if size else b""
 
     def function(self) -> None:
-        """One function with those inside it."""
+        """Process a function and its nested functions."""
         self._string()
         self.at += 12  # first and last line; upvalues, parameters, varargs, stack
         count = self._int()
@@ -83,7 +83,7 @@ class _Walker:
                 self.changed = True
 
     def _is_guarded(self, before: list[int], call: int, constants: list[bytes | None]) -> bool:
-        """Whether what is called was found under one of the names, or came out of a call."""
+        """Whether the callee has a guarded name or is the result of a call."""
         register = call >> 6 & 255
         for instruction in reversed(before):
             if instruction >> 6 & 255 != register:

@@ -1,7 +1,6 @@
-"""The scripts that are known by their SHA-1.
+"""The script cache, keyed by SHA-1.
 
-What EVAL has brought is forgotten again when ``EVALUATED_MAX`` others came after it; what SCRIPT LOAD has brought stays
-until SCRIPT FLUSH.
+Only the latest ``EVALUATED_MAX`` scripts from EVAL are kept. Scripts from SCRIPT LOAD stay until SCRIPT FLUSH.
 """
 
 from __future__ import annotations
@@ -13,9 +12,9 @@ from typing import Any, Final
 
 from .shebang import ScriptFlags
 
-#: Scripts of EVAL that are kept (as Redis 7.4 has it).
+#: Maximum number of cached EVAL scripts, as in Redis 7.4.
 EVALUATED_MAX: Final = 500
-#: What a script takes beside its text, in bytes: its function in Lua, and its entries here.
+#: Bytes per script in addition to its text: the Lua function and the cache entries.
 _OVERHEAD: Final = 400
 
 
@@ -27,10 +26,10 @@ class Script:
     body: bytes
     flags: ScriptFlags
     function: Any
-    kept: bool  #: came by SCRIPT LOAD
+    kept: bool  #: loaded with SCRIPT LOAD
 
-    name: str = field(init=False)  #: how errors and the log call it
-    compatible: bool = field(init=False)  #: it has no first line with flags
+    name: str = field(init=False)  #: used in errors and the log
+    compatible: bool = field(init=False)  #: has no shebang
 
     def __post_init__(self) -> None:
         self.name = self.sha.decode()
@@ -38,7 +37,7 @@ class Script:
 
 
 def sha_of(body: bytes) -> bytes:
-    """The name of a script by its text."""
+    """The SHA-1 of a script's text."""
     return sha1(body).hexdigest().encode()
 
 
@@ -50,13 +49,13 @@ class ScriptCache:
         self._by_body: dict[bytes, Script] = {}
         self._evaluated: OrderedDict[Script, None] = OrderedDict()
         self.bytes = 0  #: about how much memory the texts take
-        self.evicted = 0  #: how many were forgotten for others
+        self.evicted = 0  #: number of evicted scripts
 
     def __len__(self) -> int:
         return len(self._by_sha)
 
     def by_sha(self, sha: bytes) -> Script | None:
-        """The script with this name, in either case."""
+        """The script with this SHA-1, ignoring case."""
         script = self._by_sha.get(sha)
         if script is None:
             script = self._by_sha.get(sha.lower())
@@ -72,7 +71,7 @@ class ScriptCache:
         return script
 
     def add(self, script: Script) -> None:
-        """A new script. One of EVAL may push the oldest of its kind out."""
+        """Add a script. An EVAL script may evict the oldest other EVAL script."""
         self._by_sha[script.sha] = script
         self._by_body[script.body] = script
         self.bytes += len(script.body) + _OVERHEAD
@@ -84,7 +83,7 @@ class ScriptCache:
             self._evaluated[script] = None
 
     def keep(self, script: Script) -> None:
-        """SCRIPT LOAD of one that EVAL has brought: it stays from now on."""
+        """Exempt an EVAL script from eviction, after a SCRIPT LOAD of it."""
         if not script.kept:
             script.kept = True
             del self._evaluated[script]
@@ -95,7 +94,7 @@ class ScriptCache:
         self.bytes -= len(script.body) + _OVERHEAD
 
     def clear(self) -> None:
-        """Forget all."""
+        """Remove all entries."""
         self._by_sha.clear()
         self._by_body.clear()
         self._evaluated.clear()

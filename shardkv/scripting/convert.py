@@ -1,11 +1,11 @@
-"""Replies of commands as Lua values, and numbers of Lua as words of a command.
+"""Converts command replies to Lua values, and Lua numbers to command arguments.
 
-In RESP2 mode (how every script begins) a reply becomes what a RESP2 client would have read: a status is ``{ok=...}``,
-an error ``{err=...}``, null is ``false``, a map is a flat array. After ``redis.setresp(3)`` the RESP3 types have
-shapes of their own: ``{map={...}}``, ``{set={...}}``, ``{double=...}``, ``{big_number=...}``,
-``{verbatim_string={...}}``, booleans as they are and null as ``nil``.
+In RESP2 mode (the default) a reply becomes what a RESP2 client would have read: a status is ``{ok=...}``, an error
+``{err=...}``, null is ``false``, a map is a flat array. After ``redis.setresp(3)`` the RESP3 types have shapes of their
+own: ``{map={...}}``, ``{set={...}}``, ``{double=...}``, ``{big_number=...}``, ``{verbatim_string={...}}``, booleans as
+they are and null as ``nil``.
 
-The other way, from a script's result to a reply, is in ``sandbox.lua``: what is in Lua is walked through in Lua.
+A script's result is converted to a reply in ``sandbox.lua``.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _ONLY_BYTES: Final = {bytes}
 
 
 def number_word(number: float) -> bytes:
-    """A number of Lua as a command's word: in as few digits as identify it."""
+    """Format a Lua number as a command argument, in its shortest round-trip form."""
     if math.isnan(number):
         return b"-nan" if math.copysign(1.0, number) < 0 else b"nan"
     return format_double(float(number)) if number else b"0"
@@ -151,7 +151,7 @@ class Converter:
         return self._table({b"map": self._table(made)})
 
     def _key3(self, name: Any) -> Any:
-        """A name in a map or a member of a set. A table would be one, but never equal to another: its text serves."""
+        """Convert a map key or set member. Tables compare by identity, so their text is used instead."""
         if isinstance(name, float):
             return format_double(name)
         value = self.to_lua(name, True)
@@ -171,7 +171,7 @@ def _nil(reply: Any) -> None:
 
 
 def decoded(data: bytes) -> Any:
-    """A reply in its final bytes, taken apart again (arrays, strings, integers), without attributes before it."""
+    """Decode an already encoded reply (arrays, strings, integers), skipping leading attributes."""
     if data.startswith((b"*", b"%")) and b"\r\n+" in data:
         return _with_simple_strings(BytesIO(data))
     reader = Reader(replyError=ReplyError)

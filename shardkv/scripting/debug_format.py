@@ -1,4 +1,4 @@
-"""Replies as the debugger shows them to people."""
+"""Formats replies for the Lua debugger."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _OPEN: Final = {b"*": (b"[", b"]"), b"~": (b"~(", b")"), b"%": (b"{", b"}")}
 
 
 def quoted(text: bytes) -> bytes:
-    """A string in quotation marks, with what cannot be printed written out."""
+    """Quote a string, escaping unprintable bytes."""
     return b'"' + b"".join([_SHOWN[code] for code in text]) + b'"'
 
 
@@ -28,7 +28,7 @@ def human(reply: bytes) -> bytes:
 
 
 def _one(reply: bytes, at: int) -> tuple[bytes, int]:
-    """The reply that begins here, and the place behind it."""
+    """Format the reply at this offset, and return the next offset with it."""
     end = reply.index(b"\r\n", at)
     sign, head, behind = reply[at : at + 1], reply[at + 1 : end], end + 2
     if sign == b"$":

@@ -1,8 +1,8 @@
-"""The debugger of scripts, as its user talks to it: ``redis-cli --ldb``.
+"""The user interface of the Lua debugger (``redis-cli --ldb``).
 
-While a script stands still its client's requests are the debugger's commands, and each is answered by an array of
-status lines. A ``Debugger`` is one session: it knows the source, the breakpoints and what is to be told, and decides
-where to stop; ``debugger.lua`` stops there, and does what needs the frames of the script.
+While a script is stopped, its client sends debugger commands and gets arrays of status lines. A ``Debugger`` is one
+session: it holds the source, breakpoints and pending output, and decides where to stop. ``debugger.lua`` does the
+stopping and everything that needs the script's stack frames.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from ..resp.numbers import parse_int
 from .debug_format import human
 
 BREAKPOINTS_MAX: Final = 64
-MAXLEN: Final = 256  #: bytes of a value that are shown, unless the user wants more
+MAXLEN: Final = 256  #: default number of bytes shown per value
 MAXLEN_LEAST: Final = 60
 UNREAD_MAX: Final = 1024 * 1024  #: bytes of a command
 WORDS_SHOWN: Final = 10  #: of a command that the script calls
@@ -63,18 +63,19 @@ _BROKEN: Final = b"ERR protocol error"
 
 
 class Conversation(Protocol):
-    """The client of a session. Both wait."""
+    """The connection to the debugging client. Both methods block."""
 
     def send(self, data: bytes) -> None:
-        """To the client, as far as it is still there."""
+        """Send to the client, if it is still connected."""
 
     def receive(self) -> bytes:
-        """What it sends next; empty when it is gone."""
+        """The next bytes from the client; empty if it has disconnected."""
 
 
 class Debugger:
-    """One session. ``stopwatch``: seconds; a script that has run for ``patience`` of them without a stop may be one
-    that never ends, and is stopped."""
+    """One debugging session. ``stopwatch`` returns seconds. A script that runs for ``patience`` seconds without a stop
+    may be in an infinite loop, and is stopped.
+    """
 
     def __init__(self, script: bytes, talk: Conversation, stopwatch: Callable[[], float], patience: float) -> None:
         text = script.rstrip(b"\n")
@@ -91,7 +92,7 @@ class Debugger:
         self._late = False  #: stopped because the script has taken long
         self._maxlen = MAXLEN
         self._hinted = False
-        self.stepping = True  #: to the next line, telling all that the script calls
+        self.stepping = True  #: stop at the next line, and log each command
         self.call: Callable[[list[bytes]], Any] = lambda words: None  #: redis.call, of the session's own interpreter
 
     def functions(self) -> dict[bytes, Callable[..., Any]]:
@@ -106,14 +107,14 @@ class Debugger:
             b"report": self.report,
         }
 
-    # ---- what is told
+    # ---- output
 
     def say(self, line: bytes) -> None:
         """A line for the user, sent at the next stop."""
         self._logs.append(line)
 
     def value(self, line: bytes) -> None:
-        """The same, cut to a length."""
+        """Like ``say``, but truncated to the maximum length."""
         if not self._maxlen or len(line) <= self._maxlen:
             self.say(line)
             return
@@ -146,7 +147,7 @@ class Debugger:
             self.say(b"<redis> " + shown + (b" ... (%d more)" % more if len(words) > WORDS_SHOWN else b""))
 
     def answered(self, reply: Any, resp3: bool, *, refused: bool) -> None:
-        """It is answered. ``refused``: it was not even run."""
+        """Log a command's reply. ``refused``: the command was rejected without running."""
         if not self.stepping:
             return
         if isinstance(reply, ReplyError):
@@ -156,7 +157,7 @@ class Debugger:
             self.value(b"<reply> " + human(encode(reply, resp3)))
 
     def send(self) -> None:
-        """Send what was said."""
+        """Send the pending output."""
         lines = (line.translate(_ONE_LINE) for line in self._logs)
         self._talk.send(b"*%d\r\n" % len(self._logs) + b"".join(b"+" + line + b"\r\n" for line in lines))
         self._logs.clear()
@@ -193,7 +194,7 @@ class Debugger:
     # ---- commands
 
     def next(self) -> tuple[bytes, ...]:
-        """Carry out commands until there is one for Lua: ``go`` on, ``raise`` an error, or look at something."""
+        """Run debugger commands until one needs Lua: ``go``, ``raise``, or an inspection."""
         needed = self._next()
         self._since = self._stopwatch()
         return needed
@@ -213,7 +214,7 @@ class Debugger:
                 return needed
 
     def _receive(self) -> list[bytes] | None:
-        """The next command, None if the client is gone. What was said for the last one leaves before."""
+        """Send the pending output and read the next command; None if the client has disconnected."""
         if self._logs:
             self.send()
         while True:
@@ -327,7 +328,7 @@ class Debugger:
 
 
 class _Fault(Exception):
-    """What the client sends cannot be read."""
+    """The client sent malformed input."""
 
     def __init__(self, text: bytes) -> None:
         super().__init__(text)

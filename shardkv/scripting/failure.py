@@ -1,4 +1,4 @@
-"""What a script has failed with."""
+"""The error of a failed script."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from ..errors import ReplyError
 
 
 class ScriptError(ReplyError):
-    """A script has failed. ``counted``: INFO errorstats knows of the error already."""
+    """A script has failed. ``counted``: INFO errorstats already includes the error."""
 
     __slots__ = ("counted",)
 

@@ -1,8 +1,7 @@
-"""Libraries of functions: what FUNCTION LOAD has brought, by library and by function.
+"""The registry of function libraries loaded with FUNCTION LOAD.
 
-A library's code runs once, when it is loaded, and registers its functions; from then on FCALL finds them by name over
-all libraries, in small letters or large ones: of two functions that differ by that alone the second is refused. A load
-that fails changes nothing.
+A library's code runs once, at load time, and registers its functions. Function names are case-insensitive and must be
+unique across libraries. A failed load changes nothing.
 """
 
 from __future__ import annotations
@@ -31,10 +30,10 @@ class Library:
     name: bytes
     code: bytes
     functions: dict[bytes, Function] = field(default_factory=dict)
-    """By their names in small letters."""
+    """By lower-case name."""
 
     def offer(self, function: Function) -> None:
-        """A function registers itself. Raises ReplyError for a name that is taken in this library."""
+        """Register a function. Raises ReplyError for a name that is taken in this library."""
         name = function.name.lower()
         if name in self.functions:
             raise ReplyError("ERR Function already exists in the library")
@@ -46,7 +45,7 @@ class Registry:
 
     def __init__(self) -> None:
         self.libraries: dict[bytes, Library] = {}
-        self.functions: dict[bytes, Function] = {}  #: by their names in small letters
+        self.functions: dict[bytes, Function] = {}  #: by lower-case name
 
     def copy(self) -> Registry:
         """Another registry with the same libraries."""
@@ -56,8 +55,7 @@ class Registry:
         return other
 
     def add(self, library: Library, *, replace: bool = False) -> None:
-        """A library that was loaded, in place of one with its name if ``replace``. Raises ReplyError, and then nothing
-        is changed."""
+        """Add a library; with ``replace`` it may replace one of the same name. Raises ReplyError without any change."""
         old = self.libraries.get(library.name)
         if old is not None and not replace:
             raise ReplyError(f"ERR Library {library.name.decode()} already exists")
@@ -70,7 +68,7 @@ class Registry:
         self.functions.update(library.functions)
 
     def remove(self, name: bytes) -> bool:
-        """Forget a library; False if there is none."""
+        """Remove a library; False if there is none."""
         library = self.libraries.pop(name, None)
         if library is None:
             return False
@@ -79,11 +77,11 @@ class Registry:
         return True
 
     def clear(self) -> None:
-        """Forget all."""
+        """Remove all entries."""
         self.libraries.clear()
         self.functions.clear()
 
     @property
     def bytes(self) -> int:
-        """About how much memory the libraries take beside Lua."""
+        """About how much memory the libraries take outside Lua."""
         return sum(len(library.code) + 200 * len(library.functions) for library in self.libraries.values())

@@ -1,14 +1,13 @@
-"""A Lua interpreter and the sandbox in it: compiles scripts and runs them, whatever they do.
+"""Compiles and runs untrusted scripts in a sandboxed Lua interpreter.
 
-``sandbox.lua`` (with ``patterns.lua``) is what scripts live in; this module owns the interpreter, gives it what it
-needs, and takes results out again. Three dangers are held here rather than in Lua:
+``sandbox.lua`` and ``patterns.lua`` are the scripts' environment. This module owns the interpreter and passes values in
+and out. It handles three risks:
 
-- Memory is counted by the interpreter's allocator and ends at ``lua-memory-limit``. A failed allocation is an error
-  inside of Lua's protected calls, and the end of the process outside of them; so nothing is pushed into Lua unless
-  there is room (``has_room``), and ``REFERENCES`` slots of Lua's registry are made beforehand, for a table that is
-  passed to a Python function takes one.
-- No Python object reaches a script, but if one did, all its attributes are refused.
-- What a script leaves behind is garbage when it ends, and is collected when it is much.
+- The allocator enforces ``lua-memory-limit``. A failed allocation is an error inside a protected call but aborts the
+  process outside one. So values are pushed only if they fit (``has_room``), and ``REFERENCES`` registry slots are
+  preallocated, because each table passed to Python needs one.
+- No Python object should reach a script. If one did, all its attributes would be blocked.
+- A script's garbage is collected after it ends, if there is a lot.
 """
 
 from __future__ import annotations
@@ -27,15 +26,15 @@ from .libraries import install
 from .lua_sources import source
 from .port import ScriptPort
 
-#: Left free for what Lua and its border need between two checks.
+#: Kept free for allocations by Lua and lupa between two checks.
 RESERVE: Final = 256 * 1024
-#: More words of one call come in portions of this many (Lua's C stack holds 8000).
+#: Long argument lists are passed in batches of this size (Lua's C stack holds 8000).
 PORTION: Final = 200
 #: One call of Lua into Python has fewer arguments than this.
 REFERENCES: Final = 8192
 #: Garbage under this is left to Lua's own collector.
 COLLECT_ABOVE: Final = 16 * 1024 * 1024
-#: Places of the stack that nested tables in a reply may take (Lua's C stack, less what one more value needs).
+#: Stack slots that nested tables in a reply may take (Lua's C stack, less what one more value needs).
 DEPTH_MAX: Final = 7996
 
 _INT64: Final = 2**63
@@ -47,12 +46,12 @@ def do_nothing() -> None:
 
 
 def no_attributes(obj: object, name: object, is_setting: bool) -> object:
-    """The filter of attributes that Lua may see of Python objects: none."""
+    """The attribute filter that blocks all access from Lua to Python objects."""
     raise AttributeError("not from Lua")
 
 
 class Sandbox:
-    """One interpreter. ``functions``: it is the one of libraries, else that of EVAL. ``limit``: bytes, 0 for none."""
+    """One interpreter. ``functions``: it runs function libraries rather than EVAL. ``limit``: bytes, 0 for none."""
 
     def __init__(self, port: ScriptPort, *, functions: bool, limit: int, versions: dict[bytes, bytes | int]) -> None:
         self._lua = LuaRuntime(
@@ -96,14 +95,14 @@ class Sandbox:
         return self._lua.compile(source(name), name=_CHUNK)
 
     def _prepare_references(self) -> None:
-        """Make the slots that tables and functions take while Python holds them, and give them back."""
+        """Preallocate the registry slots that tables and functions use while Python holds them."""
         held = [self._lua.table_from([]) for _ in range(REFERENCES)]
         held.clear()
 
     def attach(self, debugger: Debugger) -> None:
         """From now on this interpreter belongs to a debugging session."""
         self._attach(self._load("debugger.lua"), self._lua.table_from(debugger.functions()))
-        self.urge = do_nothing  # type: ignore[method-assign]  # nobody else waits, and the hook is the debugger's
+        self.urge = do_nothing  # type: ignore[method-assign]  # no other client is waiting, and the debugger owns the hook
 
     # ---- memory
 
@@ -122,7 +121,7 @@ class Sandbox:
         return self._lua.get_memory_used(total=True) or 0
 
     def has_room(self, size: int) -> bool:
-        """Whether so many bytes can be given to Lua. Collects garbage before it says no."""
+        """Whether Lua can allocate this many bytes, after a garbage collection if necessary."""
         limit = self._limit
         if not limit or self._lua.get_memory_used() + size + RESERVE <= limit:
             return True
@@ -130,20 +129,21 @@ class Sandbox:
         return bool(self._lua.get_memory_used() + size + RESERVE <= limit)
 
     def collect(self) -> None:
-        """What was compiled and is held by nobody any more goes."""
+        """Run a full garbage collection, which frees unreferenced compiled code."""
         self._lua.gccollect()
         self._collect_above = max(COLLECT_ABOVE, 2 * self._lua.get_memory_used())
 
     def _tidy(self) -> None:
-        """Between two scripts: collect when there is much to collect."""
+        """Collect garbage between scripts, if there is a lot."""
         if self._lua.get_memory_used() > self._collect_above:
             self.collect()
 
     # ---- code
 
     def compile(self, code: bytes, name: bytes, complaint: str) -> Any:
-        """A function of a text. ``name``: what errors call it, with Lua's mark in front. Raises ReplyError:
-        the complaint and Lua's message."""
+        """Compile source to a function. ``name`` is the chunk name, with Lua's prefix. Raises ReplyError with
+        ``complaint`` and Lua's message.
+        """
         if not self.has_room(20 * len(code)):
             raise ReplyError("ERR not enough memory to compile the script")
         try:
@@ -156,7 +156,7 @@ class Sandbox:
         return result
 
     def load_library(self, function: Any) -> None:
-        """Run a library's code. Raises ReplyError with what it has raised."""
+        """Run a library's code. Raises ReplyError if it fails."""
         try:
             message = self._load_library(function)
         except LuaError as error:
@@ -166,11 +166,11 @@ class Sandbox:
             raise ReplyError("ERR Error registering functions: " + message.decode("utf-8", "surrogateescape"))
 
     def run(self, function: Any, name: str, words: list[bytes], keys: int, resp3: bool) -> Any:
-        """Run a function with keys and arguments; its reply.
+        """Run a function with keys and arguments, and return its reply.
 
-        Plain values come as they are (bytes, int, None, OK), tables as ``(True, bytes of the reply, codes)``: those of
-        the errors in it, with spaces between them, empty for an error that is counted already; None if there are no
-        errors. What ends a script is a ``ScriptError`` that is returned. ``resp3``: what the client speaks.
+        Plain values (bytes, int, None, OK) are returned unchanged. A table is returned as ``(True, encoded reply,
+        codes)``, where ``codes`` lists its error codes separated by spaces (empty for an error that is already counted)
+        or is None. A failure is returned as a ``ScriptError``. ``resp3`` is the client's protocol.
         """
         self.api.resp3 = False
         count = len(words)
@@ -198,14 +198,14 @@ class Sandbox:
         return _failure(name, result[2:])
 
     def urge(self) -> None:
-        """The running script has taken long in something that no hook sees: it looks at the clock at once.
+        """Make the running script check its time limit now, after slow work that no hook could see.
 
-        As a chunk, for that runs on the coroutine that is running now, and hooks belong to coroutines.
+        This runs as a chunk, because hooks are per coroutine and a chunk runs on the current one.
         """
         self._lua.execute(b"local urge = ... urge()", self._urge)
 
     def _feed_portions(self, words: list[bytes], keys: int) -> list[bytes]:
-        """Many words go in beforehand."""
+        """Pass a long argument list to Lua in batches before the call."""
         for into_keys, portion in ((True, words[:keys]), (False, words[keys:])):
             for at in range(0, len(portion), PORTION):
                 self._feed(into_keys, *portion[at : at + PORTION])
@@ -213,12 +213,12 @@ class Sandbox:
 
 
 def truncated(number: float) -> int:
-    """A number as an integer reply: cut towards zero; what has no place in 64 bits is the smallest."""
+    """Truncate a number for an integer reply. Values outside 64 bits become the minimum integer."""
     return int(number) if -_INT64 <= number < _INT64 else -_INT64
 
 
 def _failure(name: str, facts: tuple[Any, ...]) -> ScriptError:
-    """What has ended a script, with the place where it did."""
+    """The error that ended a script, with its location."""
     text: bytes = facts[0]
     source, line, counted = (*facts[1:], None, None, None)[:3]
     shown = text.decode("utf-8", "surrogateescape")

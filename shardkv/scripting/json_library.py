@@ -1,4 +1,4 @@
-"""The library cjson: its settings and its way across; the work is done in ``cjson.lua``."""
+"""The cjson library: settings and Python bindings. The implementation is in ``cjson.lua``."""
 
 from __future__ import annotations
 
@@ -53,14 +53,14 @@ class JsonLibrary:
         return JsonLibrary(self._crossing, self._runtime, self._null).table
 
     def encode_sparse_array(self, *arguments: Any) -> tuple[Any, ...]:
-        """Whether sparse arrays become objects, how many times their items that is, and from what length on."""
+        """Set whether sparse arrays become objects, and the ratio and length that make an array sparse."""
         given = self._given(arguments, 3)
         convert = self._choose(b"sparse_convert", given, (b"off", b"on"))
         ratio = self._limit(b"sparse_ratio", given, 2, 0, _INT_MAX)
         return convert, ratio, self._limit(b"sparse_safe", given, 3, 0, _INT_MAX)
 
     def encode_invalid_numbers(self, *arguments: Any) -> Any:
-        """What becomes of infinities and NaN: an error, themselves, or null."""
+        """Set how infinities and NaN are encoded: as an error, literally, or as null."""
         given = self._given(arguments, 1)
         value = given[0]
         if value is not None:
@@ -84,7 +84,7 @@ class JsonLibrary:
         if given[place - 1] is not None:
             value = lua.c_int(lua.integer(given, place))
             if not low <= value <= high:
-                # That it is always the first argument is lua-cjson's way.
+                # lua-cjson always blames the first argument.
                 raise ArgumentFault(1, b"expected integer between %d and %d" % (low, high))
             self._settings[name] = value
         return self._settings[name]

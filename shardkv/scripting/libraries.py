@@ -1,4 +1,4 @@
-"""The libraries that every script finds beside Lua's own: cjson, cmsgpack, struct and bit; and math, which differs."""
+"""The extra libraries for scripts (cjson, cmsgpack, struct, bit) and the modified math library."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .math_library import math_table
 from .msgpack_library import msgpack_table
 from .struct_library import struct_table
 
-# A userdatum of our own stands for JSON's null. Redis's is the light one with address 0, and says so.
+# JSON null is a userdata object. It prints like Redis's, which is a light userdata with address 0.
 _NULL = b"""
 local null = newproxy(true)
 local meta = getmetatable(null)

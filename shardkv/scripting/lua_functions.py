@@ -1,16 +1,16 @@
-"""How a function written in Python looks to Lua like one written in C.
+"""Makes Python functions behave like C functions in Lua.
 
-lupa calls Python well, but three things that come with it no script may ever see:
+Three effects of calling Python through lupa must be hidden from scripts:
 
-- An exception arrives in Lua as a Python object. So none is raised there: the error is *armed*, the Python function
-  returns, and a hook on returns raises it as a plain Lua value out of the frame of that very function, as
-  ``luaL_error`` does. Message, position and the function's name are those of C, even behind ``return f(x)``, where a
-  wrapper written in Lua would have lost its caller's frame to the tail call. It costs nothing until there is an error.
-- Lua answers an allocation beyond its limit with a ``longjmp``. One that leaps over frames of Python leaves the
-  interpreter's lock taken, and the process hangs. So there must be room before anything is handed to Lua:
-  every call proves a reserve, and what may be larger than that is announced with ``Crossing.afford``.
-- An object that has no form in Lua is wrapped and gives access to all of Python. So a function returns nothing but
-  None, booleans, numbers, bytes, Lua's own objects, and tuples of those for several results.
+- An exception would reach Lua as a Python object. Instead the error is *armed*: the Python function returns, and a
+  return hook raises a plain Lua value from its frame, as ``luaL_error`` does. Message, position and function name match
+  C's even for ``return f(x)``, where a Lua wrapper would lose the caller's frame. This costs nothing until there is an
+  error.
+- Lua handles a failed allocation with ``longjmp``. Jumping over Python frames leaves the interpreter's lock held and
+  hangs the process. So every call first checks for a memory reserve, and larger values are checked with
+  ``Crossing.afford``.
+- An object without a Lua equivalent is wrapped, which exposes all of Python. So functions return only None, booleans,
+  numbers, bytes, Lua objects, and tuples of these for multiple results.
 
 The runtime must have been made with ``encoding=None`` and ``unpack_returned_tuples=True``; the crossing is made while
 ``debug`` and ``python`` are still among its globals.
@@ -29,11 +29,11 @@ RESERVE: Final = 256 * 1024
 
 _SMALL: Final = RESERVE // 4
 
-#: What Lua says when its allocator refuses.
+#: Lua's message for a failed allocation.
 OUT_OF_MEMORY: Final = b"not enough memory"
 
-# The hook fires for every return; of the frames that end between arming and the function itself all are Lua's but
-# that of sethook. Whatever hook was set before (the clock of a long script) is set again.
+# The hook fires on every return. Between arming and the function's own return, sethook is the only C frame. The
+# previous hook (the script timeout) is restored afterwards.
 _ARM: Final = rb"""
 local as_function = ...
 local sethook, gethook, getinfo, error, sub = debug.sethook, debug.gethook, debug.getinfo, error, string.sub
@@ -94,14 +94,15 @@ end
 return arm, define
 """
 
-# A chunk is run on the thread that is running now, a function of Lua's on the one that it was made on: hooks belong to
-# threads, so the way to arm leads through a chunk.
+# Hooks are per Lua thread. A chunk runs on the current thread, but a Lua function runs on the thread that created it,
+# so arming goes through a chunk.
 _RUN: Final = b"local arm, value, nth, here, lasting = ... arm(value, nth, here, lasting)"
 
 
 class LuaFault(Exception):
-    """An error to be raised in Lua. ``here``: with the position of the caller before it, as ``luaL_error`` does;
-    without, ``value`` (bytes, or a table) is the error as it is."""
+    """An error to raise in Lua. With ``here`` it is prefixed with the caller's position, as by ``luaL_error``;
+    otherwise ``value`` (bytes or a table) is raised unchanged.
+    """
 
     def __init__(self, value: Any, *, here: bool = True) -> None:
         super().__init__(value)
@@ -110,13 +111,14 @@ class LuaFault(Exception):
 
 
 def failure(value: Any) -> LuaFault:
-    """The error of a function of Lua's that ran under pcall. A string is an error of its own, told with the caller's
-    position; what is raised from elsewhere, by the clock of a long script or by the allocator, goes on as it is."""
+    """Convert the error of a Lua function run under pcall. Its own errors (strings) get the caller's position; timeouts
+    and allocation failures pass through unchanged.
+    """
     return LuaFault(value, here=type(value) is bytes and value != OUT_OF_MEMORY)
 
 
 def outcome(result: tuple[bool, Any]) -> Any:
-    """What pcall has returned: the value, or the error raised."""
+    """Return pcall's value, or raise its error."""
     ok, value = result
     if not ok:
         raise failure(value)
@@ -124,7 +126,7 @@ def outcome(result: tuple[bool, Any]) -> Any:
 
 
 class ArgumentFault(Exception):
-    """Argument ``number`` (counted from 1) is not what it must be, as ``luaL_argerror`` says it."""
+    """Argument ``number`` (counted from 1) is invalid. Reported like ``luaL_argerror``."""
 
     def __init__(self, number: int, complaint: bytes) -> None:
         super().__init__(number, complaint)
@@ -136,8 +138,7 @@ class Crossing:
     """Puts Python functions into one runtime, and raises their errors there."""
 
     def __init__(self, runtime: LuaRuntime, exhausted: Callable[[], NoReturn] | None = None) -> None:
-        """``exhausted`` raises when a script has filled its memory; it is for a host that has other means than arming,
-        for which Lua needs memory."""
+        """``exhausted`` lets the host raise out-of-memory errors itself, since arming needs Lua memory."""
         self._runtime = runtime
         self._refuse = exhausted
         as_function = runtime.eval(b"python.as_function")
@@ -161,8 +162,9 @@ class Crossing:
     def define_small(
         self, table: Any, name: bytes, call: Callable[..., Any], quick: Callable[..., Any] | None = None
     ) -> None:
-        """The same for one that returns numbers, for which Lua needs no memory. ``quick`` is ``call`` for the usual
-        arguments: it raises nothing, and where it declines, with None, ``call`` has the word."""
+        """Like ``define``, for a function that returns numbers and so allocates nothing in Lua. ``quick`` is a fast
+        path that never raises; if it returns None, ``call`` runs.
+        """
         if quick is None:
             self._define(table, name, partial(self._perform, call))
             return
@@ -174,11 +176,11 @@ class Crossing:
         self._define(table, name, entry)
 
     def afford(self, size: int) -> bool:
-        """Whether Lua has room for values of ``size`` bytes. For those of a few kilobytes nobody needs to ask."""
+        """Whether Lua has room for values of ``size`` bytes. Values of a few kilobytes need no check."""
         return not self._bounded or self._used() + size < self._limit() - RESERVE
 
     def must_afford(self, size: int) -> None:
-        """Raise Lua's own complaint unless there is room; garbage is collected before."""
+        """Raise Lua's out-of-memory error unless there is room after a garbage collection."""
         if not self.afford(size):
             self._runtime.gccollect()
             if not self.afford(size):
@@ -192,7 +194,7 @@ class Crossing:
         except ArgumentFault as fault:
             return self._fail(fault.complaint, number=fault.number)
         except LuaError as error:
-            # One without a text was raised by the clock of a long script, and will be again on the script's next line.
+            # An empty error comes from the script timeout, which raises it again on the next line.
             text = str(error).encode("latin-1")
             return self._fail(text, here=False) if text else None
 
@@ -212,8 +214,9 @@ class Crossing:
         self._arm_it(value, number, here, False)
 
     def _exhausted(self) -> None:
-        """It is not garbage that fills the memory. The script gets the reserve, so that its error can be raised, but no
-        second chance to fill that too: where it catches the error it meets it again on the next line."""
+        """Live data fills the memory. Release the reserve so that the error can be raised. If the script catches it, it
+        is raised again on the next line.
+        """
         if self._refuse is not None:
             self._refuse()
         self._runtime.set_max_memory(self._limit() + RESERVE)
@@ -223,4 +226,4 @@ class Crossing:
         try:
             self._runtime.execute(_RUN, self._arm, *what)
         except LuaError:
-            pass  # the script's time is over, and the clock raises on every line
+            pass  # the script has timed out, and the hook raises on every line

@@ -1,4 +1,4 @@
-"""The parts of the scripting world that are written in Lua."""
+"""Loads this package's Lua source files."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""The library math: Lua's own, but for its random numbers, which are the same on every platform.
+"""Lua's math library, with a random generator that is the same on every platform.
 
 They come from the generator of POSIX's ``lrand48``: 48 bits, each state the last one times a constant plus 11. After
-``math.randomseed`` a script draws what it draws from any Redis server.
+``math.randomseed`` a script gets the same numbers as on Redis.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from .lua_functions import ArgumentFault, Crossing, LuaFault
 
 _FACTOR: Final = 0x5DEECE66D
 _STATE: Final = (1 << 48) - 1
-#: What POSIX gives the generator before anybody has seeded it, and the low part of each seed's first state.
+#: POSIX's initial state, and the low bits of every seeded state.
 _UNSEEDED: Final = 0x1234ABCD330E
 _SEEDED: Final = 0x330E
 #: A number between 0 and 1 has this many steps.
@@ -35,8 +35,7 @@ class Generator:
         return ()
 
     def draw(self, *arguments: Any) -> int | float:
-        """``math.random``: a number from 0 up to but not 1; or a whole one from 1, or from the first argument, to the
-        last."""
+        """``math.random``: a float in [0, 1), or an integer in [1, n] or [m, n]."""
         self._state = self._state * _FACTOR + 11 & _STATE
         share = (self._state >> 17) % _STEPS / _STEPS
         if not arguments:

@@ -1,4 +1,4 @@
-"""The library cmsgpack: its arguments and its way across; the work is done in ``cmsgpack.lua``."""
+"""The cmsgpack library: argument checks and Python bindings. The implementation is in ``cmsgpack.lua``."""
 
 from __future__ import annotations
 
@@ -22,22 +22,22 @@ class _MsgpackLibrary:
         self._pack, self._unpack = compiled(runtime, "cmsgpack.lua")()
 
     def pack(self, *arguments: Any) -> Any:
-        """All the values, one behind the other."""
+        """Pack all values in sequence."""
         if not arguments:
             raise ArgumentFault(0, b"MessagePack pack needs input.")
         return outcome(self._pack(*arguments))
 
     def unpack(self, *arguments: Any) -> Any:
-        """All the values that are there."""
+        """Unpack all values."""
         data = lua.text(arguments, 1)
         return self._values(data, _INT_MAX, 0)[0]
 
     def unpack_one(self, *arguments: Any) -> Any:
-        """Where the next value begins (-1: nowhere), and the one at an offset."""
+        """Unpack the value at an offset. Returns the next offset (-1 at the end) and the value."""
         return self._some(arguments, 1, lua.integer(arguments, 2, 0))
 
     def unpack_limit(self, *arguments: Any) -> Any:
-        """The same with so many values."""
+        """Like ``unpack_one``, for up to a given number of values."""
         limit = lua.integer(arguments, 2)
         return self._some(arguments, limit, lua.integer(arguments, 3, 0))
 
@@ -46,7 +46,7 @@ class _MsgpackLibrary:
         if limit == 0 and offset == 0:
             return self._values(data, _INT_MAX, 0)[0]
         if offset < 0 or limit < 0:
-            # It is the length that it tells as the limit.
+            # As in Redis, the message reports the length as the limit.
             told = lua.c_int(offset), len(data)
             raise LuaFault(b"Invalid request to unpack with offset of %d and limit of %d." % told)
         if offset > len(data):

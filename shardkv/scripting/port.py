@@ -1,4 +1,4 @@
-"""What scripts ask of the node that runs them: the callable side of the ``redis`` table."""
+"""The engine interface behind the ``redis`` table."""
 
 from __future__ import annotations
 
@@ -9,57 +9,56 @@ from ..errors import ReplyError
 
 
 class Answered(bytes):
-    """A command has been answered already, with these bytes of a reply; ``ScriptPort.answer`` reads them."""
+    """Holds the encoded reply of a command that has already run; ``ScriptPort.answer`` decodes it."""
 
     __slots__ = ()
 
 
 class ShortWay(Protocol):
-    """A way past Python for what a script calls, where the data plane is compiled."""
+    """The compiled fast path for redis.call, which bypasses Python."""
 
     def quickener(self, runtime: Any, library: str) -> Any:
-        """The function of Lua's that puts it before redis.call; None if there is none here."""
+        """The Lua function that wraps redis.call with the fast path; None if unavailable."""
 
     def set_ceiling(self, ceiling: float) -> None:
-        """While Lua holds fewer bytes than this there is room for small things."""
+        """Set the memory usage below which small values need no check."""
 
 
 class ScriptPort(Protocol):
     """The engine as a running script sees it."""
 
     def short_way(self) -> ShortWay | None:
-        """A way past Python for one more interpreter, if there is any."""
+        """A compiled fast path for a new interpreter, if available."""
 
     def mind_the_time(self) -> None:
-        """Much was answered since the script has looked at the clock."""
+        """Check the time limit after the script has received a lot of data."""
 
     def quickened(self, slow: Callable[..., Any], can_hold: Callable[[int], bool]) -> Callable[..., Any]:
-        """``slow``, which is redis.call or redis.pcall, with a short way before it. ``can_hold`` tells whether Lua has
-        room for a string of so many bytes."""
+        """Wrap ``slow`` (redis.call or redis.pcall) with a fast path. ``can_hold`` checks that a string fits in Lua."""
 
     def speak(self, resp3: bool) -> None:
-        """The script has chosen a protocol; the short way knows RESP2 only."""
+        """Set the script's protocol. The fast path supports only RESP2."""
 
     def answer(self, reply: bytes) -> Any:
-        """The plain value of a reply that the short way has not understood."""
+        """Decode a reply that the fast path could not convert."""
 
     def call(self, words: list[bytes]) -> Any:
         """Run a command; its reply as a plain value, a ReplyError instance for an error."""
 
     def may_call(self, words: list[bytes]) -> bool:
-        """Whether the caller's rights allow a command. Raises ReplyError for what is no command."""
+        """Whether the caller's ACL allows a command. Raises ReplyError for an unknown command."""
 
     def look(self) -> bytes | None:
-        """The script has run for a while: None, or the text of the error that ends it."""
+        """Called periodically while a script runs. Returns None, or an error that ends the script."""
 
     def log(self, level: int, text: bytes) -> None:
         """A line for the node's log. ``level``: 0 debug to 3 warning."""
 
     def set_audience(self, flags: int) -> None:
-        """Who gets what the script changes from now on: bit 1 the log of commands, bit 2 replicas."""
+        """Set where later writes are propagated: 1 for the AOF, 2 for replicas, or both."""
 
     def register(self, name: bytes, callback: Any, description: bytes | None, flags: list[bytes]) -> None:
-        """A library that is being loaded offers a function. Raises ReplyError."""
+        """Register a function of the library being loaded. Raises ReplyError."""
 
 
 #: For tests and tools that have no node: every command is refused.
@@ -71,17 +70,17 @@ class NoPort:
         return None
 
     def mind_the_time(self) -> None:
-        """Nothing was answered."""
+        """There is no time limit."""
 
     def quickened(self, slow: Callable[..., Any], can_hold: Callable[[int], bool]) -> Callable[..., Any]:
-        """There is no short way."""
+        """There is no fast path."""
         return slow
 
     def speak(self, resp3: bool) -> None:
-        """It makes no difference."""
+        """The protocol is ignored."""
 
     def answer(self, reply: bytes) -> Any:
-        """Nothing was answered."""
+        """There is no time limit."""
         raise AssertionError(reply)
 
     def call(self, words: list[bytes]) -> Any:
@@ -97,10 +96,10 @@ class NoPort:
         return None
 
     def log(self, level: int, text: bytes) -> None:
-        """Nobody reads it."""
+        """The line is discarded."""
 
     def set_audience(self, flags: int) -> None:
-        """Nobody listens."""
+        """Nothing is propagated."""
 
     def register(self, name: bytes, callback: Any, description: bytes | None, flags: list[bytes]) -> None:
-        """Nobody calls it."""
+        """The function is discarded."""

@@ -11,7 +11,7 @@ from ..errors import ReplyError
 
 
 class ScriptFlags(IntFlag):
-    """What a script says of itself. ``COMPATIBLE``: it has no first line of this kind, and the rules of old hold."""
+    """A script's shebang flags. ``COMPATIBLE``: it has no shebang, so the legacy rules apply."""
 
     NONE = 0
     NO_WRITES = 1
@@ -58,7 +58,7 @@ def script_flags(body: bytes) -> tuple[ScriptFlags, bytes]:
 
 
 def named_flags(names: Iterable[bytes], complaint: str) -> ScriptFlags:
-    """Flags by their names. Raises ReplyError: the complaint and the name."""
+    """Parse flag names. Raises ReplyError with ``complaint`` and the unknown name."""
     flags = ScriptFlags.NONE
     for name in names:
         flag = FLAG_NAMES.get(name)
@@ -94,7 +94,7 @@ def library_name(code: bytes) -> tuple[str, bytes]:
 
 
 def checked_name(name: str) -> str:
-    """The name of a library as it is, or that of a function, which Redis calls by the same word. Raises ReplyError."""
+    """Validate a library or function name; Redis uses the same error for both. Raises ReplyError."""
     if not name or not name.isascii() or not name.replace("_", "a").isalnum():
         raise ReplyError(
             "ERR Library names can only contain letters, numbers, or underscores(_) "

@@ -1,7 +1,7 @@
-"""The library struct: packing by a format, as Redis's copy of Roberto Ierusalimschy's has it.
+"""The struct library, compatible with Redis's copy of Roberto Ierusalimschy's.
 
-A format is read once and kept: reading it gives a list of steps, each with its size, its alignment and its byte order.
-Where C would complain in the middle of a format, the step is the complaint, which is made when it is reached.
+A format is parsed once into cached steps, each with a size, alignment and byte order. An invalid part becomes an error
+step that raises when it is reached, as in C.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from .lua_functions import ArgumentFault, Crossing, LuaFault
 
 _INT_MAX: Final = 0x7FFFFFFF
 _MOST_BYTES: Final = 32  #: of an integer
-_STACK: Final = 8000  #: places on a stack of Lua's, which limits the number of results
+_STACK: Final = 8000  #: Lua stack slots, which limit the number of results
 _SIZES: Final = {"b": 1, "h": 2, "l": 8, "t": 8, "f": 4, "d": 8, "x": 1}
 _REALS: Final = {"<f": Struct("<f"), ">f": Struct(">f"), "<d": Struct("<d"), ">d": Struct(">d")}
 _MASK: Final = (1 << 64) - 1
@@ -26,8 +26,9 @@ _MASK: Final = (1 << 64) - 1
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One letter of a format. ``size``: in bytes; 0 for strings whose length is not in the format, and for the blank,
-    which stands for all that only tells of others."""
+    """One format letter. ``size`` is in bytes: 0 for variable-length strings, and for the space that represents
+    modifiers.
+    """
 
     letter: str
     size: int = 0
@@ -37,11 +38,11 @@ class Step:
 
     @property
     def unknown(self) -> bool:
-        """Whether it is a letter or digit without a meaning, which C passes over when it adds up sizes."""
+        """Whether it is a letter or digit without a meaning, which C skips when it adds up sizes."""
         return isinstance(self.fault, ArgumentFault) and self.letter.isascii() and self.letter.isalnum()
 
     def padding(self, at: int) -> int:
-        """How many bytes come before, to be aligned at this place."""
+        """The padding needed for alignment at this offset."""
         if self.size == 0 or self.letter == "c":
             return 0
         size = min(self.size, self.align)
@@ -94,19 +95,19 @@ def _size(text: str, letter: str, at: int) -> tuple[int, int]:
 
 
 def _number(text: str, at: int, default: int) -> tuple[int, int]:
-    """The digits here as a C int, and the place behind them."""
+    """Parse digits as a C int, and return the next offset with it."""
     start = at
     while at < len(text) and text[at] in "0123456789":
         at += 1
     digits = text[start:at]
-    # Digits are added one by one, so a long run is a complaint before it is a number.
+    # C checks for overflow after each digit.
     if digits.lstrip("0")[:11] and int(digits.lstrip("0")[:11]) > _INT_MAX:
         raise LuaFault(b"integral size overflow")
     return (int(digits[-10:]) if digits else default), at
 
 
 def _unsigned(value: int | float) -> int:
-    """A number as 64 bits, as a cast in C does it on the machines that count."""
+    """Convert a number to 64 bits, like a C cast on x86-64."""
     if isinstance(value, int):
         return value & _MASK
     if isnan(value) or value < -(2.0**63):
@@ -162,7 +163,7 @@ def pack(*arguments: Any) -> bytes:
 
 
 class _Reading:
-    """Data that are unpacked: the place, and what has been read."""
+    """The state of an unpack: the data, the offset and the results so far."""
 
     def __init__(self, data: bytes, at: int) -> None:
         self.data, self.at = data, at
@@ -174,7 +175,7 @@ class _Reading:
             raise ArgumentFault(2, b"data string too short")
 
     def string(self, step: Step) -> bytes:
-        """A string of known length, of the length just read, or up to a byte 0. Moves on by what the step does not."""
+        """Read a fixed-length, length-prefixed or NUL-terminated string. Advances by any length not in the step."""
         if step.letter == "s":
             end = self.data.find(b"\0", self.at)
             if end < 0:
@@ -215,7 +216,7 @@ class _Reading:
 
 
 def unpack(*arguments: Any) -> tuple[Any, ...]:
-    """``struct.unpack(format, data [, position])``: the values, and the position behind them."""
+    """``struct.unpack(format, data [, position])``: the values, and the position after them."""
     pattern, data = lua.text(arguments, 1), lua.text(arguments, 2)
     position = lua.integer(arguments, 3, 1)
     if position == 0:
@@ -224,7 +225,7 @@ def unpack(*arguments: Any) -> tuple[Any, ...]:
     used = len(arguments)
     for step in steps_of(pattern):
         if step.fault is not None:
-            if step.letter not in "iIc":  # of those the size is asked before the place
+            if step.letter not in "iIc":  # for these, C checks the size before the stack
                 reading.need(0)
             raise step.fault
         reading.at += step.padding(reading.at)
@@ -237,12 +238,12 @@ def unpack(*arguments: Any) -> tuple[Any, ...]:
             reading.at += step.size
         else:
             reading.results.append(reading.number(step))
-    # A size_t, so that a negative position is a very large one, until it comes back.
+    # A size_t in C, so a negative position wraps around.
     return (*reading.results, _signed(reading.at + 1 & _MASK))
 
 
 def size(*arguments: Any) -> int:
-    """``struct.size(format)``: of what it packs, if the format alone says so."""
+    """``struct.size(format)``: the packed size, if it is fixed."""
     total = 0
     for step in steps_of(lua.text(arguments, 1)):
         if step.fault is not None:
@@ -263,7 +264,7 @@ def struct_table(crossing: Crossing, runtime: Any) -> Any:
 
     def guarded(*arguments: Any) -> tuple[Any, ...]:
         results = unpack(*arguments)
-        # Together as long as the data, and each with what Lua keeps beside it.
+        # The total length of the strings, plus Lua's overhead for each.
         crossing.must_afford(sum(len(result) + 64 for result in results if type(result) is bytes))
         return results
 

@@ -1,4 +1,4 @@
-"""VADD, VREM, VSETATTR: what changes a vector set."""
+"""Commands that modify a vector set: VADD, VREM and VSETATTR."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _CODINGS: Final = {b"NOQUANT": Coding.FLOATS, b"BIN": Coding.BITS, b"Q8": Coding
 
 @dataclass(slots=True)
 class _Options:
-    """What stands behind the element of VADD."""
+    """The options of VADD."""
 
     coding: Coding = Coding.BYTES
     width: int = _WIDTH
@@ -39,7 +39,7 @@ def _options(words: list[bytes], at: int) -> _Options:
         token = words[at].upper()
         if token in _CODINGS:
             found.coding = _CODINGS[token]
-        elif token != b"CAS":  # nobody else is served meanwhile, so there is nothing to compare
+        elif token != b"CAS":  # CAS has no effect, since VADD is atomic here
             at += 1
             if at == len(words) or token not in (b"EF", b"M", b"SETATTR"):
                 raise ReplyError("ERR invalid option after element")
@@ -57,7 +57,7 @@ def _within(word: bytes, allowed: range, name: str) -> int:
     return parse_int_or(word, f"ERR invalid {name}", allowed[0], allowed[-1])
 
 
-def _begun(given: Given, options: _Options) -> VectorSet:
+def _new_set(given: Given, options: _Options) -> VectorSet:
     """A new vector set for a first vector."""
     dimension = len(given.vector)
     if not given.reduced:
@@ -69,7 +69,7 @@ def _begun(given: Given, options: _Options) -> VectorSet:
 
 
 def _check_fit(held: VectorSet, given: Given, options: _Options) -> None:
-    """Raises ReplyError for a vector that cannot be one of this set."""
+    """Raises ReplyError for a vector that does not match this set."""
     if held.coding is not options.coding:
         raise ReplyError("ERR asked quantization mismatch with existing vector set")
     if held.graph.degree != options.degree:
@@ -103,11 +103,11 @@ def _check_fit(held: VectorSet, given: Given, options: _Options) -> None:
     ],
     flags=Flags.WRITE | Flags.DENYOOM,
     since="8.0.0",
-    complexity="O(log(N)) for each element added, where N is the number of elements in the vector set.",
-    raw=True,  # a vector is as many words as it says
+    complexity="O(log(N)) for N elements",
+    raw=True,  # a vector has a variable number of arguments
 )
 def vadd(ctx: Context, words: list[bytes]) -> bool:
-    """Adds an element with its vector to a vector set, or gives it another vector. Returns whether it is new."""
+    """Adds an element with its vector to a vector set, or updates its vector. Returns whether it is new."""
     given = read_vector(words, 2, reducible=True)
     if given.end == len(words):
         raise ctx.command.miscounted()
@@ -115,7 +115,7 @@ def vadd(ctx: Context, words: list[bytes]) -> bool:
     options = _options(words, given.end + 1)
     held = ctx.edit(name, VectorSet)
     if held is None:
-        held = _begun(given, options)
+        held = _new_set(given, options)
         ctx.store(name, held)
     else:
         _check_fit(held, given, options)
@@ -132,10 +132,10 @@ def vadd(ctx: Context, words: list[bytes]) -> bool:
     grammar=[KEY, value("element")],
     flags=Flags.WRITE,
     since="8.0.0",
-    complexity="O(log(N)) where N is the number of elements in the vector set.",
+    complexity="O(log(N)) for N elements",
 )
 def vrem(ctx: Context, name: bytes, element: bytes) -> bool:
-    """Removes an element from a vector set. Returns whether there was one."""
+    """Removes an element from a vector set. Returns whether it existed."""
     held = ctx.edit(name, VectorSet)
     if held is None or not held.remove(element):
         return False

@@ -1,6 +1,6 @@
-"""How the vectors of a vector set are held: brought to length 1, then as floats, bytes or single bits.
+"""Vector quantization: vectors are normalized, then stored as floats, bytes or bits.
 
-All arithmetic is that of single precision, each step rounded, so that codes and distances are Redis's to the last bit.
+All arithmetic is rounded to single precision at each step, so codes and distances match Redis's exactly.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 if TYPE_CHECKING:
     Singles: TypeAlias = array[float]
 
-#: The largest number that a byte of a code stands for.
+#: The largest quantized value.
 TOP: Final = 127
 _WORD_BITS: Final = 64
 
 
 class Coding(IntEnum):
-    """The forms, by their numbers in RDB."""
+    """Quantization types, numbered as in RDB."""
 
     FLOATS = 0
     BYTES = 1
@@ -31,7 +31,7 @@ class Coding(IntEnum):
 
     @property
     def shown(self) -> str:
-        """As VINFO says."""
+        """The name in VINFO."""
         return ("f32", "int8", "bin")[self]
 
     def size(self, dimension: int) -> int:
@@ -42,7 +42,7 @@ class Coding(IntEnum):
 
 
 class Code(NamedTuple):
-    """A vector as it is held. ``scale``: what the largest byte stands for; ``length``: before it was brought to 1."""
+    """A quantized vector. ``scale``: the value of the largest byte; ``length``: the norm before normalization."""
 
     data: bytes
     scale: float
@@ -79,7 +79,7 @@ def groups(products: Singles, size: int) -> Iterator[Singles]:
 
 
 def encode(vector: Singles, coding: int) -> tuple[bytes, float, float]:
-    """The parts of the ``Code`` of a vector. What has no length, or none that can be told, is like all zeros."""
+    """Quantize a vector into the fields of a ``Code``. A zero or non-finite norm gives the zero vector."""
     length = single(sqrt(rounded_sum(chain.from_iterable(groups(singles(map(mul, vector, vector)), 4)))))
     if length:
         vector = singles(number / length for number in vector)
@@ -105,7 +105,7 @@ if not TYPE_CHECKING:
 
 
 def decode(code: Code, coding: Coding, dimension: int) -> Singles:
-    """The vector of a code, about as it was."""
+    """Reconstruct the approximate vector from a code."""
     if coding is Coding.BITS:
         bits = int.from_bytes(code.data, "little")
         return singles(1.0 if bits >> place & 1 else -1.0 for place in range(dimension))

@@ -1,7 +1,7 @@
-"""The expressions of VSIM FILTER: which elements of a vector set are wanted, by the fields of their attributes.
+"""VSIM FILTER expressions, which select elements by their JSON attributes.
 
-``.year >= 1980 and .genre in ["action", "drama"]``. An expression that asks for a field which an element has not is
-false. Text counts as the number that it spells, else as 0, where a number is needed.
+For example: ``.year >= 1980 and .genre in ["action", "drama"]``. An expression that uses a missing field is false. In
+numeric context a string is parsed as a number, or is 0.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _DIGITS_MOST: Final = 255
 
 
 class BadFilter(Exception):
-    """No expression. ``place``: where it was no longer understood."""
+    """A syntax error at offset ``place``."""
 
     def __init__(self, place: int = 0) -> None:
         super().__init__(place)
@@ -94,7 +94,7 @@ def _in(one: Value, other: Value) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class _Operator:
-    """``binds``: those that bind more tightly are applied first."""
+    """An operator; ``binds`` is its precedence."""
 
     name: str
     binds: int
@@ -184,7 +184,7 @@ def _read_tuple(text: bytes, at: int) -> tuple[Value, int]:
 
 
 def _read_operator(text: bytes, at: int) -> tuple[_Operator | None, int]:
-    """An operator, of several the longest; or null."""
+    """Read the longest matching operator, or null."""
     found = _OPERATOR.match(text, at)
     assert found is not None
     if found[0] == b"null":
@@ -222,12 +222,12 @@ def _parts(text: bytes) -> list[Value | _Field | _Operator]:
 
 
 class Filter:
-    """An expression, ready to be asked. Raises BadFilter for a text that is none."""
+    """A compiled expression. Raises BadFilter for invalid syntax."""
 
     __slots__ = ("_fields", "_steps")
 
     def __init__(self, text: bytes) -> None:
-        self._steps: list[Value | _Field | _Operator] = []  #: values, and operators behind their operands
+        self._steps: list[Value | _Field | _Operator] = []  #: in postfix order
         waiting: list[_Operator] = []
         held = 0
 
@@ -262,7 +262,7 @@ class Filter:
         self._fields = {step.name for step in self._steps if isinstance(step, _Field)}
 
     def __call__(self, attributes: bytes | None) -> bool:
-        """Whether an element with these attributes is wanted."""
+        """Whether an element with these attributes matches."""
         if attributes is None:
             return False
         fields: dict[bytes, Value] = {}

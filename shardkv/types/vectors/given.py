@@ -1,4 +1,4 @@
-"""The words that vector sets share: vectors as requests give them, and bounds of names."""
+"""Arguments shared by the vector set commands."""
 
 from __future__ import annotations
 
@@ -16,22 +16,22 @@ from .codes import singles
 if TYPE_CHECKING:
     from .codes import Singles
 
-#: Redis knows no more of how its modules use keys.
+#: Redis reports only these key flags for module commands.
 KEY: Final = key("key", CHANGE)
 _BAD: Final = "ERR invalid vector specification"
-#: What numbers are written with, but for infinities and hexadecimal ones.
+#: The characters of finite decimal numbers.
 _USUAL: Final = b"0123456789.+-eE,"
 
 
 class BadVector(ReplyError):
-    """The words that should be a vector are none."""
+    """The arguments are not a valid vector."""
 
     def __init__(self) -> None:
         super().__init__(_BAD)
 
 
 class Given(NamedTuple):
-    """A vector. ``reduced``: the dimensions that are to be left of it, 0 without REDUCE; ``end``: behind its words."""
+    """A parsed vector. ``reduced``: the REDUCE dimension, or 0; ``end``: the index of the next argument."""
 
     vector: Singles
     reduced: int
@@ -39,7 +39,7 @@ class Given(NamedTuple):
 
 
 def read_vector(words: list[bytes], at: int, *, reducible: bool = False) -> Given:
-    """The vector whose words begin there. Raises BadVector."""
+    """Parse the vector that starts at this index. Raises BadVector."""
     reduced = 0
     if reducible and len(words) > at + 2 and words[at].upper() == b"REDUCE":
         reduced = _positive(words[at + 1])

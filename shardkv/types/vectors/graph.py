@@ -1,7 +1,7 @@
 """The graph of a vector set: a hierarchy of navigable small worlds (HNSW, Malkov and Yashunin 2016).
 
-Each vector has a place and links to others near it, on the lowest layer and on as many above it as its level says. A
-search walks down from the entry. Links always go both ways, which is what redis-server wants of a graph that it loads.
+Each vector has an index (its *place*) and links to its neighbours on every layer up to its level. A search descends
+from the entry point. Links are always bidirectional, which redis-server requires when it loads a graph.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 #: The highest level.
 TOP_LEVEL: Final = 16
-#: Neighbours that are looked for when a link must be replaced.
+#: Candidates searched when a link must be replaced.
 WIDTH: Final = 200
 
 
@@ -30,7 +30,7 @@ class Graph:
         self.points = Points(dimension, coding)
         self.degree = degree
         self.links: Links = []
-        self.entry = 0  #: the place where searches begin, if there is any
+        self.entry = 0  #: the entry point, unless the graph is empty
 
     def __len__(self) -> int:
         return len(self.links)
@@ -41,13 +41,13 @@ class Graph:
         return len(self.links[self.entry]) - 1 if self.links else 0
 
     def room(self, layer: int) -> int:
-        """Links that a vector may have on a layer, but for those that nobody else would have."""
+        """The link limit on a layer. It is exceeded only to connect a vector that would otherwise be isolated."""
         return 2 * self.degree if layer == 0 else self.degree
 
     # ---- searching
 
     def descend(self, query: Code, layer: int) -> int:
-        """The place from where to search a layer."""
+        """The entry point for searching a layer."""
         at = self.entry
         for above in range(self.top, layer, -1):
             at = search(self.points, self.links, query, at, above, 1)[0][1]
@@ -56,7 +56,7 @@ class Graph:
     # ---- changing
 
     def add(self, code: Code, level: int, width: int) -> None:
-        """Add a vector at the next place. ``width``: neighbours that are looked at on each layer."""
+        """Add a vector at the next place. ``width``: candidates examined on each layer."""
         new = len(self.links)
         at = self.descend(code, level) if new else 0
         top = self.top
@@ -72,7 +72,7 @@ class Graph:
             self.entry = new
 
     def remove(self, place: int) -> None:
-        """Take a vector away. The last one gets its place."""
+        """Remove a vector. The last one gets its place."""
         links = self.links
         gone = links[place]
         for layer, others in enumerate(gone):
@@ -81,7 +81,7 @@ class Graph:
         if place == self.entry:
             self._choose_entry(place)
         for layer, others in enumerate(gone):
-            self._mend(list(others), layer)
+            self._reconnect(list(others), layer)
         last = len(links) - 1
         if place != last:
             for layer, others in enumerate(links[last]):
@@ -115,8 +115,7 @@ class Graph:
                     self._connect(new, other, layer, distance, firm=firm)
 
     def _connect(self, new: int, other: int, layer: int, distance: float, *, firm: bool = False) -> None:
-        """Link two vectors, if the other one has room, or a link to spare for a nearer neighbour. ``firm``: in any
-        case."""
+        """Link two vectors if the other has room or can drop a more distant link. ``firm``: link them regardless."""
         links = self.links
         theirs = links[other][layer]
         if len(theirs) >= self.room(layer):
@@ -137,8 +136,8 @@ class Graph:
         away = zip(distances(self.points, self.points[place], theirs), theirs, strict=True)
         return max((pair for pair in away if len(links[pair[1]][layer]) > least), default=None)
 
-    def _mend(self, lonely: list[int], layer: int) -> None:
-        """Link those to each other, in pairs and the nearest first, that have lost a neighbour."""
+    def _reconnect(self, lonely: list[int], layer: int) -> None:
+        """Reconnect the vectors that lost a neighbour to each other, nearest pairs first."""
         links, points = self.links, self.points
         pairs: list[tuple[float, int, int]] = []
         for at, place in enumerate(lonely[:-1], 1):
@@ -158,7 +157,7 @@ class Graph:
                 known = {place, *links[place][layer]}
                 self._link(place, layer, [pair for pair in near if pair[1] not in known])
 
-    # ---- the whole
+    # ---- copying
 
     def copy(self) -> Graph:
         """An independent copy."""

@@ -1,7 +1,7 @@
-"""One field of a JSON object, found without reading the rest: what the filters of vector sets ask of attributes.
+"""Extracts one field from a JSON object without parsing the rest, for vector set filters.
 
-As in Redis, names are compared as they are written, of escapes in strings only those of one letter count, and nothing
-behind the field is looked at. What is no JSON up to there has no fields.
+As in Redis, names are compared verbatim, only single-letter escapes are decoded, and the text after the field is
+ignored. If the JSON before the field is invalid, the field counts as missing.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ _ESCAPE: Final = re.compile(rb"\\(.)", re.DOTALL)
 _LETTERS: Final = {b"n": b"\n", b"r": b"\r", b"t": b"\t"}
 _WORDS: Final[dict[bytes, float | None]] = {b"true": 1.0, b"false": 0.0, b"null": None}
 _BRACKETS: Final = {b"{": re.compile(rb'["{}]'), b"[": re.compile(rb'["\[\]]')}
-#: Fields that are remembered: a search asks for the same ones of the same elements again and again.
+#: Cache size: searches read the same fields of the same elements repeatedly.
 _REMEMBERED: Final = 1 << 14
 
 
 class _NotJson(Exception):
-    """The text is no JSON, or of a kind that is not read."""
+    """The text is invalid or unsupported JSON."""
 
 
 def past_space(text: bytes, at: int) -> int:
-    """The position behind blanks."""
+    """The position after whitespace."""
     found = _SPACE.match(text, at)
     return at if found is None else found.end()
 
@@ -42,7 +42,7 @@ def _end(found: re.Match[bytes] | None) -> int:
 
 
 def _skip(text: bytes, at: int) -> int:
-    """The position behind a value."""
+    """The position after a value."""
     first = text[at : at + 1]
     if first == b'"':
         return _end(_STRING.match(text, at))
@@ -65,7 +65,7 @@ def _skip(text: bytes, at: int) -> int:
 
 
 def _read(text: bytes, at: int) -> tuple[Value, int]:
-    """The value there, and the position behind it."""
+    """The value there, and the position after it."""
     at = past_space(text, at)
     first = text[at : at + 1]
     if first == b'"':

@@ -1,6 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""The inner loops of vector sets, compiled. Each does what the plain function beside its import does, to the last
-bit."""
+"""The inner loops of vector sets, compiled. Each matches its Python version exactly."""
 
 from cpython cimport array
 from cpython.bytearray cimport PyByteArray_AS_STRING
@@ -48,12 +47,12 @@ cdef enum:
     FLOATS = 0
     BYTES = 1
     BITS = 2
-    #: Products of so many bytes are added before the sum could leave 31 bits.
+    #: This many byte products can be summed without overflowing 31 bits.
     PORTION = 65536
 
 cdef float TOP = 127
 
-# ---- codes (vector_codes.py)
+# ---- codes (codes.py)
 
 
 cdef array.array new_singles(Py_ssize_t count):
@@ -109,7 +108,7 @@ def encode(array.array vector, int coding):
 
 
 def project(bytes weights, array.array vector):
-    """A vector in fewer dimensions: each is the sum of all numbers, by the weights of a row."""
+    """Reduce a vector's dimension by multiplying it with the weight matrix."""
     cdef Py_ssize_t count = len(vector), rows = len(weights) // (4 * count), row, at
     cdef array.array made = new_singles(rows)
     cdef const float *by = <const float *>PyBytes_AS_STRING(weights)
@@ -124,7 +123,7 @@ def project(bytes weights, array.array vector):
     return made
 
 
-# ---- distances (vector_search.py)
+# ---- distances (search.py)
 
 cdef struct Space:
     const char *data
@@ -202,7 +201,7 @@ cdef inline Query query_at(const Space *space, uint32 place) noexcept nogil:
 
 
 def distances(points, query, places):
-    """How far a vector is from those at some places."""
+    """The distances from a vector to those at the given places."""
     cdef Space space = space_of(points)
     cdef Query wanted
     cdef bytes data = query[0]
@@ -212,7 +211,7 @@ def distances(points, query, places):
 
 
 def choose(points, found, Py_ssize_t most):
-    """Of neighbours, the nearest first, those that lie in different directions."""
+    """Select neighbours that lie in different directions, nearest first."""
     cdef Space space = space_of(points)
     cdef list chosen = []
     cdef uint32 *taken = <uint32 *>malloc((min(most, len(found)) or 1) * sizeof(uint32))
@@ -239,7 +238,7 @@ def choose(points, found, Py_ssize_t most):
 
 
 def sound(list links):
-    """Whether each link is there once, leads to another place, and has one that leads back."""
+    """Whether all links are unique, bidirectional and not self-links."""
     cdef Py_ssize_t place, at, back, layer
     cdef tuple layers, others
     cdef array.array near, theirs
@@ -281,7 +280,7 @@ cdef inline bint before(const Heap *heap, Near one, Near other) noexcept nogil:
 
 
 cdef bint push(Heap *heap, Near item) noexcept nogil:
-    """False: there is no memory."""
+    """Returns False if allocation fails."""
     cdef Py_ssize_t at = heap.count, above
     cdef Near *more
     if at == heap.room:
@@ -302,7 +301,7 @@ cdef bint push(Heap *heap, Near item) noexcept nogil:
 
 
 cdef Near pop(Heap *heap) noexcept nogil:
-    """The first, which there must be."""
+    """Pop the top item. The heap must not be empty."""
     cdef Near first = heap.items[0], last
     cdef Py_ssize_t at = 0, below
     heap.count -= 1
@@ -322,7 +321,7 @@ cdef Near pop(Heap *heap) noexcept nogil:
 
 
 def search(points, list links, query, uint32 entry, Py_ssize_t layer, Py_ssize_t width, accept=None, Py_ssize_t effort=0):
-    """The nearest that a walk along one layer of the graph finds, the nearest first."""
+    """Search one layer for the nearest vectors, nearest first."""
     cdef Space space = space_of(points)
     cdef Query wanted
     cdef bytes data = query[0]

@@ -1,6 +1,6 @@
-"""VADD REDUCE: vectors are held in fewer dimensions than they come in.
+"""VADD REDUCE: projects vectors to fewer dimensions.
 
-Each dimension that is left is a sum of all numbers, half of them negated, by a row of a Hadamard matrix.
+Each output dimension is the dot product with a row of a Hadamard matrix.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ WEIGHTS_MOST: Final = 1 << 26
 
 
 def project(weights: bytes, vector: Singles) -> Singles:
-    """A vector in fewer dimensions, by the weights of all rows."""
+    """Multiply a vector with the weight matrix."""
     size = 4 * len(vector)
     rows = (array("f", weights[start : start + size]) for start in range(0, len(weights), size))
     return singles(rounded_sum(singles(map(mul, row, vector))) for row in rows)
@@ -34,14 +34,14 @@ if not TYPE_CHECKING:
 
 
 class Projection(NamedTuple):
-    """From how many dimensions, and by which weights: a row of floats for each dimension that is left."""
+    """The input dimension and the weight matrix, with one row of floats per output dimension."""
 
     dimension: int
     weights: bytes
 
     @classmethod
     def usual(cls, dimension: int, left: int) -> Projection:
-        """The one that new vector sets get."""
+        """The default projection for new vector sets."""
         return cls(dimension, b"".join(_row(number, dimension) for number in range(left)))
 
     def __call__(self, vector: Singles) -> Singles:

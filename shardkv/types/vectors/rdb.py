@@ -1,7 +1,7 @@
 """The nodes of a vector set's graph in RDB, as Redis's module saves them: the vector, then a list of numbers with the
 id, the links of each layer, and the scale.
 
-Redis also stores which link is the farthest; that is left for it to find.
+Redis also stores which link is the farthest; we omit that, and Redis recomputes it.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def load_node(source: Reader, graph: Graph) -> tuple[int, Code, list[list[int]]]
     blob = source.text()
     numbers = source.numbers(source.number())
     if len(blob) != graph.points.size or len(numbers) < 3:
-        raise Malformed("a vector of another size, or without an id")
+        raise Malformed("a vector with the wrong size or no id")
     length, scale = _SCALE_AND_LENGTH.unpack(numbers[-1].to_bytes(8, "little"))
     return numbers[0], Code(blob, scale, length), _layers(numbers)
 
@@ -52,7 +52,7 @@ def _layers(numbers: list[int]) -> list[list[int]]:
         at = start + numbers[at] + more
         layers.append(numbers[start : at - more])
     if at != end or len(layers) != level + 1 or level > TOP_LEVEL or version > _FARTHEST_SINCE:
-        raise Malformed("links of a vector set that do not add up")
+        raise Malformed("inconsistent link counts in a vector set")
     return layers
 
 
@@ -62,7 +62,7 @@ def link(graph: Graph, ids: dict[int, int], linked: list[list[list[int]]]) -> No
         for layers in linked:
             graph.links.append(tuple(array("I", map(ids.__getitem__, others)) for others in layers))
     except KeyError:
-        raise Malformed("a link to an element that is not there") from None
+        raise Malformed("a link to a missing element") from None
     if not sound(graph.links):
         raise Malformed("links of a vector set that do not go both ways")
     graph.entry = max(range(len(graph)), key=lambda place: len(graph.links[place]))

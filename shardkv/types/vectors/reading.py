@@ -1,4 +1,4 @@
-"""What a vector set tells of itself and of its elements."""
+"""Commands that read a vector set and its elements."""
 
 from __future__ import annotations
 
@@ -40,10 +40,10 @@ def vdim(ctx: Context, name: bytes) -> int:
     grammar=[KEY, value("element"), maybe(flag("RAW"))],
     flags=_FAST,
     since="8.0.0",
-    raw=True,  # an option of its own error
+    raw=True,  # an invalid option has its own error
 )
 def vemb(ctx: Context, words: list[bytes]) -> list[Any] | None:
-    """Returns the vector of an element, about as it was given, or with RAW as it is held."""
+    """Returns the approximate vector of an element, or with RAW its quantized form."""
     if any(word.upper() != b"RAW" for word in words[3:]):
         raise ReplyError("ERR invalid option")
     held = ctx.read(words[1], VectorSet)
@@ -61,7 +61,7 @@ def vemb(ctx: Context, words: list[bytes]) -> list[Any] | None:
     grammar=[KEY, value("element"), maybe(flag("WITHSCORES"))],
     flags=_FAST,
     since="8.0.0",
-    raw=True,  # another option counts as a word too many
+    raw=True,  # an unknown option gets the arity error
 )
 def vlinks(ctx: Context, words: list[bytes]) -> list[Any] | None:
     """Returns the neighbours of an element in the graph of a vector set, layer by layer from the highest."""
@@ -92,7 +92,7 @@ def vismember(ctx: Context, name: bytes, element: bytes) -> bool:
 
 @module.command("VINFO", grammar=[KEY], flags=_FAST, since="8.0.0")
 def vinfo(ctx: Context, name: bytes) -> Any:
-    """Returns how a vector set holds its vectors, and figures of its graph."""
+    """Returns a vector set's quantization, dimension and graph statistics."""
     held = ctx.read(name, VectorSet)
     if held is None:
         return NullArray
@@ -114,12 +114,13 @@ def vinfo(ctx: Context, name: bytes) -> Any:
     grammar=[KEY, maybe(integer("count"))],
     flags=_SLOW,
     since="8.0.0",
-    complexity="O(N) where N is the absolute value of the count argument.",
+    complexity="O(N) for N elements returned",
     raw=True,  # an error of its own for the count
 )
 def vrandmember(ctx: Context, words: list[bytes]) -> Any:
-    """Returns random elements of a vector set: different ones, or just as many as are asked for if the count is
-    negative."""
+    """Returns distinct random elements of a vector set. A negative count allows repeats and returns exactly that
+    many.
+    """
     if len(words) > 3:
         raise ctx.command.miscounted()
     rng = ctx.rng
@@ -140,8 +141,7 @@ def vrandmember(ctx: Context, words: list[bytes]) -> Any:
     grammar=[KEY, value("start"), value("end"), maybe(integer("count"))],
     flags=_SLOW,
     since="8.4.0",
-    complexity="O(log(K)+M) where K is the number of elements in the start prefix, and M is the number of elements "
-    "returned.",
+    complexity="O(log(N)+M) for N elements of which M are returned",
     raw=True,  # errors of its own
 )
 def vrange(ctx: Context, words: list[bytes]) -> list[bytes]:
@@ -155,14 +155,14 @@ def vrange(ctx: Context, words: list[bytes]) -> list[bytes]:
     held = ctx.read(words[1], VectorSet)
     if held is None:
         return []
-    # The text with a zero behind it is the next one in order.
+    # Appending a NUL gives the next string in order.
     low = b"" if start == b"-" else start[1:] + (b"\0" if start[:1] == b"(" else b"")
     high = None if end == b"+" else end[1:] + (b"\0" if end[:1] == b"[" else b"")
     return held.between(low, high, None if count < 0 else count)
 
 
 def _bound(word: bytes, which: str) -> bytes:
-    """A bound as it was given. Raises ReplyError if it is none."""
+    """Validate a range bound. Raises ReplyError."""
     if word not in (b"-", b"+") and (len(word) < 2 or word[:1] not in (b"[", b"(")):
         raise ReplyError(f"ERR invalid {which} range format")
     return word

@@ -1,7 +1,7 @@
-"""Distances between the vectors of a set, and the search through their graph: the loops that take all the time.
+"""The hot loops of vector sets: distances and graph search.
 
-A distance is that of Redis: 0 for the same direction, 2 for the opposite one. Equal ones are taken in the
-order of places, so that compiled or not the same is found.
+As in Redis, the distance is 0 for the same direction and 2 for the opposite one. Ties are ordered by place, so the
+compiled and Python versions give the same result.
 """
 
 from __future__ import annotations
@@ -48,13 +48,13 @@ class Points:
         return Code(bytes(self.data[start : start + self.size]), self.scales[place], self.lengths[place])
 
     def append(self, code: Code) -> None:
-        """Add a vector behind the others."""
+        """Append a vector."""
         self.data += code.data
         self.scales.append(code.scale)
         self.lengths.append(code.length)
 
     def fill(self, place: int) -> None:
-        """Take the last vector away, and put it in the place of another."""
+        """Move the last vector to another place, overwriting it."""
         start = len(self.data) - self.size
         self.data[place * self.size : (place + 1) * self.size] = self.data[start:]
         del self.data[start:]
@@ -89,13 +89,14 @@ def _between(one: Code, other: Code, coding: Coding, dimension: int) -> float:
 
 
 def distances(points: Points, query: Code, places: Iterable[int]) -> list[float]:
-    """How far a vector is from those at some places."""
+    """The distances from a vector to those at the given places."""
     return [_between(query, points[place], points.coding, points.dimension) for place in places]
 
 
 def choose(points: Points, found: Sequence[Found], most: int) -> list[Found]:
-    """Of neighbours, the nearest first, those that lie in different directions: none is nearer to one chosen before it
-    than to whom they are neighbours of."""
+    """Select neighbours in different directions, nearest first. A candidate is skipped if it is closer to an already
+    selected one than to the vector being linked.
+    """
     chosen: list[Found] = []
     for distance, place in found:
         if len(chosen) == most:
@@ -115,9 +116,9 @@ def search(
     accept: Callable[[int], object] | None = None,
     effort: int = 0,
 ) -> list[Found]:
-    """The ``width`` nearest that a walk along one layer of the graph finds from ``entry``, the nearest first.
+    """Search one layer from ``entry`` for the ``width`` nearest vectors, nearest first.
 
-    Only what ``accept(place)`` is true of counts as found; then the walk ends after ``effort`` steps.
+    With ``accept``, only accepted places are returned, and the search stops after ``effort`` steps.
     """
     seen = {entry}
     start = (distances(points, query, (entry,))[0], entry)
@@ -144,7 +145,7 @@ def search(
 
 
 def sound(links: Links) -> bool:
-    """Whether each link is there once, leads to another place, and has one that leads back."""
+    """Whether all links are unique, bidirectional and not self-links."""
     for place, layers in enumerate(links):
         for layer, others in enumerate(layers):
             if len(set(others)) != len(others):

@@ -21,14 +21,14 @@ if TYPE_CHECKING:
 
 _COUNT: Final = 10
 _WIDTH: Final = 100
-#: Steps that a filter may take for each element that is asked for.
+#: Default search steps per requested element when filtering.
 _EFFORT: Final = 100
 _ANY: Final = 2.0
 
 
 @dataclass(slots=True)
 class _Options:
-    """What stands behind the vector."""
+    """The options of VSIM."""
 
     scores: bool = False
     attributes: bool = False
@@ -92,7 +92,7 @@ def _filter(text: bytes) -> Filter:
 
 
 def _query(held: VectorSet, words: list[bytes]) -> tuple[Singles, int]:
-    """The vector that is asked for, and where its words end."""
+    """The query vector and the index of the next argument."""
     if words[2].upper() == b"ELE":
         of_element = held.vector(words[3])
         if of_element is None:
@@ -130,8 +130,8 @@ def _query(held: VectorSet, words: list[bytes]) -> tuple[Singles, int]:
     ],
     flags=Flags.READONLY,
     since="8.0.0",
-    complexity="O(log(N)) where N is the number of elements in the vector set; O(N) with TRUTH.",
-    raw=True,  # a vector is as many words as it says
+    complexity="O(log(N)) for N elements; O(N) with TRUTH",
+    raw=True,  # a vector has a variable number of arguments
 )
 def vsim(ctx: Context, words: list[bytes]) -> Any:
     """Returns the elements of a vector set whose vectors are most similar to a vector, or to that of an element."""

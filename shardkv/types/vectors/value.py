@@ -1,4 +1,4 @@
-"""The vector set: elements with a vector each, found by how near that is to another, and perhaps with attributes."""
+"""The vector set value: named vectors with optional attributes, searchable by similarity."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ if TYPE_CHECKING:
 
     from .codes import Singles
 
-#: Of so many vectors on a layer one is on the next as well.
+#: One in this many vectors on a layer is also on the next.
 _THINNING: Final = 4
 #: Bytes of an empty one.
 _OVERHEAD: Final = 900
-#: Bytes of an element beside its name, vector and links: its places in dicts, lists and tuples.
+#: Overhead per element in dicts, lists and tuples, in bytes.
 _ELEMENT: Final = 220
-#: Elements that are freed in one go.
+#: Elements freed per step.
 _PORTION: Final = 256
 
 #: Flags in RDB.
@@ -52,8 +52,8 @@ class VectorSet(Value, name="vectorset"):
         self.projection = projection
         self.places: dict[bytes, int] = {}
         self._names: list[bytes] = []  #: by place
-        self.attributes: dict[bytes, bytes] = {}  #: of those that have some
-        self._sorted: SortedList[bytes] | None = None  #: all names, once somebody has asked for a range
+        self.attributes: dict[bytes, bytes] = {}  #: only for elements that have any
+        self._sorted: SortedList[bytes] | None = None  #: all names; built on the first range query
         self.added = 0  #: elements that have ever been added
         self._number = 0
 
@@ -68,24 +68,24 @@ class VectorSet(Value, name="vectorset"):
 
     @property
     def dimension(self) -> int:
-        """Of the vectors as they are held."""
+        """The stored dimension, after any projection."""
         return self.graph.points.dimension
 
     @property
     def coding(self) -> Coding:
-        """How vectors are held."""
+        """The quantization type."""
         return self.graph.points.coding
 
     @property
     def number(self) -> int:
-        """One that no other vector set of this process has."""
+        """An ID that is unique within this process."""
         self._number = self._number or next(_numbers)
         return self._number
 
     # ---- changing
 
     def add(self, name: bytes, vector: Singles, width: int, rng: Random) -> bool:
-        """Add an element, or give it another vector (False). ``width``: neighbours that are looked at."""
+        """Add an element (True) or update its vector (False). ``width``: candidates examined."""
         known = name in self.places
         if known:
             self._forget(name)
@@ -101,7 +101,7 @@ class VectorSet(Value, name="vectorset"):
         return not known
 
     def remove(self, name: bytes) -> bool:
-        """Take an element away. False if there is no such."""
+        """Remove an element. False if it does not exist."""
         if name not in self.places:
             return False
         self._forget(name)
@@ -119,7 +119,7 @@ class VectorSet(Value, name="vectorset"):
             self.places[last] = place
 
     def describe(self, name: bytes, attributes: bytes) -> None:
-        """Set the attributes of an element; empty ones are none."""
+        """Set the attributes of an element; an empty value removes them."""
         if attributes:
             self.attributes[name] = attributes
         else:
@@ -134,16 +134,16 @@ class VectorSet(Value, name="vectorset"):
     # ---- reading
 
     def code(self, vector: Singles) -> Code:
-        """A vector as it is held here."""
+        """Convert a vector to this set's stored form."""
         return Code(*encode(vector, self.coding))
 
     def held(self, name: bytes) -> Code | None:
-        """The vector of an element as it is held."""
+        """An element's quantized vector."""
         place = self.places.get(name)
         return None if place is None else self.graph.points[place]
 
     def vector(self, name: bytes) -> Singles | None:
-        """The vector of an element, about as it was given."""
+        """An element's approximate original vector."""
         code = self.held(name)
         return None if code is None else decode(code, self.coding, self.dimension)
 
@@ -156,8 +156,9 @@ class VectorSet(Value, name="vectorset"):
         *,
         exactly: bool = False,
     ) -> list[tuple[float, bytes]]:
-        """The ``width`` elements whose vectors are nearest, with their distances. ``wanted``: by their attributes; that
-        many steps of a search are taken at most to find some. ``exactly``: all are looked at."""
+        """The ``width`` nearest elements with their distances. ``wanted`` filters by attributes, within a limited
+        number of search steps. ``exactly`` scans all elements.
+        """
         names, graph = self._names, self.graph
         if not names:
             return []
@@ -178,7 +179,7 @@ class VectorSet(Value, name="vectorset"):
         return [(distance, names[place]) for distance, place in found]
 
     def neighbours(self, name: bytes) -> list[list[tuple[float, bytes]]] | None:
-        """To whom an element is linked, with the distances, from the highest layer down."""
+        """An element's neighbours with their distances, from the highest layer down."""
         place = self.places.get(name)
         if place is None:
             return None
@@ -193,7 +194,7 @@ class VectorSet(Value, name="vectorset"):
         return rng.choice(self._names)
 
     def sample(self, rng: Random, number: int) -> list[bytes]:
-        """So many different random elements, or all."""
+        """Up to the given number of distinct random elements."""
         return rng.sample(self._names, min(number, len(self._names)))
 
     def between(self, low: bytes, high: bytes | None, most: int | None) -> list[bytes]:
@@ -205,7 +206,7 @@ class VectorSet(Value, name="vectorset"):
         end = len(names) if high is None else names.bisect_left(high)
         return list(names.islice(start, end if most is None else min(end, start + most)))
 
-    # ---- what every value answers
+    # ---- the value interface
 
     def copy(self) -> VectorSet:
         """An independent copy."""
@@ -218,7 +219,7 @@ class VectorSet(Value, name="vectorset"):
         return made
 
     def take_apart(self) -> Iterator[object]:
-        """Free the set part by part, each time a part is asked for. Nothing may use it any more."""
+        """Free the set incrementally, one batch per iteration. It must not be used afterwards."""
         self._sorted = None
         self.places.clear()
         for held in (self.graph.links, self._names):
@@ -231,7 +232,7 @@ class VectorSet(Value, name="vectorset"):
             yield None
 
     def memory(self, samples: int | None = None) -> int:
-        """An estimate of the bytes held, from the names, links and attributes of so many elements (None: of all)."""
+        """Estimate the size in bytes from a sample of elements (None: all)."""
         size = len(self._names)
         looked = size if not samples else min(size, samples)
         total = _OVERHEAD + len(self.graph.points.data) + (len(self.projection.weights) if self.projection else 0)
@@ -277,7 +278,7 @@ class VectorSet(Value, name="vectorset"):
         dimension, size, form, flags = source.numbers(4)
         coding, degree = form & 0xFF, form >> 8 & 0xFFFF
         if version or not dimension or coding not in set(Coding):
-            raise Malformed("vectors of no dimension, or in an unknown form")
+            raise Malformed("vectors with dimension 0 or an unknown quantization")
         projection = None
         if flags & _PROJECTED:
             before, weights = source.number(), source.text()
@@ -299,7 +300,7 @@ class VectorSet(Value, name="vectorset"):
                 self.describe(name, source.text())
             number, code, layers = rdb.load_node(source, self.graph)
             if name in self or ids.setdefault(number, place) != place:
-                raise Malformed("an element of a vector set whose name or id is there twice")
+                raise Malformed("a duplicate element name or id in a vector set")
             self._append(name, code)
             linked.append(layers)
         rdb.link(self.graph, ids, linked)
