@@ -1,4 +1,4 @@
-"""How the tools talk to nodes: credentials and patience, as a value and as the options that give it."""
+"""Connection settings of the tools (credentials, timeout, TLS) and their command-line options."""
 
 from __future__ import annotations
 
@@ -20,8 +20,7 @@ R = TypeVar("R")
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """Credentials (``user`` counts only with a ``password``), the longest wait for one answer, in seconds, and how to
-    speak TLS, if at all."""
+    """Credentials (``user`` needs a ``password``), the reply timeout in seconds, and the TLS context, if any."""
 
     password: str | None = None
     user: str | None = None
@@ -30,8 +29,8 @@ class Access:
 
 
 def access_options(command: Callable[..., R]) -> Callable[..., R]:
-    """Adds --password, --user, --timeout and the options of TLS to a click command, which gets them as one ``access:
-    Access``. What the URL of a node says counts as well."""
+    """Adds --password, --user, --timeout and the options of TLS to a click command, which gets them as one
+    ``access: Access``. Settings in a node's URL also apply."""
 
     @click.option(
         "-a",
@@ -39,7 +38,7 @@ def access_options(command: Callable[..., R]) -> Callable[..., R]:
         envvar=["REDISCLI_AUTH", "SHARDKV_PASSWORD"],
         show_envvar=True,
         metavar="TEXT",
-        help="Password of the nodes; by the environment it stays out of the process list.",
+        help="Password of the nodes. Use the environment variable to keep it out of the process list.",
     )
     @click.option("--user", envvar="SHARDKV_USER", metavar="NAME", help="User that the password belongs to.")
     @click.option(
@@ -48,11 +47,11 @@ def access_options(command: Callable[..., R]) -> Callable[..., R]:
         default=5.0,
         show_default=True,
         metavar="SECONDS",
-        help="Longest wait for one answer of one node.",
+        help="Timeout for each reply from a node.",
     )
-    @click.option("--tls", is_flag=True, help="Speak TLS; the ports given are those for it.")
-    @_file_option("--cacert", "The authorities to trust, in one file; else those of the system.")
-    @_file_option("--cert", "The certificate to show, if the nodes want one.")
+    @click.option("--tls", is_flag=True, help="Connect with TLS; the given ports are TLS ports.")
+    @_file_option("--cacert", "File with trusted CA certificates; the system's by default.")
+    @_file_option("--cert", "Client certificate, if the nodes require one.")
     @_file_option("--key", "Its key.")
     @wraps(command)
     def with_access(
@@ -77,7 +76,7 @@ def access_options(command: Callable[..., R]) -> Callable[..., R]:
 
 
 def _typed(parameter: str) -> bool:
-    """Whether an option stands on the command line itself; a URL there counts more than the environment."""
+    """Whether an option was given on the command line. A URL there overrides the environment."""
     return click.get_current_context().get_parameter_source(parameter) is ParameterSource.COMMANDLINE
 
 
@@ -86,8 +85,8 @@ def _file_option(name: str, text: str) -> Callable[[Callable[..., Any]], Callabl
 
 
 def tls_context(cacert: str | None, cert: str | None, key: str | None) -> ssl.SSLContext:
-    """What the files make possible. As with redis-cli the authority counts and not the host's name, for clusters are
-    made of addresses. Raises UsageError."""
+    """A TLS context from these files. Like redis-cli it verifies the CA but not the hostname, since clusters use IP
+    addresses. Raises UsageError."""
     try:
         context = ssl.create_default_context(cafile=cacert)
         context.check_hostname = False
@@ -103,6 +102,4 @@ def tls_context(cacert: str | None, cert: str | None, key: str | None) -> ssl.SS
 
 def json_option(command: Callable[..., R]) -> Callable[..., R]:
     """Adds --json, given to the command as ``as_json``."""
-    return click.option("--json", "as_json", is_flag=True, help="Print one JSON document on stdout, for programs.")(
-        command
-    )
+    return click.option("--json", "as_json", is_flag=True, help="Print one JSON document on stdout.")(command)

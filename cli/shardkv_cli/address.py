@@ -1,4 +1,4 @@
-"""Where nodes are, as people type and copy it: HOST:PORT, URLs, and what CLUSTER NODES shows."""
+"""Parses node addresses: HOST:PORT, URLs, and the form in CLUSTER NODES."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ USUAL_PORT = 6379  #: of a URL without one
 
 _PLAIN: Final = ("redis", "valkey", "tcp")
 _SECURE: Final = ("rediss", "valkeys")
-#: Around a copied address: blanks, quotes, the comma of a list, and the byte order mark of a file (also as UTF-16 has
-#: it, which a shell hands over as two odd bytes).
+#: Stripped from a pasted address: whitespace, quotes, commas and byte order marks (including UTF-16's, which a shell
+#: passes as two invalid bytes).
 _AROUND: Final = " \t\r\n\v\f\u00a0\u200b\ufeff\udcff\udcfe\"'\u201c\u201d\u2018\u2019<>,;"
 _BETWEEN: Final = re.compile(r"[\s,;]+")
-#: What CLUSTER NODES has behind the port: that of the bus, and names.
+#: The suffix in CLUSTER NODES: the bus port and names.
 _BUS: Final = re.compile(r"@[0-9]+(,[^:,]*)*")
-#: Behind the port of a URL that has lost its beginning.
+#: The path of a URL that was pasted without its scheme.
 _PATH: Final = re.compile(r"/[0-9]*")
 
 
@@ -38,7 +38,7 @@ class Address:
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """An address with what a URL may say besides: who to be there, and whether TLS is spoken."""
+    """An address with the credentials and TLS flag from its URL."""
 
     address: Address
     user: str | None = None
@@ -60,7 +60,7 @@ def parse_place(text: str) -> Place:
         return _parse_url(text, f"redis://{word}")
     host, colon, port = word.rpartition(":")
     if "," in word and colon:
-        raise ValueError(f"{text!r} names several nodes: one is enough here, for it knows the others")
+        raise ValueError(f"{text!r} names several nodes: give only one, the others are discovered")
     if not colon or not host:
         raise ValueError(f"{text!r} is not HOST:PORT, as in 127.0.0.1:7000 or [::1]:7000")
     return Place(_address(text, host, _PATH.sub("", port)))
@@ -73,9 +73,9 @@ def _parse_url(text: str, word: str) -> Place:
         raise ValueError(f"{text!r}: {error}") from None
     if url.scheme not in _PLAIN + _SECURE:
         known = "the tools reach nodes by TCP" if url.scheme == "unix" else "not the URL of a Redis server"
-        raise ValueError(f"{text!r}: {known}; one looks like redis://127.0.0.1:7000")
+        raise ValueError(f"{text!r}: {known}; a valid URL looks like redis://127.0.0.1:7000")
     if "," in url.netloc.rpartition("@")[2]:
-        raise ValueError(f"{text!r} names several nodes: one is enough here, for it knows the others")
+        raise ValueError(f"{text!r} names several nodes: give only one, the others are discovered")
     host, colon, port = url.netloc.rpartition("@")[2].rpartition(":")
     if not colon or port.endswith("]"):
         host, port = host + colon + port, str(USUAL_PORT)
@@ -96,9 +96,9 @@ def _address(text: str, host: str, port: str) -> Address:
         try:
             IPv6Address(host)
         except ValueError:
-            raise ValueError(f"{text!r}: {host!r} is no IPv6 address") from None
+            raise ValueError(f"{text!r}: {host!r} is not an IPv6 address") from None
     elif ":" in host:
-        raise ValueError(f"{text!r}: an IPv6 address stands in brackets, as in [::1]:7000")
+        raise ValueError(f"{text!r}: an IPv6 address must be in brackets, as in [::1]:7000")
     if not host:
         raise ValueError(f"{text!r} names no host")
     if not (port.isascii() and port.isdigit() and 0 < int(port) <= HIGHEST_PORT):
@@ -111,13 +111,13 @@ def parse_address(text: str) -> Address:
     return parse_place(text).address
 
 
-# ---- as the types of click's parameters: a bad word is a usage error
+# ---- click parameter types: an invalid value is a usage error
 
 _PLACES: Final = "shardkv.places"
 
 
 def place_word(word: str) -> Place:
-    """A place of its own, which says nothing of how the cluster is reached."""
+    """A separate server, whose URL settings do not apply to the cluster."""
     try:
         return parse_place(word)
     except ValueError as error:
@@ -125,22 +125,22 @@ def place_word(word: str) -> Place:
 
 
 def name_place(place: Place) -> None:
-    """A node of the cluster is named by the command line."""
+    """Record a cluster node that was named on the command line."""
     context = click.get_current_context(silent=True)
     if context is not None:
         context.meta.setdefault(_PLACES, []).append(place)
 
 
 def address_word(word: str) -> Address:
-    """A node of the cluster. What a URL says besides is for ``access_options``, by way of ``places_named``."""
+    """A cluster node. Its URL settings reach ``access_options`` through ``places_named``."""
     place = place_word(word)
     name_place(place)
     return place.address
 
 
 def address_words(word: str) -> tuple[Address, ...]:
-    """The nodes in one word: a list with commas or line ends, as files and other tools have them."""
-    whole = _BUS.search(word) is not None  # its commas are no list's
+    """The nodes in one argument, separated by commas or newlines."""
+    whole = _BUS.search(word) is not None  # its commas are not separators
     return tuple(address_word(part) for part in ([word] if whole else _BETWEEN.split(word)) if part.strip(_AROUND))
 
 

@@ -1,4 +1,4 @@
-"""``shardkv-admin``: operates clusters, and looks into files. One verb, one module; this one only gathers them."""
+"""``shardkv-admin``: manages clusters and inspects files. This module only collects the subcommands."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ SETTINGS = {"help_option_names": ["-h", "--help"], "auto_envvar_prefix": "SHARDK
 @click.group(context_settings=SETTINGS)
 @click.version_option(None, "--version", package_name="shardkv", prog_name="shardkv-admin")
 def main() -> None:
-    """Make, check, watch and change clusters of shardkv (or Redis) nodes; look into their files.
+    """Create, check, monitor and change clusters of shardkv (or Redis) nodes, and inspect their files.
 
-    Exit codes: 0 done and all well, 1 refused, failed or problems found, 2 wrong command line.
+    Exit codes: 0 success; 1 refused, failed or problems found; 2 usage error.
     """
 
 

@@ -1,7 +1,7 @@
 """A small RESP2 client on trio: one connection, one request at a time, every wait bounded.
 
-An error reply is a value (``ReplyError``), for the tools often want to look at it; ``ask`` is for the places where an
-error reply is the end of the matter. What the network does wrong is a ``Failure`` that names the node.
+``call`` returns error replies as ``ReplyError`` values; ``ask`` raises them. A network error is a ``Failure`` that
+names the node.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ AT_ONCE = 100
 
 
 class Refused(Failure):
-    """A node has answered with an error where that is the end of the matter. ``reply`` is the error."""
+    """A node replied with an error that ends the operation. ``reply`` is the error."""
 
     def __init__(self, message: str, reply: ReplyError) -> None:
         super().__init__(message)
@@ -41,7 +41,7 @@ class Refused(Failure):
 
 
 def is_loading(reply: Reply) -> bool:
-    """Whether a node says that it is loading its data just now: what is asked of it has to be asked again."""
+    """Whether a reply is LOADING, so that the request must be retried."""
     return isinstance(reply, ReplyError) and reply.code == "LOADING"
 
 
@@ -56,15 +56,16 @@ class Client:
 
     @property
     def ip(self) -> str:
-        """The address that the name of the host stood for when we connected: what CLUSTER MEET must be given."""
+        """The IP address that the host resolved to on connecting, as CLUSTER MEET needs it."""
         return str(plain(self._stream).socket.getpeername()[0])
 
     async def call(self, *words: str | int | bytes) -> Reply:
-        """Sends one request and gives its reply, even an error. Raises Failure when no answer comes in time."""
+        """Sends one request and returns its reply, even an error. Raises Failure on timeout."""
         return (await self.many([words]))[0]
 
     async def many(self, requests: Sequence[Sequence[str | int | bytes]], portion_size: int = PORTION) -> list[Reply]:
-        """Sends requests in portions and gives their replies in order, even errors. Raises Failure as ``call`` does."""
+        """Sends requests in batches and returns their replies in order, even errors. Raises Failure as ``call``
+        does."""
         replies: list[Reply] = []
         try:
             for start in range(0, len(requests), portion_size):
@@ -107,7 +108,7 @@ class Client:
         return reply
 
     async def snapshot(self, take: Callable[[bytes], object]) -> int:
-        """SYNC: hands the node's snapshot over in pieces; its size in bytes. The connection is of no use afterwards.
+        """SYNC: passes on the node's snapshot in chunks and returns its size. The connection is unusable afterwards.
 
         Raises Failure.
         """
@@ -130,10 +131,10 @@ class Client:
         except trio.TooSlowError:
             raise Failure(f"{self.address} sent nothing for {self.timeout:g} s") from None
         except (trio.BrokenResourceError, trio.ClosedResourceError):
-            raise Failure(f"{self.address} closed the connection before the snapshot was whole") from None
+            raise Failure(f"{self.address} closed the connection before the snapshot was complete") from None
 
     async def _heading(self) -> tuple[bytes, bytes]:
-        """The first line that is not empty, and what came behind it. Empty ones say that the snapshot is being made."""
+        """The first non-empty line and the bytes after it. Empty lines are keepalives while the snapshot is created."""
         data = b""
         while True:
             data = data.lstrip(b"\r\n")
@@ -163,7 +164,7 @@ class Client:
 
 @asynccontextmanager
 async def connect(address: Address, access: Access) -> AsyncIterator[Client]:
-    """An authenticated ``Client`` for the length of the block. Raises Failure when there is no way in."""
+    """An authenticated ``Client`` for the block. Raises Failure if connecting or authenticating fails."""
     try:
         with trio.fail_after(access.timeout):
             stream = await open_stream(address, access)
@@ -178,8 +179,8 @@ async def connect(address: Address, access: Access) -> AsyncIterator[Client]:
         if access.password is not None:
             credentials = (access.user, access.password) if access.user else (access.password,)
             await client.ask("AUTH", *credentials)
-        # The tools want to know what this very node has, also where it speaks for others (cluster-proxy). Servers that
-        # do not know the word have no proxy.
+        # Turn off cluster-proxy for this connection, to see this node's own data. Servers that reject this have no
+        # proxy.
         await client.call("CLIENT", "CAPA", "cluster")
         yield client
     finally:
@@ -215,7 +216,7 @@ def why(error: BaseException) -> str:
 
 
 async def each(keys: Sequence[K], work: Callable[[K], Awaitable[T]]) -> list[T | Failure]:
-    """Does ``work`` for all ``keys`` at the same time; gives the results in that order, a Failure being one too."""
+    """Runs ``work`` for all ``keys`` concurrently and returns the results in order, with Failures as values."""
     results: dict[int, T | Failure] = {}
     limit = trio.CapacityLimiter(AT_ONCE)
 

@@ -16,12 +16,12 @@ ADMIN: Final = "shardkv-admin"
 
 
 def variable(program: str) -> str:
-    """Where click looks whether a shell asks for completion."""
+    """The environment variable through which a shell requests completion from click."""
     return f"_{program.replace('-', '_').upper()}_COMPLETE"
 
 
 def answer_shell() -> None:
-    """Complete a line of ``shardkv-node``, and leave, if a shell has asked for that."""
+    """If a shell requested completion for ``shardkv-node``, print it and exit."""
     if variable(NODE) in os.environ:
         node_command().main(prog_name=NODE)
 
@@ -41,7 +41,7 @@ def _option(option: Option[Any]) -> click.Option:
 @click.command()
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def completion(shell: str) -> None:
-    """Print what completes both commands in a SHELL: source <(shardkv-admin completion bash)"""
+    """Print the SHELL completion script for both commands: source <(shardkv-admin completion bash)"""
     kind = get_completion_class(shell)
     assert kind is not None
     for program in (NODE, ADMIN):

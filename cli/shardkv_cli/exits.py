@@ -1,6 +1,6 @@
-"""How a command ends: its exit codes, its one clear line on stderr, and the root of the async part.
+"""Exit codes, one-line error messages, and the entry point for async commands.
 
-0: done and all well. 1: refused, failed, or problems found. 2: the command line itself was wrong (click's usage error).
+0: success. 1: refused, failed, or problems found. 2: usage error (from click).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 class Failure(click.ClickException):
-    """What a person must be told; click prints ``Error: <message>`` on stderr and exits 1, without a traceback."""
+    """An error for the user; click prints ``Error: <message>`` on stderr and exits 1, without a traceback."""
 
     exit_code = PROBLEM
 
@@ -26,8 +26,8 @@ class Failure(click.ClickException):
 def run(main: Callable[[], Awaitable[T]]) -> T:
     """Runs ``main`` under trio and gives its result.
 
-    A ``Failure`` or Ctrl-C that was raised inside nurseries comes out bare, so that the caller sees one clear line: of
-    several failures at once the first is told, for the others are nearly always the same news again.
+    A ``Failure`` or Ctrl-C is unwrapped from exception groups, so the user sees one line. Of several failures only the
+    first is reported, since they usually share a cause.
     """
     try:
         return trio.run(main)
@@ -40,7 +40,7 @@ def run(main: Callable[[], Awaitable[T]]) -> T:
 
 
 def first_of(group: BaseExceptionGroup[BaseException], kind: type[BaseException]) -> BaseException | None:
-    """The first leaf of ``group`` that is a ``kind``, if no leaf is anything else than a failure or Ctrl-C."""
+    """The first leaf of ``group`` that is a ``kind``, if every leaf is a failure or Ctrl-C."""
     _, strange = group.split((KeyboardInterrupt, Failure))
     matched = group.subgroup(kind)
     if strange is not None or matched is None:

@@ -12,8 +12,8 @@ from rich.table import Table
 
 @dataclass(frozen=True, slots=True)
 class Column:
-    """A column with its cells. The one with the highest ``rank`` goes first, one without any stays; ``breaks``: its
-    cells may take several lines."""
+    """A column and its cells. The highest ``rank`` is dropped first, and a column without one never. ``breaks``: cells
+    may wrap."""
 
     name: str
     cells: Sequence[str]
@@ -23,15 +23,14 @@ class Column:
 
     @property
     def width(self) -> int:
-        """What it needs at least, with a border on one side."""
+        """The minimum width, including one border."""
         texts = [self.name, *self.cells]
         parts = [part for text in texts for part in text.split()] if self.breaks else texts
         return max(map(cell_len, parts), default=0) + 3
 
 
 class FittingTable:
-    """Columns that are given up one by one, the empty ones first, until the others have room; what is left even then is
-    folded, so that nothing is ever cut off."""
+    """Drops columns, empty ones first, until the table fits. The rest is wrapped if needed, never truncated."""
 
     def __init__(self, columns: Sequence[Column], title: str | None = None, *, bare: bool = False) -> None:
         """``bare``: without lines between the cells."""
@@ -64,6 +63,6 @@ class FittingTable:
         return table
 
     def _width(self, columns: Sequence[Column]) -> int:
-        """What they need together. Without lines there are two blanks between them, and none at the edges."""
+        """The total width. Without lines there are two blanks between them, and none at the edges."""
         width = sum(column.width for column in columns) + 1
         return width - len(columns) - 3 if self._bare else width

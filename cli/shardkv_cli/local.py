@@ -1,7 +1,7 @@
 """A cluster on this machine, for trying things: ``python -m shardkv_cli.local start|stop|status``.
 
 ``start`` runs ``shardkv-node launch`` in the background, in a session of its own. Its nodes find a nodes.conf that
-makes them a cluster, or the one of an earlier start. ``stop`` ends what ``start`` started, nothing else.
+makes them a cluster, or the one of an earlier start. ``stop`` stops what ``start`` started, nothing else.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def start_launcher(
         words += ["--node-command", node_command]
     for name in modules:
         words += ["--loadmodule", name]
-    words += ["--repl-diskless-sync-delay", "0"]  # no other replica will come that could be fed together with the first
+    words += ["--repl-diskless-sync-delay", "0"]  # there is no second replica to wait for
     try:
         introduce(folder, range(port, port + NODES))
         with (folder / LAUNCH_LOG).open("wb") as log:
@@ -85,7 +85,7 @@ def start_launcher(
 
 
 def introduce(folder: Path, ports: Sequence[int]) -> None:
-    """Have nodes that have never run be a cluster from their start. Raises OSError."""
+    """Write nodes.conf files so that new nodes start as a cluster. Raises OSError."""
     files = [folder / str(port) / NODES_CONF for port in ports]
     for file in files:
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -96,7 +96,8 @@ def introduce(folder: Path, ports: Sequence[int]) -> None:
 
 
 async def until_ready(launcher: subprocess.Popen[bytes], places: Sequence[Address], folder: Path) -> None:
-    """Returns once every node answers PING. Raises Failure when the launcher ends, with its last words, or too late."""
+    """Returns once every node answers PING. Raises Failure on timeout, or with the launcher's last output if it
+    exits."""
     waiting = list(places)
     deadline = trio.current_time() + START_SECONDS
     while waiting:
@@ -111,12 +112,12 @@ async def until_ready(launcher: subprocess.Popen[bytes], places: Sequence[Addres
                     waiting.pop(0)
                     continue
         except Failure:
-            pass  # not yet: that it ends is bounded above
+            pass  # not ready yet; the timeout is checked above
         await trio.sleep(POLL_SECONDS)
 
 
 async def make_cluster(places: Sequence[Address]) -> None:
-    """Makes a cluster of the nodes, unless they are one; returns once it is whole. Raises Failure."""
+    """Creates the cluster if needed and waits until it is healthy. Raises Failure."""
     async with connect(places[0], ACCESS) as client:
         facts = parse_info(await client.text("CLUSTER", "INFO"))
     if int(facts["cluster_known_nodes"]) == 1 and int(facts["cluster_slots_assigned"]) == 0:
@@ -128,7 +129,7 @@ async def make_cluster(places: Sequence[Address]) -> None:
 
 
 async def until_whole(place: Address) -> Survey:
-    """Waits until a cluster that has been started again finds nothing wrong with itself. Raises Failure."""
+    """Waits until a restarted cluster passes the check. Raises Failure."""
     deadline = trio.current_time() + WHOLE_SECONDS
     while True:
         seen = await survey(place, ACCESS)
@@ -136,12 +137,14 @@ async def until_whole(place: Address) -> Survey:
         if not serious:
             return seen
         if trio.current_time() > deadline:
-            raise Failure(f"the cluster runs but is not whole: {serious[0]} (shardkv-admin check {place} tells all)")
+            raise Failure(
+                f"the cluster runs but is not healthy: {serious[0]} (shardkv-admin check {place} has details)"
+            )
         await trio.sleep(POLL_SECONDS)
 
 
 def tell(ports: Sequence[int], folder: Path) -> None:
-    """The table of the cluster, and how to reach and end it."""
+    """Prints the node table and how to connect to and stop the cluster."""
     seen = run(lambda: survey(addresses(ports)[0], ACCESS))
     show(nodes_table(seen.nodes, title="The local cluster"))
     show(f"Reach it:  redis-cli -c -p {ports[0]}", f"Its files: {folder}")
@@ -150,10 +153,10 @@ def tell(ports: Sequence[int], folder: Path) -> None:
 
 
 def end(record: Record) -> None:
-    """Ends the launcher, which ends its nodes; nodes that have lost their launcher are ended too. Raises Failure."""
+    """Stops the launcher and its nodes, including orphaned ones. Raises Failure."""
     for number in (signal.SIGTERM, signal.SIGKILL):
         living = record.living
-        # A living launcher stops its nodes itself; signalled from two sides they would take it for an order to hurry.
+        # A running launcher stops its own nodes. A second signal would make them exit immediately.
         targets = living[:1] if record.launcher in living and number is signal.SIGTERM else living
         for one in targets:
             one.send(number)
@@ -186,13 +189,13 @@ def main() -> None:
 )
 @click.option("--node-command", hidden=True)
 def start(folder: Path, port: int, node_command: str | None, modules: Sequence[str] = ()) -> None:
-    """Start the cluster, unless it runs, and show it."""
+    """Start the cluster if it is not running, and show it."""
     folder = folder.absolute()
     record = read_record(folder)
     if record is not None and record.launcher.alive and record.nodes:
         if modules:
-            raise Failure("the local cluster already runs; stop it first to load modules")
-        show("The local cluster already runs.")
+            raise Failure("the local cluster is already running; stop it first to load modules")
+        show("The local cluster is already running.")
         tell(record.ports, folder)
         return
     if record is not None and record.living:
@@ -213,7 +216,7 @@ def start(folder: Path, port: int, node_command: str | None, modules: Sequence[s
 
 
 def stop_unfinished(launcher: subprocess.Popen[bytes]) -> None:
-    """Takes back a start that has failed or was interrupted; the launcher stops its nodes."""
+    """Undoes a start that has failed or was interrupted; the launcher stops its nodes."""
     launcher.terminate()
     try:
         launcher.wait(STOP_SECONDS)
@@ -229,7 +232,7 @@ def stop(folder: Path) -> None:
     folder = folder.absolute()
     record = read_record(folder)
     if record is None or not record.living:
-        show("No local cluster runs.")
+        show("No local cluster is running.")
         return
     end(record)
     remove_record(folder)
@@ -239,10 +242,10 @@ def stop(folder: Path) -> None:
 @main.command("status")
 @local_options
 def status(folder: Path) -> None:
-    """Show the cluster; exit code 1 if it does not run."""
+    """Show the cluster; exit code 1 if it is not running."""
     record = read_record(folder.absolute())
     if record is None or not record.launcher.alive or not record.nodes:
-        show("No local cluster runs.")
+        show("No local cluster is running.")
         sys.exit(PROBLEM)
     tell(record.ports, folder.absolute())
 

@@ -36,7 +36,7 @@ def main(argv: Sequence[str] | None = None) -> None:
 
 
 def start(words: Sequence[str]) -> int:
-    """Run one node until it is told to stop; its exit code."""
+    """Run one node until shutdown and return its exit code."""
     from shardkv_node.app import StartFault, run
 
     from .node_options import help_text, version_line
@@ -69,7 +69,7 @@ def read_files(pattern: str) -> list[tuple[str, str]]:
 
 
 def read_stdin() -> str:
-    """The text that comes by standard input."""
+    """The text on standard input."""
     return read_text(sys.stdin.buffer.read())
 
 

@@ -1,4 +1,4 @@
-"""What ``shardkv-node --help`` and ``--version`` say: the table of options, told to people."""
+"""The output of ``shardkv-node --help`` and ``--version``."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ Usage: shardkv-node [FILE] [-] [--OPTION VALUE ...] ...
        shardkv-node -v | --version
        shardkv-node -h | --help
 
-Starts one node, or with launch several that are watched over. FILE has the grammar of
-redis.conf; - reads more of it from standard input; options come after both and win.
+Starts one node, or with launch several supervised ones. FILE has the syntax of
+redis.conf; - reads more of it from standard input; options override both.
 
 Examples: shardkv-node --port 7000 --cluster-enabled yes
           shardkv-node /etc/shardkv.conf --loglevel debug --save ""

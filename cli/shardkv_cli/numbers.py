@@ -1,4 +1,4 @@
-"""Numbers that people type for options."""
+"""Numeric option types."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ import click
 
 
 class FloatRange(click.FloatRange):
-    """Click's own, but without "nan", which no limit keeps out."""
+    """Click's FloatRange, but rejecting "nan", which passes every range check."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        """See click. Fails for what is no number."""
+        """See click. Also rejects NaN."""
         number = super().convert(value, param, ctx)
         if isnan(number):
             self.fail(f"{value!r} is not a number.", param, ctx)

@@ -1,4 +1,4 @@
-"""What people and programs see: rich tables on stdout, progress on stderr, and JSON documents. Decides nothing."""
+"""Output formatting: rich tables on stdout, progress on stderr, and JSON documents."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from .cluster.view import SLOTS, NodeLine, count_slots, show_ranges
 from .exits import Failure
 from .fitting import Column, FittingTable
 
-# rich would fold tables to 80 columns when nobody looks; a log file has no right margin.
+# Without a terminal rich would wrap tables at 80 columns, which is too narrow for a log file.
 WIDTH_WITHOUT_TERMINAL = 140
 BAR_CELLS = 24
 
@@ -33,7 +33,7 @@ def console(stream: IO[str]) -> Console:
 
 
 def show(*things: Any, err: bool = False) -> None:
-    """Prints tables and lines for people."""
+    """Prints tables and lines of text."""
     target = console(sys.stderr if err else sys.stdout)
     for thing in things:
         target.print(thing, markup=False) if isinstance(thing, str) else target.print(thing)
@@ -46,7 +46,8 @@ def emit(document: dict[str, Any]) -> None:
 
 @contextmanager
 def told_as_json(wanted: bool, **heading: Any) -> Iterator[None]:
-    """With --json, a Failure or a "no" becomes a document too: ``heading`` and ``error``. It is raised all the same."""
+    """With --json, prints a Failure or declined prompt as a document of ``heading`` and ``error``, then re-raises
+    it."""
     try:
         yield
     except Failure as failure:
@@ -87,7 +88,7 @@ class Progress:
             self._bars.stop()
 
     def update(self, phase: str, done: int, total: int) -> None:
-        """Says how far ``phase`` has come."""
+        """Reports the progress of ``phase``."""
         if self._bars is not None:
             if phase not in self._tasks:
                 self._tasks[phase] = self._bars.add_task(phase, total=total)
@@ -116,17 +117,17 @@ def plan_table(plan: Plan) -> Table:
 
 
 def plan_warnings(plan: Plan) -> list[str]:
-    """What somebody should know before saying yes."""
+    """The warnings to show before the confirmation prompt."""
     if not plan.conflicts:
         return []
     return [
-        f"Note: {len(plan.conflicts)} of {len(plan.members) - len(plan.primaries)} replicas stand on the host of their "
+        f"Note: {len(plan.conflicts)} of {len(plan.members) - len(plan.primaries)} replicas are on the host of their "
         "primary; the hosts given do not allow better."
     ]
 
 
 def plan_document(plan: Plan) -> dict[str, Any]:
-    """The plan for programs."""
+    """The plan as a JSON document."""
     return {
         "primaries": [
             {
@@ -150,7 +151,7 @@ def plan_document(plan: Plan) -> dict[str, Any]:
 
 
 def step_document(step: Step) -> dict[str, Any]:
-    """One command of a plan for programs."""
+    """One command of a plan as a JSON document."""
     return {"address": str(step.member.address), "command": list(step.words)}
 
 
@@ -168,7 +169,7 @@ RANGES_SHOWN = 4
 
 
 def nodes_table(nodes: Sequence[NodeReport], title: str | None = None) -> FittingTable:
-    """One row a node, replicas below their primary."""
+    """One row per node, replicas below their primary."""
     offsets = {node.line.id: node.offset for node in nodes}
     heads = {node.line.id: node for node in nodes if node.line.is_primary}
     durability = [durability_of(node, heads.get(node.line.primary or "")) for node in nodes]
@@ -203,7 +204,7 @@ def nodes_table(nodes: Sequence[NodeReport], title: str | None = None) -> Fittin
 
 
 def flags_of(line: NodeLine) -> str:
-    """The flags that the table does not tell otherwise."""
+    """The flags that other columns do not already show."""
     return ",".join(flag for flag in line.flags if flag not in ("master", "slave", "myself"))
 
 
@@ -248,7 +249,7 @@ def lag_of(node: NodeReport, offset: int | None) -> str:
 
 
 def durability_of(node: NodeReport, primary: NodeReport | None) -> str:
-    """Where it is by quorum: whether a primary has agreement, and whether a replica has every answered write."""
+    """With quorum durability: whether a primary has a majority, or a replica is in sync."""
     if primary is None:
         return node.durability or ""
     if primary.durability is None:
@@ -257,7 +258,7 @@ def durability_of(node: NodeReport, primary: NodeReport | None) -> str:
 
 
 def node_document(node: NodeReport) -> dict[str, Any]:
-    """One node for programs."""
+    """One node as a JSON document."""
     line = node.line
     return {
         "address": str(node.address),

@@ -1,9 +1,9 @@
 """A process that has everything imported, and forks nodes: each starts in a few hundredths of a second.
 
-``Spawner`` starts one and asks it for nodes over a socket: a JSON object a line, ``{"words": [...], "output": FILE}``,
-answered by ``{"pid": 12}`` or ``{"error": "..."}``; ``{"signal": 9, "pid": 12}`` is passed on to a node that runs, and
-``{"ended": 12, "code": 0}`` comes when one has ended. The process, and with it all its nodes, ends with whoever started
-it, however that ends.
+``Spawner`` starts one and asks it for nodes over a socket: one JSON object per line,
+``{"words": [...], "output": FILE}``, answered by ``{"pid": 12}`` or ``{"error": "..."}``; ``{"signal": 9, "pid": 12}``
+is passed on to a node that runs, and ``{"ended": 12, "code": 0}`` comes when one has ended. The process and all its
+nodes exit when its parent does, even if that is killed.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class SpawnFault(Exception):
 
 
 class Spawner:
-    """The asking side. Any thread may use it."""
+    """The client side. Thread-safe."""
 
     def __init__(self) -> None:
         """Returns at once; the first node waits until the process is ready."""
@@ -43,7 +43,7 @@ class Spawner:
                 pass_fds=[theirs.fileno()],
                 stdin=subprocess.DEVNULL,
                 env=os.environ | {"PYTHONPATH": os.pathsep.join(path for path in sys.path if path)},
-                start_new_session=True,  # Ctrl-C is for who started the nodes, not for them
+                start_new_session=True,  # Ctrl-C must reach the parent, not the nodes
             )
         self._socket = ours
         self._lines = b""
@@ -52,8 +52,8 @@ class Spawner:
         self.owner = os.getpid()
 
     def spawn(self, words: list[str], output: str, path: list[str] | None = None) -> int:
-        """Start ``shardkv-node`` with these words, its output in a file; its pid. ``path`` becomes its ``sys.path``,
-        where it looks for modules. Raises SpawnFault."""
+        """Start ``shardkv-node`` with these arguments and an output file, and return its pid. ``path`` becomes its
+        ``sys.path``, where it looks for modules. Raises SpawnFault."""
         with self._lock:
             try:
                 self._socket.sendall(_line(words=words, output=output, path=path))
@@ -75,8 +75,8 @@ class Spawner:
                 pass  # they have all ended with the spawner
 
     def ended(self, pid: int, timeout: float | None = 0) -> int | None:
-        """The exit code of a node (the negative signal of one that was killed); None if it has not ended within so many
-        seconds."""
+        """The exit code of a node (the negative signal of one that was killed); None if it has not ended within the
+        timeout."""
         until = None if timeout is None else monotonic() + timeout
         with self._lock:
             while pid not in self._codes:
@@ -89,7 +89,7 @@ class Spawner:
             return self._codes[pid]
 
     def _next(self, timeout: float | None) -> dict[str, Any]:
-        """The next message, empty if none comes in time; what has ended is noted. Raises OSError at the end."""
+        """The next message, or an empty one on timeout. Records node exits. Raises OSError at EOF."""
         while b"\n" not in self._lines:
             if not select.select([self._socket], [], [], timeout)[0]:
                 return {}
@@ -141,7 +141,7 @@ def main(descriptor: int) -> NoReturn:
 
 
 class _Parent:
-    """Of the nodes that run."""
+    """The parent of the running nodes."""
 
     def __init__(self, control: socket.socket, start: Callable[[list[str]], int]) -> None:
         self._control = control
@@ -153,7 +153,7 @@ class _Parent:
         signal.signal(signal.SIGCHLD, lambda *_: None)
 
     def serve(self) -> None:
-        """Obey until the other side is gone. Raises OSError if that is found out by telling it something."""
+        """Serve requests until the client disconnects. Raises OSError if a send detects that."""
         rest = b""
         while True:
             ready, _, _ = select.select([self._control.fileno(), self._wakes], [], [])
@@ -170,7 +170,7 @@ class _Parent:
 
     def _obey(self, order: dict[str, Any]) -> None:
         if "signal" in order:
-            if order["pid"] in self._running:  # what has ended and was not waited for keeps its pid
+            if order["pid"] in self._running:  # an unreaped process keeps its pid
                 os.kill(order["pid"], order["signal"])
             return
         try:
@@ -202,7 +202,7 @@ class _Parent:
 
 
 def _become(start: Callable[[list[str]], int], order: dict[str, Any]) -> NoReturn:
-    """The rest of the life of a forked node."""
+    """Run a node in the forked child."""
     code = 1
     try:
         signal.set_wakeup_fd(-1)

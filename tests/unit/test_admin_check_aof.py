@@ -43,7 +43,7 @@ def test_a_sound_log_is_told_file_by_file(tmp_path: Path) -> None:
         f"{base}: {len(SNAPSHOT)} bytes, 1 keys in a snapshot, 0 commands: sound",
         f"{first}: {len(SET_A)} bytes, 1 commands: sound",
         f"{last}: {last.stat().st_size} bytes, 3 commands: sound",
-        f"{manifest} is sound.",
+        f"{manifest} is valid.",
     ]
 
 
@@ -64,7 +64,7 @@ def test_damage_of_the_last_file_is_cut_off_if_told_to_and_a_copy_kept(
     manifest, [*_, path] = _log(tmp_path, SNAPSHOT, SET_A + tail)
     result = _check(manifest)
     assert result.exit_code == 1
-    assert f"sound up to byte {len(SET_A)} ({len(tail)} bytes behind it); at byte" in result.output
+    assert f"valid up to byte {len(SET_A)} ({len(tail)} bytes after it); at byte" in result.output
     assert reason in result.output
     assert path.read_bytes() == SET_A + tail
 
@@ -108,7 +108,7 @@ def test_a_damaged_snapshot_is_not_cut(tmp_path: Path) -> None:
 def test_commands_may_follow_a_snapshot(tmp_path: Path) -> None:
     path = tmp_path / "single.aof"
     path.write_bytes(SNAPSHOT + SET_A + SET_B[:5])
-    assert f"sound up to byte {len(SNAPSHOT + SET_A)}" in _check(path).output
+    assert f"valid up to byte {len(SNAPSHOT + SET_A)}" in _check(path).output
 
 
 def test_programs_get_one_document(tmp_path: Path) -> None:
@@ -135,4 +135,4 @@ def test_what_cannot_be_read_is_told_in_one_line(tmp_path: Path) -> None:
     assert _check(manifest).output == f"Error: {base}: No such file or directory\n"
     manifest.write_text("nonsense\n")
     told = "line 1: Invalid AOF manifest file format, expected key-value pairs"
-    assert _check(manifest).output == f"Error: {manifest} is no manifest: {told}\n"
+    assert _check(manifest).output == f"Error: {manifest} is not a valid manifest: {told}\n"

@@ -41,12 +41,12 @@ def run(*words: object) -> Result:
 def test_a_sound_file_is_told_to_be_one(file: Path) -> None:
     done = run("check-rdb", file)
     assert done.exit_code == 0, done.output
-    assert "RDB version 10, check sum: right" in done.stdout
+    assert "RDB version 10, checksum: right" in done.stdout
     assert "  redis-ver: 7.4.0" in done.stdout
     assert "1 libraries of functions" in done.stdout
     assert "database 3: 2 keys" in done.stdout
-    assert "1 keys expire, 1 of them have already" in done.stdout
-    assert done.stdout.endswith("is sound.\n")
+    assert "1 keys have an expiry, 1 of them have expired" in done.stdout
+    assert done.stdout.endswith("is valid.\n")
     document = json.loads(run("check-rdb", file, "--json").stdout)
     assert document["types"] == {"hash": 1, "list": 1, "stream": 1, "string": 2, "zset": 1}
     assert document["databases"] == {"0": 4, "3": 2}
@@ -79,8 +79,8 @@ def _newer(data: bytes) -> bytes:
     [
         (_cut, "the file ends too early"),
         (_flipped, "RDB CRC error, the check sum of the file is wrong"),
-        (_longer, "4 bytes behind the end of the file"),
-        (_twice, "the key 'a' is there twice in database 0"),
+        (_longer, "4 bytes after the end of the file"),
+        (_twice, "the key 'a' occurs twice in database 0"),
         (_newer, "an RDB file of version 99, and only 1 to 15 can be read"),
     ],
 )

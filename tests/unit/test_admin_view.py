@@ -102,10 +102,7 @@ def test_a_whole_cluster_has_nothing_but_a_warning_about_the_bare_primary() -> N
 
 def test_slots_of_nobody_are_found() -> None:
     lines = (line("a", 0, 8000), line("b", 8003, 16383))
-    assert (
-        "2 of 16384 slots are served by nobody: 8001-8002"
-        in found([node(one, lines) for one in lines])["uncovered"].text
-    )
+    assert "2 of 16384 slots are not covered: 8001-8002" in found([node(one, lines) for one in lines])["uncovered"].text
 
 
 def test_slots_of_two_masters_are_found_though_each_view_alone_is_sound() -> None:

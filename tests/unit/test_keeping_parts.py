@@ -90,7 +90,7 @@ def test_a_node_that_has_left_or_was_forgotten_is_not_believed(monkeypatch: pyte
 
 def test_a_cluster_that_is_not_whole_or_moves_slots_is_in_doubt() -> None:
     assert picture_of(seen(A, B, C)).is_sound
-    assert "slots are served by nobody" in picture_of(seen(A, B)).doubts[0]
+    assert "slots are not covered" in picture_of(seen(A, B)).doubts[0]
     moving = replace(A, migrating=((5, "b"),))
     assert "open slots, migrating" in picture_of(seen(moving, B, C)).doubts[0]
 
@@ -202,7 +202,7 @@ def test_a_step_is_told_with_its_reason_and_its_way_back_and_idleness_once(tmp_p
         "Nothing is done: a node is away.",
         "h:1 becomes a replica of h:2: it has none",
         "Failed: no",
-        "Done. It is taken back by: shardkv-admin remove-node h:2 h:1",
+        "Done. To undo: shardkv-admin remove-node h:2 h:1",
     ]
     documents = [json.loads(text) for text in (tmp_path / "log").read_text().splitlines()]
     assert [document["state"] for document in documents] == ["idle", "idle", "planned", "failed", "done"]
@@ -214,7 +214,7 @@ def test_a_step_is_told_with_its_reason_and_its_way_back_and_idleness_once(tmp_p
     [
         (["--shards", "2"], "2 is not in the range x>=3"),
         (["--seed", "127.0.0.1:1"], "with --seed there is nothing to do without --spares or --keep"),
-        (["--host", "here"], "'here' is no IP address"),
+        (["--host", "here"], "'here' is not an IP address"),
         (["--host", "0.0.0.0"], "name the one by which others reach it"),
         (["--host", "10.0.0.1"], "nodes without a password serve only their own host, not 10.0.0.1"),
         (["--port", "55531"], "ports 55531 to 55536 leave no room for the bus"),

@@ -192,7 +192,7 @@ def test_memory_is_evened_out_and_no_more_slots_move_than_may() -> None:
     assert len(step.slots) == 7
     idle = next_step(Picture(THREE, costs=full), replace(WANTS, slots=0))
     assert isinstance(idle, Idle)
-    assert "as many slots as may" in idle.why
+    assert "limit of slots per minute" in idle.why
 
 
 def test_another_shard_is_made_of_spares_if_they_suffice_for_its_replicas() -> None:

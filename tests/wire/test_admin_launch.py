@@ -176,7 +176,7 @@ def test_a_second_signal_kills_nodes_that_will_not_end(launch: Launch) -> None:
     process = launch(base, nodes=1, command=shlex.join([sys.executable, "-c", stubborn]))
     lines_until(process, "answer.")
     process.terminate()
-    lines_until(process, "once more kills them")
+    lines_until(process, "a second signal kills them")
     process.terminate()
     process.communicate(timeout=15)
     assert process.returncode == 0
@@ -204,10 +204,10 @@ def test_the_local_cluster_starts_is_found_running_stops_and_comes_back(tmp_path
         assert first.stdout.count("primary") == first.stdout.count("replica") == 3
         again = local("start", folder, *words)
         assert again.returncode == 0
-        assert "already runs" in again.stdout
+        assert "already running" in again.stdout
         assert local("status", folder).returncode == 0
         assert "has stopped" in local("stop", folder).stdout
-        assert "No local cluster runs" in local("stop", folder).stdout
+        assert "No local cluster is running" in local("stop", folder).stdout
         assert local("status", folder).returncode == 1
         back = local("start", folder, *words)
         assert back.returncode == 0, back.stdout + back.stderr

@@ -116,7 +116,7 @@ def test_three_primaries_become_a_cluster_that_redis_cli_finds_whole(start: Star
     ports = start(3)
     made = admin("create-cluster", *at(ports), "--yes")
     assert made.returncode == 0, made.stderr
-    assert "The cluster stands: all 3 nodes agree." in made.stdout
+    assert "The cluster is ready: all 3 nodes agree." in made.stdout
     oracle = subprocess.run(
         ["redis-cli", "--cluster", "check", f"127.0.0.1:{ports[0]}"], capture_output=True, text=True, check=False
     )
@@ -199,7 +199,7 @@ def test_problems_are_found_and_counted(start: Start) -> None:
     assert checked.returncode == 1
     assert {"uncovered", "open-slot", "disagreement"} <= kinds
     lines = admin("check", at(ports)[0]).stdout
-    assert "PROBLEM: 2 of 16384 slots are served by nobody: 0-1" in lines
+    assert "PROBLEM: 2 of 16384 slots are not covered: 0-1" in lines
     assert f"127.0.0.1:{ports[1]} has open slots, migrating: 6000" in lines
 
 

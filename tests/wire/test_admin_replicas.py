@@ -53,7 +53,7 @@ def test_a_cluster_that_stands_has_its_copies_and_one_that_lost_them_is_not_well
     wait_for(lambda: all(map(link_is_up, copying[1:])) and not link_is_up(copying[0]), 60)
     lost = nodes[clients.index(copying[0])]
     assert problems(nodes[0]) == {
-        "unlinked": f"{addresses([lost])[0]} copies nothing: it has no link to its primary, and its log says why"
+        "unlinked": f"{addresses([lost])[0]} is not replicating: it has no link to its primary, and its log says why"
     }
     for client in clients:
         client.close()

@@ -209,7 +209,7 @@ def test_what_cannot_be_is_said_in_one_line(tmp_path: Path) -> None:
     for enabled, why in (("no", "it does not run in cluster mode"), ("yes", "it knows no other, and has no slots")):
         with Node(cluster_enabled=enabled) as node:
             place = f"127.0.0.1:{node.port}"
-            assert refused(*seed, place) == f"Error: {place} is no node of a cluster: {why}\n"
+            assert refused(*seed, place) == f"Error: {place} is not a cluster member: {why}\n"
     assert not folder.exists()
 
 

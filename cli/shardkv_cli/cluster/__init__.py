@@ -1,1 +1,1 @@
-"""The verbs of shardkv-admin that look at a running cluster or change it."""
+"""The shardkv-admin commands that inspect or change a running cluster."""

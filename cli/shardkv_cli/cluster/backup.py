@@ -1,7 +1,7 @@
 """``shardkv-admin backup``: every primary's snapshot in a folder.
 
 It is what ``redis-cli --cluster backup`` writes: an RDB file for each primary, and ``nodes.json`` with the layout. A
-backup replaces an earlier one in its folder when it is whole, and not before.
+backup replaces an earlier one in its folder only once it is complete.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def file_of(node: NodeReport) -> str:
 
 
 class Draft:
-    """Files that are written beside their places, and take them together."""
+    """Temporary files that are renamed into place together."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -46,7 +46,7 @@ class Draft:
 
     @contextmanager
     def opened(self, name: str) -> Iterator[IO[bytes]]:
-        """A file to be filled by a block, which is on disk afterwards. Raises OSError."""
+        """A file to write in the block, fsynced afterwards. Raises OSError."""
         self._names.append(name)
         with self._part(name).open("wb") as target:
             yield target
@@ -57,7 +57,7 @@ class Draft:
         return self._folder / f"{name}.part"
 
     def settle(self, former: Sequence[str]) -> None:
-        """Put all files into their places; those of an earlier backup that none has replaced go. Raises OSError."""
+        """Rename all files into place and delete the rest of an earlier backup. Raises OSError."""
         for name in self._names:
             self._part(name).replace(self._folder / name)
         for name in set(former) - set(self._names):
@@ -65,15 +65,15 @@ class Draft:
         self._names = []
 
     def discard(self) -> None:
-        """Leave nothing of what has not been settled."""
+        """Delete the remaining temporary files."""
         for name in self._names:
             self._part(name).unlink(missing_ok=True)
 
 
 @contextmanager
 def drafted(folder: Path) -> Iterator[Draft]:
-    """A draft for the length of the block; what is not settled in it never was, nor was the folder if it is new. Raises
-    Failure with the cause when the disk refuses."""
+    """A draft for the block. Unless it is settled, its files and any new folder are removed. Raises Failure on disk
+    errors."""
     new = not folder.exists()
     draft = Draft(folder)
     try:
@@ -82,15 +82,15 @@ def drafted(folder: Path) -> Iterator[Draft]:
     except OSError as error:
         raise Failure(f"{folder}: {error.strerror or error} (no backup was made)") from error
     finally:
-        with suppress(OSError):  # the disk that refused to be written to may refuse this as well
+        with suppress(OSError):  # a failing disk may fail this too
             draft.discard()
             if new:
-                folder.rmdir()  # only an empty one goes
+                folder.rmdir()  # succeeds only if it is empty
 
 
 def former_files(folder: Path) -> list[str]:
-    """The snapshots of the backup that is in a folder already, by its layout. Raises Failure for a layout of another
-    kind: then the folder is somebody else's."""
+    """The snapshots of the folder's existing backup, from its layout file. Raises Failure if that file is not a
+    backup's."""
     try:
         nodes: list[dict[str, object]] = json.loads((folder / LAYOUT).read_bytes())
         if not isinstance(nodes, list):
@@ -112,15 +112,15 @@ def former_files(folder: Path) -> list[str]:
 def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
     """Save a snapshot of every primary of the cluster of HOST:PORT to FOLDER.
 
-    Keys of all databases and functions; restore brings them back. An earlier backup in FOLDER is replaced as soon as
-    the new one is whole.
+    Includes all databases and functions; load it with restore. An earlier backup in FOLDER is replaced once the new one
+    is complete.
     """
     with told_as_json(as_json, command="backup", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
         heads = [node for node in seen.nodes if node.line.is_primary]
         lost = [str(node.address) for node in heads if node.failure is not None and node.line.slots]
         if lost:
-            raise Failure(f"primaries that cannot be reached: {', '.join(lost)}; a backup without them is none")
+            raise Failure(f"unreachable primaries: {', '.join(lost)}; the backup would be incomplete")
         heads = [node for node in heads if node.failure is None]
         names = [file_of(node) for node in heads]
         former = former_files(folder)
@@ -138,7 +138,7 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
 
 
 async def fetch(heads: Sequence[NodeReport], draft: Draft, access: Access, *, quiet: bool) -> int:
-    """Have each primary send its snapshot; the size of all in bytes. Raises Failure and OSError."""
+    """Download each primary's snapshot and return the total bytes. Raises Failure and OSError."""
     total = 0
     with Progress(quiet=quiet) as progress:
         for done, node in enumerate(heads, 1):
@@ -150,7 +150,7 @@ async def fetch(heads: Sequence[NodeReport], draft: Draft, access: Access, *, qu
 
 
 def layout(seen: Survey) -> list[dict[str, object]]:
-    """Who was what when the backup was made."""
+    """The cluster's layout at the time of the backup."""
     return [
         {
             "name": node.line.id,

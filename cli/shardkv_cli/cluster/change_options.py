@@ -1,4 +1,4 @@
-"""What all verbs that change a cluster share: their options, the question, the look at the cluster before."""
+"""Shared by the commands that change a cluster: options, confirmation and the initial health check."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from .check import Finding, examine
 from .survey import NodeReport, Survey, survey
 
 R = TypeVar("R")
-#: What makes moving slots unsafe.
+#: The findings that make moving slots unsafe.
 UNSAFE = frozenset({"uncovered", "conflict", "unreachable", "failing", "disagreement", "open-slot"})
 
 
 def changing_options(command: Callable[..., R]) -> Callable[..., R]:
     """Adds --yes, --dry-run, the options of access and --json."""
 
-    @click.option("--yes", is_flag=True, help="Do not ask.")
+    @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
     @click.option("--dry-run", is_flag=True, help="Show what would be done, change nothing.")
     @access_options
     @json_option
@@ -35,13 +35,13 @@ def changing_options(command: Callable[..., R]) -> Callable[..., R]:
 
 
 def confirmed(question: str, *, yes: bool) -> None:
-    """Ask, unless told not to. Raises click.Abort for a no."""
+    """Ask for confirmation unless --yes is given. Raises click.Abort if declined."""
     if not yes:
         click.confirm(question, abort=True, err=True)
 
 
 async def look(address: Address, access: Access, *, sound: bool = True) -> Survey:
-    """The cluster as it is. ``sound``: raise Failure if it is in no state to be changed."""
+    """Survey the cluster. ``sound``: raise Failure if it is unsafe to change."""
     seen = await survey(address, access)
     if sound:
         refuse_unsound(seen)
@@ -49,11 +49,11 @@ async def look(address: Address, access: Access, *, sound: bool = True) -> Surve
 
 
 def refuse_unsound(seen: Survey) -> None:
-    """Raises Failure with all that should be mended first."""
+    """Raises Failure listing the problems that must be fixed first."""
     wrong: list[Finding] = [finding for finding in examine(seen) if finding.kind in UNSAFE]
     if wrong:
         listed = "; ".join(finding.text for finding in wrong)
-        raise Failure(f"the cluster is not sound: {listed} (nothing was changed; see check and fix)")
+        raise Failure(f"the cluster is not healthy: {listed} (nothing was changed; see check and fix)")
 
 
 def find(seen: Survey, word: str) -> NodeReport:
@@ -75,5 +75,5 @@ def primaries_of(seen: Survey) -> list[NodeReport]:
 
 
 def tell(as_json: bool, *lines: str) -> None:
-    """Lines for people: on stderr when stdout belongs to a document."""
+    """Print lines of text, on stderr if stdout is reserved for JSON."""
     show(*lines, err=as_json)

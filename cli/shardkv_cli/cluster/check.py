@@ -1,4 +1,4 @@
-"""``shardkv-admin check``: is the cluster whole, and do all its nodes see it alike? Finds, and changes nothing."""
+"""``shardkv-admin check``: verifies slot coverage, node health and agreement. Read-only."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """Something to know about a cluster. ``kind`` is for programs; one that is not ``serious`` is only a warning."""
+    """A problem in a cluster. ``kind`` is machine-readable. Unless ``serious``, it is only a warning."""
 
     kind: str
     text: str
@@ -43,7 +43,7 @@ def examine(seen: Survey) -> list[Finding]:
 
 
 def coverage(seen: Survey) -> Iterator[Finding]:
-    """Slots served by nobody or by several; a node that cannot be asked is taken as the first node sees it."""
+    """Slots with no owner or several. For an unreachable node, the first node's view is used."""
     owners: dict[int, list[NodeReport]] = {}
     for node in seen.nodes:
         line = node.own or node.line
@@ -53,7 +53,7 @@ def coverage(seen: Survey) -> Iterator[Finding]:
     missing = to_ranges(slot for slot in range(SLOTS) if slot not in owners)
     if missing:
         count = SLOTS - len(owners)
-        yield Finding("uncovered", f"{count} of {SLOTS} slots are served by nobody: {show_ranges(missing)}")
+        yield Finding("uncovered", f"{count} of {SLOTS} slots are not covered: {show_ranges(missing)}")
     fights: dict[tuple[str, ...], list[int]] = {}
     for slot, claimants in owners.items():
         if len(claimants) > 1:
@@ -64,7 +64,7 @@ def coverage(seen: Survey) -> Iterator[Finding]:
 
 
 def unhealthy(seen: Survey) -> Iterator[Finding]:
-    """Nodes that cannot be asked, that others hold for failed, or that say the cluster is down."""
+    """Nodes that are unreachable, are marked as failed, or report the cluster down."""
     for node in seen.nodes:
         place = (str(node.address),)
         if node.failure is not None:
@@ -91,7 +91,7 @@ def disagreements(seen: Survey) -> Iterator[Finding]:
 
 
 def open_slots(seen: Survey) -> Iterator[Finding]:
-    """Slots on their way from one node to another."""
+    """Slots in migrating or importing state."""
     for node in seen.nodes:
         own = node.own
         if own is None:
@@ -103,7 +103,7 @@ def open_slots(seen: Survey) -> Iterator[Finding]:
 
 
 def unlinked(seen: Survey) -> Iterator[Finding]:
-    """Replicas that copy nothing: with their primary its data would be gone."""
+    """Replicas that are not replicating, and so would not protect their primary's data."""
     for node in seen.nodes:
         if node.failure is not None or node.linked:
             continue
@@ -111,12 +111,12 @@ def unlinked(seen: Survey) -> Iterator[Finding]:
         if node.copying:
             yield Finding("copying", f"{node.address} is still copying its primary's data", place, serious=False)
         else:
-            text = f"{node.address} copies nothing: it has no link to its primary, and its log says why"
+            text = f"{node.address} is not replicating: it has no link to its primary, and its log says why"
             yield Finding("unlinked", text, place)
 
 
 def undurable(seen: Survey) -> Iterator[Finding]:
-    """Primaries that refuse keys, for ``durability quorum`` cannot be kept."""
+    """Primaries that refuse key commands because ``durability quorum`` cannot be met."""
     for node in seen.nodes:
         if node.durability == "refusing":
             text = f"{node.address} refuses reads and writes: durability by quorum is not possible now"
@@ -150,12 +150,12 @@ def replicas_of(seen: Survey) -> Counter[str]:
 
 
 def failed(line: NodeLine) -> bool:
-    """Whether the line's node is held for failed or suspected."""
+    """Whether the node is flagged FAIL or PFAIL."""
     return "fail" in line.flags or "fail?" in line.flags
 
 
 def document(seen: Survey, findings: list[Finding]) -> dict[str, Any]:
-    """The result of a check for programs."""
+    """The result of a check as a JSON document."""
     copies = replicas_of(seen)
 
     def told(serious: bool) -> list[dict[str, Any]]:
@@ -181,10 +181,10 @@ def document(seen: Survey, findings: list[Finding]) -> dict[str, Any]:
 @json_option
 @click.option("--dry-run", is_flag=True, help="Accepted for uniformity: a check never changes anything.")
 def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> None:
-    """Verify that the cluster of HOST:PORT is whole and that its nodes agree.
+    """Verify that the cluster of HOST:PORT is healthy and that its nodes agree.
 
-    Every slot served by exactly one primary, all nodes reachable and of one mind, no slot half moved. Exit code 0: all
-    well; 1: problems found, or the node cannot be asked.
+    Checks that every slot has exactly one primary, all nodes are reachable and agree, and no slot is open. Exit code 0:
+    healthy; 1: problems found, or the node is unreachable.
     """
     if dry_run and not as_json:
         click.echo("A check changes nothing, with or without --dry-run.", err=True)
@@ -203,7 +203,7 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> Non
 
 
 def summary(seen: Survey, problems: int) -> str:
-    """The last line for people."""
+    """The summary line."""
     primaries = [node for node in seen.nodes if node.line.is_primary]
     counts = replicas_of(seen)
     spread = sorted({counts[node.line.id] for node in primaries if node.line.slots}) or [0]

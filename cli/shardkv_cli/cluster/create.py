@@ -1,7 +1,7 @@
 """``shardkv-admin create-cluster``: from running, empty nodes to a cluster. Verify, plan, show, ask, apply, wait.
 
-Nothing is changed before every node has been found fit; the nodes are looked at again after the question, for people
-take their time over it.
+Nothing is changed until all nodes pass the checks. These are repeated after the prompt, which may have been open for a
+long time.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ T = TypeVar("T")
 
 
 async def examine(addresses: Sequence[Address], access: Access) -> list[Member]:
-    """The nodes as members of a cluster to be. Raises Failure with every reason why they cannot be one."""
+    """The nodes as future members. Raises Failure with every reason why they cannot form a cluster."""
     found = await each(addresses, lambda address: examine_one(address, access))
     faults = [member.message for member in found if isinstance(member, Failure)]
     members = [member for member in found if not isinstance(member, Failure)]
@@ -47,13 +47,12 @@ async def examine(addresses: Sequence[Address], access: Access) -> list[Member]:
 
 
 async def refuse_without_login(members: Sequence[Member], access: Access) -> None:
-    """Raises Failure if nodes ask for a password that they would not give as replicas: a classic slip, after which
-    nothing is ever copied."""
+    """Raises Failure if nodes have requirepass but no masterauth, a common mistake that breaks replication."""
 
     async def look(member: Member) -> bool:
         async with connect(member.address, access) as client:
             replies = [await client.call("CONFIG", "GET", name) for name in ("requirepass", "masterauth")]
-        # Who may not look into the options is not to be stopped by that.
+        # Skip the check if the user may not read the options.
         asked, given = (reply[1] if isinstance(reply, list) and len(reply) == 2 else None for reply in replies)
         return bool(asked) and given == b""
 
@@ -61,8 +60,8 @@ async def refuse_without_login(members: Sequence[Member], access: Access) -> Non
     mute = [str(member.address) for member, is_mute in zip(members, found, strict=True) if is_mute]
     if mute:
         raise Failure(
-            f"{', '.join(mute)}: requirepass is set and masterauth is not, so replicas could copy nothing; set "
-            "masterauth to the password on every node (nothing was changed)"
+            f"{', '.join(mute)}: requirepass is set and masterauth is not, so replicas could not sync; set masterauth "
+            "to the password on every node (nothing was changed)"
         )
 
 
@@ -95,14 +94,14 @@ async def apply(design: Plan, access: Access, wait: float, progress: Progress) -
     try:
         await send("Slots and epochs", design.claims(), access, progress)
         await send("Introductions", design.meetings(), access, progress)
-        await until("Nodes that know all", members, access, wait, progress, knows_all(design))
+        await until("Nodes that have joined", members, access, wait, progress, knows_all(design))
         await send("Replicas attached", design.attachments(), access, progress)
         await until("Nodes that agree", members, access, wait, progress, agrees(design))
         if replicas:
-            await until("Replicas that copy", replicas, access, wait, progress, copies)
+            await until("Replicas in sync", replicas, access, wait, progress, copies)
     except Failure as failure:
         raise Failure(
-            f"{failure.message} (the cluster is half made; CLUSTER RESET on every node takes it back)"
+            f"{failure.message} (the cluster is only partly created; CLUSTER RESET on every node undoes that)"
         ) from None
 
 
@@ -124,7 +123,7 @@ async def send(phase: str, steps: Sequence[Step], access: Access, progress: Prog
     all_or_first_failure(await each(list(by_member), obey))
 
 
-# Asks a node what is still missing there, in words; None when it is where it should be.
+# Returns what a node still lacks, as text; None once it is ready.
 Judge = Callable[[Client], Awaitable[str | None]]
 
 
@@ -163,7 +162,7 @@ def agrees(design: Plan) -> Judge:
 
 
 def by_view(missing: Callable[[Signature, str], str | None]) -> Judge:
-    """Judges by what a node sees, and by the state that it gives the cluster."""
+    """A check based on a node's view and cluster state."""
 
     async def judge(client: Client) -> str | None:
         try:
@@ -178,7 +177,7 @@ def by_view(missing: Callable[[Signature, str], str | None]) -> Judge:
 
 
 async def copies(client: Client) -> str | None:
-    """A replica has its primary's data, and goes on with it."""
+    """A replica has finished its sync and is replicating."""
     info = parse_info(await client.text("INFO", "replication"))
     if info.get("master_link_status") == "up":
         return None
@@ -204,7 +203,7 @@ async def until(
         progress.update(phase, len(members) - len(missing), len(members))
 
     while missing:
-        # A node that is there stays there: nobody else changes a cluster that is only now being made.
+        # Ready nodes are not rechecked: nothing else changes a cluster during its creation.
         all_or_first_failure(await each(list(missing), look))
         if missing and trio.current_time() > deadline:
             member, verdict = next(iter(missing.items()))
@@ -214,7 +213,7 @@ async def until(
 
 
 def design_for(members: Sequence[Member], replicas: int) -> Plan:
-    """As ``plan``, its refusal being a Failure."""
+    """Like ``plan``, but raises Failure."""
     try:
         return plan(members, replicas)
     except PlanError as error:
@@ -222,7 +221,7 @@ def design_for(members: Sequence[Member], replicas: int) -> Plan:
 
 
 async def examine_and_apply(design: Plan, access: Access, wait: float, progress: Progress) -> None:
-    """Applies ``design`` if its nodes are still the same and still fit."""
+    """Applies ``design`` if its nodes are still the same and still pass the checks."""
     fresh = await examine([member.address for member in design.members], access)
     if [member.id for member in fresh] != [member.id for member in design.members]:
         raise Failure("the nodes have changed their ids since the plan was made (nothing was changed)")
@@ -230,7 +229,7 @@ async def examine_and_apply(design: Plan, access: Access, wait: float, progress:
 
 
 def document(design: Plan, result: str) -> dict[str, object]:
-    """What happened, for programs: ``result`` is ``planned`` or ``created``."""
+    """The outcome as a JSON document: ``result`` is ``planned`` or ``created``."""
     return {"command": "create-cluster", "result": result, "plan": plan_document(design)}
 
 
@@ -244,7 +243,7 @@ def document(design: Plan, result: str) -> dict[str, object]:
     callback=lambda context, parameter, words: tuple(chain.from_iterable(words)),
 )
 @click.option("--replicas", type=click.IntRange(min=0), default=0, show_default=True, help="Replicas of each primary.")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--dry-run", is_flag=True, help="Verify the nodes and show the plan, change nothing.")
 @access_options
 @click.option(
@@ -253,7 +252,7 @@ def document(design: Plan, result: str) -> dict[str, object]:
     default=60.0,
     show_default=True,
     metavar="SECONDS",
-    help="Longest wait for the nodes to find each other, to agree, and to copy.",
+    help="Timeout for the nodes to meet, to agree, and to sync.",
 )
 @json_option
 def create_cluster(
@@ -265,32 +264,32 @@ def create_cluster(
     wait: float,
     as_json: bool,
 ) -> None:
-    """Make a cluster of running, empty nodes.
+    """Create a cluster from running, empty nodes.
 
-    Verifies the nodes, shows who will be primary of which slots and who will copy whom (replicas away from their
-    primary's host where possible), asks, applies, and waits until every node agrees and every replica has its data. A
-    node that holds keys or is part of a cluster already is refused, and nothing is changed.
+    Verifies the nodes, shows the planned primaries, slots and replicas (replicas away from their primary's host where
+    possible), asks for confirmation, applies the plan, and waits until every node agrees and every replica has its
+    data. A node that holds keys or is part of a cluster already is refused, and nothing is changed.
     """
     with told_as_json(as_json, command="create-cluster", result="failed"):
         members = run(lambda: examine(addresses, access))
         design = design_for(members, replicas)
         if replicas:
             run(lambda: refuse_without_login(members, access))
-        # With --json stdout belongs to the document; who must say yes still sees what to.
+        # With --json stdout is reserved, but the plan must still be shown before the prompt.
         if not as_json or not (yes or dry_run):
             show(plan_table(design), *plan_warnings(design), err=as_json)
         if dry_run:
-            report(design, "planned", as_json, "Nothing was changed (--dry-run). It would be done by:")
+            report(design, "planned", as_json, "Nothing was changed (--dry-run). The commands would be:")
             return
         if not yes:
             click.confirm("Make this cluster?", abort=True, err=True)
         with Progress(quiet=as_json) as progress:
             run(lambda: examine_and_apply(design, access, wait, progress))
-    report(design, "created", as_json, f"The cluster stands: all {len(design.members)} nodes agree.")
+    report(design, "created", as_json, f"The cluster is ready: all {len(design.members)} nodes agree.")
 
 
 def report(design: Plan, result: str, as_json: bool, line: str) -> None:
-    """Tells how it ended; a plan that was only made is told with its commands."""
+    """Prints the outcome, with the commands for a dry run."""
     if as_json:
         emit(document(design, result))
         return

@@ -1,9 +1,9 @@
-"""``shardkv-admin fix``: closes open slots and gives slots that nobody serves an owner. What it can't decide it leaves.
+"""``shardkv-admin fix``: closes open slots and assigns uncovered ones. Ambiguous cases are left alone.
 
-An open slot that both ends know of is moved to its end. One that only the source knows of is closed where it is; one
-that only the target knows of, too, after the keys that got there have been carried back to the owner. Where several
-nodes have begun to import a slot, the move to the last of them is finished, and that one then gets the keys of the
-others. A slot without an owner goes to the primary that holds keys of it, or to the one with the fewest slots.
+If a slot is open on both source and target, its migration is finished. If it is open only on the source, it is closed.
+If it is open only on the target, its keys are moved back to the owner first. If several nodes import a slot, the move
+to the last one is finished, and that node also gets the others' keys. An unassigned slot goes to the primary that has
+keys in it, or to the one with the fewest slots.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ from .view import SLOTS
 
 @dataclass(frozen=True, slots=True)
 class Repair:
-    """One slot to be mended: ``finish`` the move to ``target``, ``close`` it at ``source``, ``return`` its keys from
-    ``target`` to ``source``, or ``assign`` it to whoever has its keys."""
+    """One slot to be fixed: ``finish`` the move to ``target``, ``close`` it at ``source``, ``return`` its keys from
+    ``target`` to ``source``, or ``assign`` it to the node that has its keys."""
 
     how: str
     slot: int
@@ -40,13 +40,13 @@ class Repair:
         return {
             "finish": f"slot {self.slot}: finish its move from {source} to {target}",
             "close": f"slot {self.slot}: close it at {source}",
-            "return": f"slot {self.slot}: carry what {target} has of it back to {source}",
+            "return": f"slot {self.slot}: move its keys from {target} back to {source}",
             "assign": f"slot {self.slot}: give it an owner",
         }[self.how]
 
 
 def repairs(seen: Survey) -> list[Repair]:
-    """What is to be done, from what the nodes say. Pure."""
+    """The repairs needed, from the nodes' reports. Pure."""
     heads = primaries_of(seen)
     by_id = {node.line.id: node for node in heads}
     owners = {
@@ -62,7 +62,7 @@ def repairs(seen: Survey) -> list[Repair]:
         if taker is not None:
             found[slot] = [Repair("finish", slot, owner, taker)]
             owner = taker
-        # What others have is older: clients were sent to the taker last.
+        # The other importers' keys are older: clients were last redirected to this target.
         found.setdefault(slot, []).extend(
             Repair("close", slot, node) if node is owner else Repair("return", slot, owner, node)
             for node in importers
@@ -91,7 +91,7 @@ def _importers(heads: Sequence[NodeReport]) -> dict[int, list[NodeReport]]:
 
 
 async def mend(mover: Mover, repair: Repair, heads: Sequence[NodeReport]) -> None:
-    """Carry one repair out."""
+    """Perform one repair."""
     slot = repair.slot
     if repair.how == "assign":
         owner = await _best_owner(mover, slot, heads)
@@ -123,17 +123,17 @@ async def _best_owner(mover: Mover, slot: int, heads: Sequence[NodeReport]) -> N
 @click.argument("address", type=address_word, metavar="HOST:PORT")
 @changing_options
 def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
-    """Mend what an interrupted move has left in the cluster of HOST:PORT, and slots without an owner."""
+    """Fix open and uncovered slots in the cluster of HOST:PORT, for example after an interrupted migration."""
     with told_as_json(as_json, command="fix", result="failed"):
         seen = run(lambda: survey(address, access))
         todo = repairs(seen)
         if not todo:
-            finish("fix", "nothing to do", as_json, "Nothing to mend.", repairs=[])
+            finish("fix", "nothing to do", as_json, "Nothing to fix.", repairs=[])
             return
         count = len({repair.slot for repair in todo})
         if not as_json or not (yes or dry_run):
             shown = [f"  {repair}" for repair in todo]
-            tell(as_json, f"{count} slot(s) to mend:", *shown[:40], *(["  ..."] if len(shown) > 40 else []))
+            tell(as_json, f"{count} slot(s) to fix:", *shown[:40], *(["  ..."] if len(shown) > 40 else []))
         if dry_run:
             finish("fix", "planned", as_json, "Nothing was changed (--dry-run).", repairs=[str(r) for r in todo])
             return

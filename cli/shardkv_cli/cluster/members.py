@@ -1,4 +1,4 @@
-"""``shardkv-admin add-node``, ``remove-node``, ``failover``, ``replicate``: who is in the cluster, in which role."""
+"""``shardkv-admin add-node``, ``remove-node``, ``failover``, ``replicate``: membership and roles."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ PATIENCE = 60.0
 
 
 def finish(verb: str, result: str, as_json: bool, line: str, **more: Any) -> None:
-    """Tell how it ended."""
+    """Print the outcome."""
     if as_json:
         emit({"command": verb, "result": result, **more})
     else:
@@ -40,7 +40,7 @@ async def until(what: str, condition: Callable[[], Awaitable[bool]], seconds: fl
     deadline = trio.current_time() + seconds
     while not await condition():
         if trio.current_time() > deadline:
-            raise Failure(f"after {seconds:g} s still not so: {what}")
+            raise Failure(f"timed out after {seconds:g} s waiting until {what}")
         await trio.sleep(POLL_SECONDS)
 
 
@@ -50,7 +50,7 @@ async def everybody_sees(seen: Survey, access: Access, node: str, primary: str |
     async def ask(report: NodeReport) -> bool:
         async with connect(report.address, access) as client:
             line = next((line for line in await read_view(client) if line.id == node), None)
-        # Which role it has by now is not asked: a keeper may have found work for it at once.
+        # The role is not checked: a keeper may already have assigned one.
         return line is not None and line.joined and primary in (None, line.primary)
 
     return all(all_or_first_failure(await each([r for r in seen.nodes if r.failure is None], ask)))
@@ -60,19 +60,19 @@ async def everybody_sees(seen: Survey, access: Access, node: str, primary: str |
 
 
 async def join(seen: Survey, member: Member, primary: NodeReport | None, access: Access) -> None:
-    """Introduce a node, wait until all know it, give it the functions of the others, and its role."""
+    """Introduce a node, wait until all know it, copy the cluster's functions to it, and set its role."""
     first = next(node for node in seen.nodes if node.failure is None)
     async with connect(member.address, access) as client, connect(first.address, access) as friend:
         functions = await friend.call("FUNCTION", "DUMP")
         if isinstance(functions, bytes):
             restored = await client.call("FUNCTION", "RESTORE", functions, "FLUSH")
             if isinstance(restored, ReplyError):
-                raise Failure(f"{member.address} does not take the cluster's functions: {restored.text}")
+                raise Failure(f"{member.address} rejected the cluster's functions: {restored.text}")
         words = ["CLUSTER", "MEET", first.address.host, str(first.address.port)]
         if first.line.bus_port != first.address.port + BUS_OFFSET:
             words.append(str(first.line.bus_port))
         await client.ask(*words)
-        await until(f"all know {member.address}", lambda: everybody_sees(seen, access, member.id))
+        await until(f"all nodes know {member.address}", lambda: everybody_sees(seen, access, member.id))
         if primary is not None:
 
             async def knows() -> bool:
@@ -80,7 +80,9 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
 
             await until(f"{member.address} knows its primary", knows)
             await client.ask("CLUSTER", "REPLICATE", primary.line.id)
-            await until("all see the new replica", lambda: everybody_sees(seen, access, member.id, primary.line.id))
+            await until(
+                "all nodes see the new replica", lambda: everybody_sees(seen, access, member.id, primary.line.id)
+            )
 
 
 def thinnest(seen: Survey) -> NodeReport:
@@ -131,7 +133,7 @@ def add_node(
 
 
 async def dismiss(seen: Survey, leaving: NodeReport, access: Access) -> None:
-    """Have everybody forget a node that has no slots, give its replicas new primaries, and reset it."""
+    """Make all nodes forget a node that has no slots, give its replicas new primaries, and reset it."""
     others = [node for node in seen.nodes if node.line.id != leaving.line.id and node.failure is None]
     heads = [node for node in others if node.line.is_primary and node.line.slots]
     for replica in (node for node in others if node.line.primary == leaving.line.id):
@@ -148,7 +150,7 @@ async def dismiss(seen: Survey, leaving: NodeReport, access: Access) -> None:
     all_or_first_failure(await each(others, forget))
     if leaving.failure is None:
         async with connect(leaving.address, access) as client:
-            # Who has given its last slot away follows the taker and copies that one's keys, perhaps just now.
+            # A node that lost its last slot replicates the new owner, and may be loading its data now.
             await until(f"{leaving.address} is no longer loading", lambda: _is_loaded(client))
             alone = any(line.myself and line.is_primary for line in await read_view(client))
             if alone and await client.number("DBSIZE"):
@@ -207,7 +209,7 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
 
 
 async def best_replica(seen: Survey, primary: NodeReport, access: Access) -> NodeReport:
-    """The reachable replica of a primary that has copied most. Raises Failure if there is none."""
+    """The reachable replica of a primary with the highest offset. Raises Failure if there is none."""
     found: list[tuple[int, NodeReport]] = []
     for node in seen.nodes:
         if node.line.primary == primary.line.id and node.failure is None:
@@ -234,14 +236,14 @@ async def attach(seen: Survey, replica: NodeReport, primary: NodeReport, access:
     """Make a node a replica, and wait until all see it. Raises Failure."""
     async with connect(replica.address, access) as client:
         await client.ask("CLUSTER", "REPLICATE", primary.line.id)
-    await until("all see it", lambda: everybody_sees(seen, access, replica.line.id, primary.line.id))
+    await until("all nodes see the change", lambda: everybody_sees(seen, access, replica.line.id, primary.line.id))
 
 
 @click.command("failover")
 @click.argument("address", type=address_word, metavar="HOST:PORT")
 @click.argument("node", metavar="NODE", required=False)
-@click.option("--force", is_flag=True, help="Without the primary, which may be down.")
-@click.option("--takeover", is_flag=True, help="Without the other primaries, too.")
+@click.option("--force", is_flag=True, help="Do not coordinate with the primary, which may be down.")
+@click.option("--takeover", is_flag=True, help="Also skip the vote of the other primaries.")
 @changing_options
 def failover(
     address: Address,
@@ -253,7 +255,7 @@ def failover(
     access: Access,
     as_json: bool,
 ) -> None:
-    """Have a replica take its primary's place, without losing a write.
+    """Promote a replica in place of its primary, without losing a write.
 
     NODE is the replica, or the primary whose best replica is to take over; the node at HOST:PORT if left out.
     """
@@ -286,7 +288,7 @@ def replicate(
         replica, head = find(seen, node), find(seen, primary)
         line = f"{replica.address} as replica of {head.address}"
         if not head.line.is_primary or head is replica:
-            raise Failure(f"{head.address} is no other primary (nothing was changed)")
+            raise Failure(f"{head.address} is not another primary (nothing was changed)")
         if replica.line.slots:
             raise Failure(f"{replica.address} serves slots: move them away first (nothing was changed)")
         if dry_run:

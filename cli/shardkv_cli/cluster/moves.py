@@ -1,7 +1,7 @@
-"""Plans that change a cluster: which slots go from whom to whom, and why that is enough. No sockets.
+"""Plans slot moves for resharding and rebalancing. No I/O.
 
-A ``Move`` is one slot on its way; a plan is a tuple of them, in the order in which they are made. All plans are made
-from what the nodes say now, so one that was interrupted is simply made again: it then has fewer moves in it.
+A plan is an ordered tuple of ``Move``s, one per slot. Plans are computed from the current state, so an interrupted one
+is simply recomputed and has fewer moves.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def reshard(sources: Sequence[NodeReport], target: NodeReport, count: int) -> tu
     if target.line.id in held:
         raise MoveError("a node cannot give slots to itself")
     if not 0 < count <= total:
-        raise MoveError(f"{count} slots are wanted of nodes that have {total}")
+        raise MoveError(f"{count} slots were requested from nodes that have {total}")
     shares = shares_of({source.line.id: float(len(held[source.line.id])) for source in sources}, count)
     return tuple(
         Move(slot, source, target) for source in sources for slot in held[source.line.id][: shares[source.line.id]]
@@ -50,7 +50,7 @@ def empty_out(source: NodeReport, others: Sequence[NodeReport]) -> tuple[Move, .
     """All slots of a primary to the others, the emptiest of them first. Raises MoveError."""
     slots = slots_of(source)
     if slots and not others:
-        raise MoveError(f"there is nobody to take the slots of {source.address}")
+        raise MoveError(f"there is no other primary to take the slots of {source.address}")
     counts = {node.line.id: node.line.slot_count for node in others}
     shares = dict.fromkeys(counts, 0)
     for _ in slots:
@@ -62,10 +62,10 @@ def empty_out(source: NodeReport, others: Sequence[NodeReport]) -> tuple[Move, .
 
 
 def shares_of(weights: Mapping[str, float], total: int) -> dict[str, int]:
-    """``total`` in whole parts by weight, the remainders going to those who lose most by rounding."""
+    """Split ``total`` into integers by weight, using the largest remainder method."""
     weight = sum(weights.values())
     if weight <= 0:
-        raise MoveError("nobody has a weight above zero")
+        raise MoveError("no primary has a weight above zero")
     exact = {node: total * part / weight for node, part in weights.items()}
     shares = {node: int(part) for node, part in exact.items()}
     for node in sorted(exact, key=lambda node: (shares[node] - exact[node], node))[: total - sum(shares.values())]:
@@ -78,15 +78,15 @@ def rebalance(
 ) -> tuple[Move, ...]:
     """The moves after which every primary carries its share of the ``costs`` of the slots (1 each: slots are counted).
 
-    Nobody is touched as long as all are within ``threshold`` percent of their shares. Slots go from the one that
-    carries most above its share to the one most below, as long as that brings both nearer to it. Raises MoveError.
+    Nothing moves if all primaries are within ``threshold`` percent of their shares. Slots go from the one that carries
+    most above its share to the one most below, as long as that brings both nearer to it. Raises MoveError.
     """
     by_id = {node.line.id: node for node in primaries}
     held = {node.line.id: slots_of(node) for node in primaries}
     load = {node: sum(costs.get(slot, 0.0) for slot in slots) for node, slots in held.items()}
     total, weight = sum(load.values()), sum(weights.values())
     if weight <= 0:
-        raise MoveError("nobody has a weight above zero")
+        raise MoveError("no primary has a weight above zero")
     goal = {node: total * weights[node] / weight for node in by_id}
     if all(abs(load[node] - goal[node]) <= max(goal[node], 1.0) * threshold / 100 for node in by_id):
         return ()
@@ -108,7 +108,7 @@ def rebalance(
 
 
 def _fitting(queue: list[int], costs: Mapping[int, float], gap: float, *, forced: bool) -> int | None:
-    """The dearest slot that fits into the gap; half of one too large is near enough. None: none brings us nearer."""
+    """The costliest slot that fits the gap, or overshoots by up to half its cost. None if no slot helps."""
     for slot in reversed(queue):
         cost = costs.get(slot, 0.0)
         if 0 < cost < 2 * gap - 1e-9 or (forced and cost > 0):

@@ -1,9 +1,8 @@
-"""Carries slots from primary to primary: as a whole where both nodes can (``whole``), else with the commands that
-redis-cli uses.
+"""Moves slots between primaries: atomically if both support it (``whole``), otherwise key by key like redis-cli.
 
-One slot by those: importing at the target, migrating at the source, its keys by MIGRATE in batches, then the new owner
-told to target, source and everybody else. After any step the slot is served, and what an interruption leaves behind is
-an open slot, which the next run of the same verb, or ``fix``, takes up where it stands.
+Key by key: set the slot to importing on the target and migrating on the source, MIGRATE its keys in batches, then
+announce the new owner to target, source and the rest. The slot is served at every step. An interruption leaves an open
+slot, which a rerun or ``fix`` resumes.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ from .view import parse_nodes
 from .whole import groups, keys_by_slot, move_whole, so, understood
 
 BATCH = 100
-#: One MIGRATE may take as long as this (milliseconds).
+#: The timeout of one MIGRATE, in milliseconds.
 MIGRATE_TIMEOUT_MS = 60_000
 AGREE_SECONDS = 20.0
 
@@ -95,7 +94,7 @@ class Mover:
         progress.update(phase, len(moves), len(moves))
 
     async def _load(self, moves: Sequence[Move], progress: Progress) -> None:
-        """Wait for those who are loading: they neither give slots, nor take them, nor say how they can."""
+        """Wait for nodes that are loading, since they cannot migrate or report their capabilities."""
         clients = dict.fromkeys(self.client(node) for move in moves for node in (move.source, move.target))
         loading = [client for client in clients if not await self._has_loaded(client)]
         for done, client in enumerate(loading):
@@ -119,7 +118,8 @@ class Mover:
         return keys
 
     async def _can_be_whole(self, group: Sequence[Move]) -> bool:
-        """Whether both nodes can, and none of the slots is open: what was begun in one way is ended so."""
+        """Whether both nodes support atomic migration and no slot is open. A key-by-key move must be finished that
+        way."""
         source, target = group[0].source, group[0].target
         slots = {move.slot for move in group}
         for node in (source, target):
@@ -131,7 +131,7 @@ class Mover:
         return True
 
     async def _agree(self, moves: Sequence[Move]) -> None:
-        """Wait until all primaries have heard who owns what was moved; who has not in the end will hear it later."""
+        """Wait for all primaries to see the new owners. Any that do not in time will learn it by gossip."""
         owners = {move.slot: move.target.line.id for move in moves}
         heads = [self._clients[node.line.id] for node in self._nodes if node.line.is_primary]
         with trio.move_on_after(AGREE_SECONDS):
@@ -140,7 +140,7 @@ class Mover:
 
     @staticmethod
     async def _knows(client: Client, owners: dict[int, str]) -> bool:
-        # Who has given its last slot away is loading the keys of the one that it follows now.
+        # A node that lost its last slot may be loading its new primary's data.
         text = await client.call("CLUSTER", "NODES")
         if not isinstance(text, bytes):
             return True
@@ -153,7 +153,7 @@ class Mover:
         return all(told.get(slot) == owner for slot, owner in owners.items())
 
     async def move(self, move: Move) -> None:
-        """Move one slot, or finish to."""
+        """Move one slot, or finish moving it."""
         source, target = self.client(move.source), self.client(move.target)
         await self._open(target, move.slot, "IMPORTING", move.source.line.id)
         await self._open(source, move.slot, "MIGRATING", move.target.line.id)
@@ -170,8 +170,8 @@ class Mover:
     async def carry_keys(self, slot: int, source: NodeReport, target: NodeReport, *, replace: bool = True) -> None:
         """Move the keys that a slot has at ``source``, of all databases.
 
-        ``replace``: what ``target`` has of a key already is the older copy, as an interrupted run leaves it. Otherwise
-        it is the better one, and the copy at ``source`` goes.
+        ``replace``: a key that exists on ``target`` is an old copy from an interrupted run. Otherwise it is the newer
+        one, and the copy on ``source`` is deleted.
         """
         client = self.client(source)
         for database in range(self._databases):
@@ -193,7 +193,7 @@ class Mover:
     async def _migrate(
         self, client: Client, target: NodeReport, database: int, keys: list[bytes], *, replace: bool
     ) -> str | None:
-        """One MIGRATE; what it was refused with, if it was."""
+        """Run one MIGRATE and return its error, if any."""
         login: tuple[str, ...] = ()
         if self._access.password is not None:
             user = self._access.user
@@ -204,7 +204,7 @@ class Mover:
         return reply.text if isinstance(reply, ReplyError) else None
 
     async def settle(self, slot: int, owner: NodeReport, first: Sequence[Client] = ()) -> None:
-        """Tell all primaries who owns a slot, the new owner first."""
+        """Announce a slot's owner to all primaries, the new owner first."""
         others = [self._clients[node.line.id] for node in self._nodes if node.line.is_primary]
         for client in [*first, *(client for client in others if client not in first)]:
             reply = await client.call("CLUSTER", "SETSLOT", slot, "NODE", owner.line.id)

@@ -1,4 +1,4 @@
-"""A cluster whose nodes know each other before they start: whoever starts them all writes each one's nodes.conf."""
+"""Generates nodes.conf files, so that new nodes form a cluster as soon as they start."""
 
 from __future__ import annotations
 

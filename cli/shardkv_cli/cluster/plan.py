@@ -1,11 +1,11 @@
-"""The plan of a new cluster: who is primary of what, who copies whom, the commands that make it so. No sockets.
+"""Plans a new cluster: primaries, slots, replicas, and the commands that set them up. No I/O.
 
 Rules, in this order:
 
 1. Every slot belongs to exactly one primary, in one range, and the ranges' sizes differ by at most one.
-2. A replica does not stand on the host of its primary, whenever the hosts allow that at all.
+2. A replica is not placed on the host of its primary, whenever the hosts allow that at all.
 3. Primaries are spread over the hosts, and so are the replicas of one primary.
-4. Otherwise the order in which the nodes were named stays visible.
+4. Otherwise the order in which the nodes were named is kept.
 
 Rule 2 for M primaries with R replicas each: a host with ``c`` nodes, ``p`` of them primaries, needs its ``c - p``
 replicas to find places with the ``M - p`` primaries elsewhere, so ``(M - p) * R >= c - p``. That gives the most
@@ -32,7 +32,8 @@ class PlanError(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """A node that will be part of the cluster. ``address.host`` is an IP address, for the bus takes no names."""
+    """A node that will be part of the cluster. ``address.host`` is an IP address, because the bus accepts no
+    hostnames."""
 
     id: str
     address: Address
@@ -89,7 +90,7 @@ class Plan:
         )
 
     def claims(self) -> tuple[Step, ...]:
-        """Gives slots to the primaries, and every node an epoch of its own, which spares them colliding over it."""
+        """Gives slots to the primaries, and every node a unique epoch to avoid collisions."""
         slots = [
             Step(primary.member, ("CLUSTER", "ADDSLOTSRANGE", str(primary.first), str(primary.last)))
             for primary in self.primaries
@@ -108,7 +109,7 @@ class Plan:
         return tuple(Step(member, tuple(words)) for member in self.members[1:])
 
     def attachments(self) -> tuple[Step, ...]:
-        """Makes the replicas follow their primaries; possible once all know all."""
+        """Attaches the replicas to their primaries, once all nodes know each other."""
         return tuple(
             Step(replica, ("CLUSTER", "REPLICATE", primary.member.id))
             for primary in self.primaries
@@ -182,7 +183,7 @@ def attach(primaries: Sequence[Member], rest: Sequence[Member], replicas: int) -
     for primary in primaries:
         free[primary.host] += replicas
     room = [replicas] * len(primaries)
-    for _ in range(len(rest) - sum(room)):  # nodes beyond the even number go where they press least
+    for _ in range(len(rest) - sum(room)):  # extra nodes go to the least constrained places
         index = min(range(len(room)), key=lambda at: (room[at], load(primaries[at].host, pending, free)))
         room[index] += 1
         free[primaries[index].host] += 1

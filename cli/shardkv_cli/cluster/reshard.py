@@ -1,4 +1,4 @@
-"""``shardkv-admin reshard`` and ``rebalance``: slots from primary to primary, while clients go on."""
+"""``shardkv-admin reshard`` and ``rebalance``: move slots between primaries while clients are served."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from .view import parse_info, show_ranges, to_ranges
 
 
 def planned(make: Callable[[], tuple[Move, ...]]) -> tuple[Move, ...]:
-    """A plan, its refusal being a Failure."""
+    """Compute a plan, raising Failure if it is impossible."""
     try:
         return make()
     except MoveError as error:
@@ -29,7 +29,7 @@ def planned(make: Callable[[], tuple[Move, ...]]) -> tuple[Move, ...]:
 
 
 def lines_of(moves: Sequence[Move]) -> list[str]:
-    """A plan for people."""
+    """A plan as lines of text."""
     return [
         f"  {source} -> {target}: {len(slots)} slot(s) {show_ranges(to_ranges(slots))}"
         for (source, target), slots in summary(moves).items()
@@ -37,7 +37,7 @@ def lines_of(moves: Sequence[Move]) -> list[str]:
 
 
 def document(verb: str, result: str, moves: Sequence[Move], **more: Any) -> dict[str, Any]:
-    """A plan for programs."""
+    """A plan as a JSON document."""
     return {
         "command": verb,
         "result": result,
@@ -52,7 +52,7 @@ def document(verb: str, result: str, moves: Sequence[Move], **more: Any) -> dict
 def carry_out(
     verb: str, seen: Survey, moves: Sequence[Move], access: Access, *, yes: bool, dry_run: bool, as_json: bool
 ) -> None:
-    """Show the moves, ask, make them."""
+    """Show the moves, ask for confirmation, and perform them."""
     if not moves:
         if as_json:
             emit(document(verb, "nothing to do", moves))
@@ -84,8 +84,12 @@ def carry_out(
 
 @click.command("reshard")
 @click.argument("address", type=address_word, metavar="HOST:PORT")
-@click.option("--to", "target", required=True, metavar="NODE", help="Who gets the slots: HOST:PORT or an id.")
-@click.option("--from", "sources", multiple=True, metavar="NODE", help="Who gives them; all others if left out.")
+@click.option(
+    "--to", "target", required=True, metavar="NODE", help="The primary that receives the slots: HOST:PORT or an id."
+)
+@click.option(
+    "--from", "sources", multiple=True, metavar="NODE", help="The primaries that give slots; all others by default."
+)
 @click.option("--slots", "count", type=click.IntRange(min=1), required=True, help="How many.")
 @changing_options
 def reshard_command(
@@ -137,7 +141,7 @@ async def memory_per_key(client: Client) -> float:
 def weights_of(
     seen: Survey, primaries: Sequence[NodeReport], words: Sequence[str], use_empty: bool
 ) -> dict[str, float]:
-    """How much each primary is to carry. Raises Failure for a word that is no NODE=WEIGHT."""
+    """Each primary's weight. Raises Failure for an argument that is not NODE=WEIGHT."""
     weights = {node.line.id: 1.0 if node.line.slots or use_empty else 0.0 for node in primaries}
     for word in words:
         name, equals, number = word.rpartition("=")
@@ -147,7 +151,7 @@ def weights_of(
         except ValueError:
             weight = -1.0
         if not equals or not 0 <= weight < float("inf") or node.line.id not in weights:
-            raise Failure(f"{word!r} is not NODE=WEIGHT with a primary and a number from 0 on (nothing was changed)")
+            raise Failure(f"{word!r} is not NODE=WEIGHT with a primary and a non-negative number (nothing was changed)")
         weights[node.line.id] = weight
     return weights
 
@@ -159,9 +163,11 @@ def weights_of(
     type=click.Choice(["slots", "keys", "memory"]),
     default="slots",
     show_default=True,
-    help="What is to be spread evenly.",
+    help="What to balance.",
 )
-@click.option("--weight", "words", multiple=True, metavar="NODE=WEIGHT", help="How much a primary is to carry (1).")
+@click.option(
+    "--weight", "words", multiple=True, metavar="NODE=WEIGHT", help="A primary's relative weight (default 1)."
+)
 @click.option("--use-empty", is_flag=True, help="Give slots to primaries that have none.")
 @click.option(
     "--threshold",
@@ -169,7 +175,7 @@ def weights_of(
     default=2.0,
     show_default=True,
     metavar="PERCENT",
-    help="Nothing is done while everybody is this near to its share.",
+    help="Do nothing if all primaries are within this percentage of their share.",
 )
 @changing_options
 def rebalance_command(

@@ -1,6 +1,6 @@
 """``shardkv-admin restore``: all functions, search indexes and keys of a backup into a cluster.
 
-The cluster needs no layout like the old one: each key goes to whoever serves its slot now, functions to all primaries.
+The layout may differ from the original: each key goes to its slot's current owner, and functions to all primaries.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ Request: TypeAlias = tuple[bytes, ...]
 
 @dataclass(slots=True)
 class Contents:
-    """What a snapshot holds, and what is to be known of it."""
+    """A summary of a snapshot's contents."""
 
     keys: int = 0
     database: int = 0  #: the highest with keys
@@ -55,7 +55,7 @@ class Contents:
 
 def restores_of(path: Path, contents: Contents | None = None) -> Iterator[tuple[int, int, Request]]:
     """The keys of a snapshot as (database, slot, RESTORE without REPLACE); all else goes to ``contents``. Raises
-    Failure for a file that is no whole snapshot."""
+    Failure for a file that is not a complete snapshot."""
     config, reader, found = Config(), RdbReader(Config()), contents or Contents()
     database = 0
     try:
@@ -95,7 +95,7 @@ def contents_of(path: Path) -> Contents:
 
 
 class Sender:
-    """Gathers the requests for each primary and sends them in portions."""
+    """Gathers the requests for each primary and sends them in batches."""
 
     def __init__(self, clients: dict[str, Client], owners: dict[int, str], replace: bool) -> None:
         self._clients = clients
@@ -111,7 +111,7 @@ class Sender:
         """One key. Raises Failure if the cluster refuses it."""
         owner = self._owners.get(slot)
         if owner is None:
-            raise Failure(f"slot {slot} is served by nobody")
+            raise Failure(f"slot {slot} is not covered")
         waiting = self._waiting[owner]
         if self._selected[owner] != database:
             self._selected[owner] = database
@@ -143,26 +143,26 @@ class Sender:
 @click.command("restore")
 @click.argument("address", type=address_word, metavar="HOST:PORT")
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False, exists=True))
-@click.option("--replace", is_flag=True, help="Overwrite keys and functions that are there; they are kept otherwise.")
+@click.option("--replace", is_flag=True, help="Overwrite existing keys and functions instead of keeping them.")
 @changing_options
 def restore(
     address: Address, folder: Path, replace: bool, yes: bool, dry_run: bool, access: Access, as_json: bool
 ) -> None:
-    """Bring the functions and keys of all snapshots (*.rdb) in FOLDER into the cluster of HOST:PORT.
+    """Load the functions and keys of all snapshots (*.rdb) in FOLDER into the cluster of HOST:PORT.
 
-    An interrupted restore is simply run again: what has arrived is kept (or, with --replace, written anew).
+    To resume after an interruption, run it again. Keys already restored are kept, or overwritten with --replace.
     """
     with told_as_json(as_json, command="restore", result="failed"):
         seen = run(lambda: look(address, access))
         files = sorted(folder.glob("*.rdb"))
         if not files:
             raise Failure(f"there is no *.rdb in {folder}")
-        found = [contents_of(path) for path in files]  # every file is proven before anything is written
+        found = [contents_of(path) for path in files]  # every file is validated before anything is written
         keys, highest = sum(contents.keys for contents in found), max(contents.database for contents in found)
         libraries = list(dict.fromkeys(code for contents in found for code in contents.libraries))
         definitions = requests_for([record for contents in found for record in contents.module_data], replace=replace)
         tell(as_json, *(f"  {path.name}: {contents.keys} key(s)" for path, contents in zip(files, found, strict=True)))
-        tell(as_json, *(f"  only what is sound: {remark}" for contents in found for remark in contents.remarks))
+        tell(as_json, *(f"  repaired: {remark}" for contents in found for remark in contents.remarks))
         run(lambda: refuse_too_many_databases(seen, highest, access))
         if dry_run:
             finish("restore", "planned", as_json, "Nothing was changed (--dry-run).", keys=keys)
@@ -192,7 +192,7 @@ async def refuse_too_many_databases(seen: Survey, highest: int, access: Access) 
 
 
 async def load_functions(seen: Survey, libraries: Sequence[bytes], replace: bool, access: Access) -> int:
-    """Load the libraries into every primary; how many of them were not there everywhere. Raises Failure."""
+    """Load the libraries into every primary and return how many were missing on any. Raises Failure."""
 
     async def load(node: NodeReport) -> set[bytes]:
         new = set()
@@ -202,7 +202,7 @@ async def load_functions(seen: Survey, libraries: Sequence[bytes], replace: bool
                 if not isinstance(reply, ReplyError):
                     new.add(code)
                 elif not (reply.text.startswith("ERR Library") and reply.text.endswith("already exists")):
-                    raise Failure(f"{node.address} does not take the functions: {reply.text} (no key was restored)")
+                    raise Failure(f"{node.address} rejected the functions: {reply.text} (no key was restored)")
         return new
 
     everywhere: set[bytes] = set()
@@ -226,7 +226,7 @@ async def define(seen: Survey, requests: Sequence[list[bytes]], access: Access) 
 async def bring_back(
     seen: Survey, files: Sequence[Path], total: int, replace: bool, access: Access, *, quiet: bool
 ) -> Sender:
-    """Send every key of the files to whoever serves its slot. Raises Failure."""
+    """Send every key of the files to its slot's owner. Raises Failure."""
     heads = primaries_of(seen)
     owners = {slot: node.line.id for node in heads for slot in slots_of(node)}
     async with AsyncExitStack() as stack:

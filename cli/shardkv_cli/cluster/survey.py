@@ -17,10 +17,10 @@ from .view import NodeLine, keys_in, parse_info, parse_nodes
 class NodeReport:
     """One node: its line in the view of the node that was asked first, and what it said itself.
 
-    ``view`` is None when it could not be asked, and ``failure`` then says why. ``keys`` counts keys, replicas' too.
+    ``view`` is None when it is unreachable, and ``failure`` then says why. ``keys`` counts keys, replicas' too.
     ``memory`` in bytes, ``operations`` per second, ``offset`` of replication; ``linked``: a replica's link is up;
-    ``copying``: it is just getting all data. ``durability`` is a primary's state where that is by quorum, and
-    ``in_sync`` has the ids of the replicas that it waits for.
+    ``copying``: a full sync is running. ``durability`` is a primary's state under quorum durability, and ``in_sync``
+    has the ids of the replicas that it waits for.
     """
 
     line: NodeLine
@@ -46,7 +46,7 @@ class NodeReport:
 
     @property
     def state(self) -> str:
-        """A word or two for people."""
+        """A short description of its state."""
         if "fail" in self.line.flags:
             return "failed"
         if self.failure is not None:
@@ -101,7 +101,7 @@ async def survey(address: Address, access: Access) -> Survey:
             return NodeReport(line, place, failure=failure.message)
 
     reports = [report for report in await each(lines, ask) if isinstance(report, NodeReport)]
-    # Flags that a line has only because of who was asked would differ between runs for no reason.
+    # Drop flags that depend on which node was queried, to keep the output stable.
     bare = [replace(r, line=replace(r.line, flags=tuple(f for f in r.line.flags if f != "myself"))) for r in reports]
     return Survey(address, tuple(in_order(bare)))
 
@@ -114,7 +114,7 @@ def awaited_in(facts: Mapping[str, str]) -> Iterator[str]:
 
 
 async def read_view(client: Client) -> tuple[NodeLine, ...]:
-    """CLUSTER NODES of one node; a text that is none is a Failure."""
+    """One node's CLUSTER NODES, parsed. Raises Failure if it is invalid."""
     text = await client.text("CLUSTER", "NODES")
     try:
         return parse_nodes(text)

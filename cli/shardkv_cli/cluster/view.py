@@ -1,4 +1,4 @@
-"""What a node says of its cluster, as values read from the texts of CLUSTER NODES, CLUSTER INFO, INFO. No sockets."""
+"""Parses the replies of CLUSTER NODES, CLUSTER INFO and INFO. No I/O."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class NodeLine:
     """One line of CLUSTER NODES.
 
     ``primary`` is the id that a replica follows, None for a primary. ``slots`` are inclusive ranges. ``migrating`` and
-    ``importing`` (slot -> the other node's id) are known only for the node that wrote the line of itself.
+    ``importing`` (slot -> the other node's id) are known only in a node's own line.
     """
 
     id: str
@@ -58,7 +58,7 @@ class NodeLine:
 
 
 def parse_nodes(text: str) -> tuple[NodeLine, ...]:
-    """The lines of CLUSTER NODES in their order. Raises ValueError for a line that is none."""
+    """The lines of CLUSTER NODES in their order. Raises ValueError for an invalid line."""
     return tuple(parse_node(line) for line in text.splitlines() if line.strip())
 
 
@@ -115,7 +115,7 @@ def parse_info(text: str) -> dict[str, str]:
 
 
 def keys_in(info: dict[str, str]) -> int:
-    """How many keys the keyspace section of an INFO tells of, over all databases."""
+    """The total number of keys in INFO's keyspace section."""
     total = 0
     for name, value in info.items():
         if name.startswith("db") and name[2:].isdigit():
@@ -127,7 +127,7 @@ Signature = tuple[tuple[str, str, tuple[tuple[int, int], ...]], ...]
 
 
 def signature(lines: Iterable[NodeLine]) -> Signature:
-    """What nodes must share to agree: every full member, whom it follows, its slots; neither order nor epochs."""
+    """What nodes must share to agree: every full member, its primary, its slots; neither order nor epochs."""
     return tuple(sorted((line.id, line.primary or "", tuple(sorted(line.slots))) for line in lines if line.joined))
 
 

@@ -1,8 +1,7 @@
-"""Slots that move as a whole, by CLUSTER MIGRATESLOTS: the nodes do the work, this only watches.
+"""Atomic slot migration with CLUSTER MIGRATESLOTS. The nodes do the work; this module monitors it.
 
-Until the target has taken a group of slots all of them are the source's, and then the target's, so nothing is half done
-whoever is killed when. A run that was interrupted leaves at most a group that the nodes finish by themselves; the next
-one waits for that, and goes on with what is left.
+A group of slots changes owner atomically, so no crash leaves it half moved. An interrupted run leaves at most one
+group, which the nodes finish themselves. The next run waits for it and continues with the rest.
 """
 
 from __future__ import annotations
@@ -21,9 +20,9 @@ from .moves import Move
 from .survey import read_view
 from .view import show_ranges, to_ranges
 
-#: Slots that move under one epoch; what an interruption leaves to the nodes.
+#: Slots per group. A group moves under one epoch, and finishes even after an interruption.
 GROUP: Final = 128
-#: More of them do if they hold no more keys than this together: each group costs three synced writes.
+#: A group may have more slots up to this many keys, since each group costs three fsyncs.
 GROUP_KEYS: Final = 20_000
 POLL_SECONDS: Final = 0.02
 ENDED: Final = ("success", "failed", "cancelled")
@@ -43,8 +42,8 @@ class Job:
 
 
 def groups(moves: Sequence[Move], keys: Mapping[int, int]) -> Iterator[tuple[Move, ...]]:
-    """The moves in groups with one source and one target each; ``keys`` are those of the slots. A plan that evens nodes
-    out goes back and forth between them: slot by slot its moves would take many times as long as together."""
+    """Group the moves by source and target; ``keys`` has the slots' key counts. A rebalancing plan alternates between
+    nodes, and would be many times slower slot by slot."""
     pairs: dict[tuple[str, str], list[Move]] = {}
     for move in moves:
         pairs.setdefault((move.source.line.id, move.target.line.id), []).append(move)
@@ -68,7 +67,7 @@ async def keys_by_slot(client: Client, slots: Sequence[int]) -> dict[int, int]:
 
 
 async def so(holds: Callable[[], Awaitable[bool]]) -> None:
-    """Wait until something holds."""
+    """Wait until a condition holds."""
     while True:
         if await holds():
             return
@@ -76,12 +75,12 @@ async def so(holds: Callable[[], Awaitable[bool]]) -> None:
 
 
 async def understood(client: Client) -> bool:
-    """Whether a node knows of slots that move as a whole."""
+    """Whether a node supports atomic slot migration."""
     return not isinstance(await client.call("CLUSTER", "GETSLOTMIGRATIONS"), ReplyError)
 
 
 async def jobs_of(client: Client) -> list[Job]:
-    """What a node tells of its migrations; nothing while it is loading."""
+    """A node's migrations; none while it is loading."""
     return jobs_in(await client.call("CLUSTER", "GETSLOTMIGRATIONS"))
 
 
@@ -108,13 +107,13 @@ async def slots_at(client: Client) -> frozenset[int]:
 
 
 async def move_whole(group: Sequence[Move], source: Client, target: Client) -> int:
-    """Move a group of slots; how many keys they held. Raises Failure, and all are where they were."""
+    """Move a group of slots and return their number of keys. On Failure none has moved."""
     wanted = {move.slot for move in group}
 
     async def idle() -> bool:
         return not any(job.slots & wanted for job in await jobs_of(source) if job.state not in ENDED)
 
-    await so(idle)  # what a run that was interrupted has begun ends by itself
+    await so(idle)  # let a migration from an interrupted run finish
     wanted -= await slots_at(target)
     if not wanted:
         return 0
@@ -127,6 +126,6 @@ async def move_whole(group: Sequence[Move], source: Client, target: Client) -> i
     while not wanted <= await slots_at(target):
         for job in await jobs_of(source):
             if job.name not in known and job.slots & wanted and job.state in ("failed", "cancelled"):
-                raise Failure(f"{source.address} could not give its slots away: {job.message}")
+                raise Failure(f"{source.address} could not migrate its slots: {job.message}")
         await trio.sleep(POLL_SECONDS)
     return keys

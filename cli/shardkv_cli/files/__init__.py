@@ -1,1 +1,1 @@
-"""The verbs of shardkv-admin that read snapshots and logs of writes."""
+"""The shardkv-admin commands that read RDB and AOF files."""

@@ -1,4 +1,4 @@
-"""``shardkv-admin check-aof``: is this log of writes whole and sound? Tells where it is not; repairs it if told to."""
+"""``shardkv-admin check-aof``: validates an AOF, locates damage and optionally repairs it."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ CHUNK: Final = 1 << 18
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """What was found in one file. ``last``: it may be cut; nothing comes after it."""
+    """The result for one file. ``last``: it is the last file, so it may be truncated."""
 
     path: Path
     size: int
@@ -39,7 +39,7 @@ class Report:
     last: bool
 
     def document(self) -> dict[str, Any]:
-        """All of it, for programs."""
+        """The report as a JSON document."""
         return {
             "file": str(self.path),
             "size": self.size,
@@ -52,19 +52,19 @@ class Report:
         }
 
     def line(self) -> str:
-        """The same for people."""
+        """The report as a line of text."""
         holds = f"{self.keys} keys in a snapshot, " if self.snapshot else ""
         text = f"{self.path}: {self.size} bytes, {holds}{self.commands} commands"
         if self.damage is None:
             return f"{text}: sound"
         return (
-            f"{text}, sound up to byte {self.sound} ({self.size - self.sound} bytes behind it); "
-            f"at byte {self.damage.offset}: {self.damage.reason}"
+            f"{text}, valid up to byte {self.sound} ({self.size - self.sound} bytes after it); at byte "
+            f"{self.damage.offset}: {self.damage.reason}"
         )
 
 
 def refuses(words: list[bytes]) -> str | None:
-    """Why no node would carry out a command, as far as its name tells."""
+    """Why a node would reject a command, judging by its name."""
     if words[0].decode("latin-1").lower() in tables_with().commands:
         return None
     return f"there is no command '{words[0][:64].decode('utf-8', 'backslashreplace')}'"
@@ -79,7 +79,7 @@ def files_of(path: Path) -> list[Path]:
     except OSError as error:
         raise Failure(f"{path}: {error.strerror or error}") from error
     except ManifestFault as fault:
-        raise Failure(f"{path} is no manifest: {fault}") from None
+        raise Failure(f"{path} is not a valid manifest: {fault}") from None
     return [path.parent / part.name for part in manifest.parts]
 
 
@@ -97,7 +97,7 @@ def examine(path: Path, *, last: bool) -> Report:
 
 
 def backup_of(path: Path) -> Path:
-    """A name for the copy of a file, beside it, that nobody has yet."""
+    """An unused name for a backup next to the file."""
     number = 0
     while (copy := path.with_name(f"{path.name}.backup{f'-{number}' if number else ''}")).exists():
         number += 1
@@ -105,7 +105,7 @@ def backup_of(path: Path) -> Path:
 
 
 def cut(report: Report) -> Path:
-    """Cut a file where it is sound no longer; the copy that was made of it before. Raises Failure."""
+    """Back up a file and truncate it to its valid part. Returns the backup's path. Raises Failure."""
     copy = backup_of(report.path)
     try:
         shutil.copy2(report.path, copy)
@@ -118,7 +118,7 @@ def cut(report: Report) -> Path:
 
 
 def repair(reports: Sequence[Report], *, yes: bool, quiet: bool) -> None:
-    """Cut the last file, the only one that may be. Raises Failure if that does not help."""
+    """Truncate the last file. Raises Failure if that cannot repair the damage."""
     for report in reports:
         if report.damage is None:
             continue
@@ -127,19 +127,19 @@ def repair(reports: Sequence[Report], *, yes: bool, quiet: bool) -> None:
         if report.snapshot and not report.sound:
             raise Failure(f"{report.path} can't be repaired: the snapshot that it begins with is damaged")
         lost = report.size - report.sound
-        confirmed(f"Cut {report.path} from {report.size} to {report.sound} bytes ({lost} are lost)?", yes=yes)
+        confirmed(f"Truncate {report.path} from {report.size} to {report.sound} bytes ({lost} are lost)?", yes=yes)
         copy = cut(report)
         if not quiet:
-            click.echo(f"{report.path} was cut to {report.sound} bytes; what it was is in {copy}")
+            click.echo(f"{report.path} was truncated to {report.sound} bytes; the original is in {copy}")
 
 
 @click.command("check-aof")
 @click.argument("file", type=click.Path(path_type=Path), metavar="FILE")
-@click.option("--fix", is_flag=True, help="Cut the last file where it is sound no longer, and keep a copy of it.")
-@click.option("--yes", is_flag=True, help="Do not ask.")
+@click.option("--fix", is_flag=True, help="Truncate the last file to its valid part, and keep a backup.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
 def check_aof(file: Path, fix: bool, yes: bool, as_json: bool) -> None:
-    """Read the log of writes (AOF) to its end and tell what it holds, or where it is damaged and how.
+    """Check an append-only file (AOF) and report its contents, or where and how it is damaged.
 
     FILE is a manifest (all its files are read), a single log file, or a base.
     """
@@ -154,7 +154,7 @@ def check_aof(file: Path, fix: bool, yes: bool, as_json: bool) -> None:
     if as_json:
         emit({"command": "check-aof", "files": [report.document() for report in reports], "fixed": damaged and fix})
     elif not damaged:
-        click.echo(f"{file} is sound.")
+        click.echo(f"{file} is valid.")
     elif not fix and all(report.damage is None or report.last for report in reports):
-        click.echo("--fix cuts it there, and keeps a copy.", err=True)
+        click.echo("--fix truncates it there, and keeps a copy.", err=True)
     sys.exit(PROBLEM if damaged and not fix else OK)

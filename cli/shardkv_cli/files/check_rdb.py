@@ -1,4 +1,4 @@
-"""``shardkv-admin check-rdb``: is this file a whole and sound snapshot? Tells where it is not, and changes nothing."""
+"""``shardkv-admin check-rdb``: validates a snapshot and locates damage. Read-only."""
 
 from __future__ import annotations
 
@@ -40,12 +40,12 @@ class Findings:
     _seen: set[bytes] = field(default_factory=set)
 
     def take(self, event: Event) -> None:
-        """Take in what was read. Raises ValueError for a key that is there twice."""
+        """Record an event. Raises ValueError for a duplicate key."""
         if isinstance(event, tuple):
             key, value, expires_at, _, _ = event
             self.last = key
             if key in self._seen:
-                raise ValueError(f"the key '{readable(key[:64])}' is there twice in database {self.database}")
+                raise ValueError(f"the key '{readable(key[:64])}' occurs twice in database {self.database}")
             self._seen.add(key)
             self.keys[self.database] += 1
             self.types[type_name(value)] += 1
@@ -68,7 +68,7 @@ class Findings:
                 pass
 
     def document(self) -> dict[str, Any]:
-        """All of it, for programs."""
+        """The findings as a JSON document."""
         return {
             "version": self.version,
             "remarks": self.remarks,
@@ -82,22 +82,22 @@ class Findings:
         }
 
     def lines(self) -> list[str]:
-        """The same for people."""
+        """The findings as lines of text."""
         document = self.document()
-        told = [f"RDB version {self.version}, check sum: {document['check_sum']}"] if self.version else []
+        told = [f"RDB version {self.version}, checksum: {document['check_sum']}"] if self.version else []
         told += [f"  {name}: {text}" for name, text in self.remarks.items()]
         if self.libraries:
             told.append(f"{self.libraries} libraries of functions")
         told += [f"database {index}: {count} keys" for index, count in sorted(self.keys.items())]
         told += [f"  {count} of type {name}" for name, count in sorted(self.types.items())]
-        return [*told, f"{self.expiring} keys expire, {self.expired} of them have already"]
+        return [*told, f"{self.expiring} keys have an expiry, {self.expired} of them have expired"]
 
 
 @click.command("check-rdb")
 @click.argument("file", type=click.Path(path_type=Path), metavar="FILE")
 @json_option
 def check_rdb(file: Path, as_json: bool) -> None:
-    """Read an RDB file to its end, take every value apart, and tell what it holds, or where it is damaged and how."""
+    """Check an RDB file, decoding every value, and report its contents, or where and how it is damaged."""
     found = Findings(time.time_ns() // 1_000_000)
     walk = Walk(file, quiet=as_json)
     fault: RdbFault | None = None
@@ -115,7 +115,7 @@ def check_rdb(file: Path, as_json: bool) -> None:
     else:
         click.echo("\n".join(found.lines()))
         if fault is None:
-            click.echo(f"{file} is sound.")
+            click.echo(f"{file} is valid.")
         else:
             after = "" if found.last is None else f", after the key '{readable(found.last[:64])}'"
             click.echo(f"{file} is damaged at byte {fault.offset}{after}: {fault.reason}", err=True)

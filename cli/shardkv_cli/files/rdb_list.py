@@ -23,7 +23,7 @@ from ..exits import Failure
 from .rdb_walk import Walk, readable
 
 Row: TypeAlias = dict[str, Any]
-#: Behind a payload of DUMP stand ten bytes that are no part of the value.
+#: The size of a DUMP payload's footer, which is not part of the value.
 _FOOTER = 10
 
 
@@ -56,7 +56,7 @@ def as_json_line(row: Row) -> str:
 
 
 def key_fields(key: bytes) -> dict[str, str | None]:
-    """A key for programs. One that is no UTF-8 stands in ``key_base64``."""
+    """A key's JSON fields. A key that is not UTF-8 goes in ``key_base64``."""
     try:
         return {"key": key.decode()}
     except UnicodeDecodeError:
@@ -64,7 +64,7 @@ def key_fields(key: bytes) -> dict[str, str | None]:
 
 
 def as_text_line(row: Row) -> str:
-    """A row as one line for people."""
+    """A row as one line of text."""
     expires = "-" if row["expires_at"] is None else str(row["expires_at"])
     return (
         f"{row['db']:>3} {row['type']:<7} {row['encoding']:<11} {row['elements']:>9} {row['bytes']:>11} "
@@ -80,7 +80,7 @@ HEADING = f"{'db':>3} {'type':<7} {'encoding':<11} {'elements':>9} {'bytes':>11}
 @click.option("--db", type=click.IntRange(0), help="Only keys of this database.")
 @click.option("--match", metavar="PATTERN", help="Only keys that match this glob-style pattern.")
 @click.option("--largest", type=click.IntRange(1), metavar="N", help="Only the N largest values, the largest first.")
-@click.option("--json", "as_json", is_flag=True, help="One JSON object a line on stdout, for programs.")
+@click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")
 def rdb(file: Path, db: int | None, match: str | None, largest: int | None, as_json: bool) -> None:
     """List the keys of an RDB file: database, type, encoding, elements (of a string: bytes), bytes that the value takes
     uncompressed, expiry, name."""

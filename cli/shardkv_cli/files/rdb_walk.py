@@ -1,4 +1,4 @@
-"""An RDB file, read from its beginning to its end by the tools: every value is taken apart, nothing is kept."""
+"""Reads a whole RDB file for the tools, decoding every value and keeping none."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ CHUNK: Final = 1 << 18
 
 
 class Walk:
-    """The events of a file, with a bar on a terminal's stderr. Raises Failure where the file cannot be opened or read,
-    RdbFault where it is no RDB file."""
+    """The events of a file, with a progress bar on a terminal's stderr. Raises Failure if the file cannot be opened or
+    read, RdbFault if it is invalid."""
 
     def __init__(self, path: Path, *, quiet: bool = False) -> None:
         self._path = path
@@ -50,10 +50,10 @@ class Walk:
         except OSError as error:
             raise Failure(f"{self._path}: {error.strerror or error}") from error
         if self.reader.rest:
-            raise RdbFault(self.reader.offset, f"{len(self.reader.rest)} bytes behind the end of the file")
+            raise RdbFault(self.reader.offset, f"{len(self.reader.rest)} bytes after the end of the file")
 
 
 def readable(text: bytes) -> str:
-    """A key for a person, or for one line: what is no printable text is escaped."""
+    """A key as one line of text, with unprintable bytes escaped."""
     shown = text.decode("utf-8", "backslashreplace")
     return "".join(letter if letter.isprintable() else repr(letter)[1:-1] for letter in shown)

@@ -1,1 +1,1 @@
-"""``shardkv-admin up``: a cluster made by one command, and kept whole."""
+"""``shardkv-admin up``: creates a cluster with one command and keeps it healthy."""

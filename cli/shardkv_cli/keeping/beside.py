@@ -1,4 +1,4 @@
-"""What ``up`` does while its nodes run: brings in those that stand outside, and keeps the cluster."""
+"""What ``up`` does while its nodes run: joins them to the cluster, and runs the keeper."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ POLL_SECONDS: Final = 0.1
 WHOLE_SECONDS: Final = 60.0
 JOIN_SECONDS: Final = 15.0
 
-#: A keeper of the cluster of some nodes; the second tells which ones should belong to it.
+#: Creates a keeper from some node addresses and a function that lists the nodes that should be members.
 KeeperOf: TypeAlias = Callable[[Sequence[Address], Callable[[], Collection[Address]]], Keeper]
 
 
@@ -35,15 +35,15 @@ async def refuse_no_cluster(seed: Address, access: Access) -> None:
     """Raises Failure unless a node belongs to a cluster, or to one that is being made."""
     async with connect(seed, access) as client:
         if parse_info(await client.text("INFO", "cluster")).get("cluster_enabled") != "1":
-            raise Failure(f"{seed} is no node of a cluster: it does not run in cluster mode")
+            raise Failure(f"{seed} is not a cluster member: it does not run in cluster mode")
         told = parse_info(await client.text("CLUSTER", "INFO"))
         if told.get("cluster_slots_assigned") == "0" and told.get("cluster_known_nodes") == "1":
-            raise Failure(f"{seed} is no node of a cluster: it knows no other, and has no slots")
+            raise Failure(f"{seed} is not a cluster member: it knows no other, and has no slots")
 
 
 @dataclass(frozen=True, slots=True)
 class Companion:
-    """Goes along with the nodes of a launcher. ``gather`` makes a cluster of them and others, if there is none yet."""
+    """Runs alongside the nodes of a launcher. ``gather`` makes a cluster of them and others, if there is none yet."""
 
     keeper_of: KeeperOf
     gather: Callable[[Keeper], Awaitable[None]] | None
@@ -53,7 +53,7 @@ class Companion:
     as_json: bool
 
     async def go_along(self, launcher: Launcher) -> None:
-        """Stays until the nodes are stopped."""
+        """Runs until the nodes are stopped."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._work, launcher)
             await launcher.wait_stopping()
@@ -66,7 +66,7 @@ class Companion:
         try:
             await (bring_in(keeper) if self.gather is None else self.gather(keeper))
         except Failure as failure:
-            # Who keeps a cluster tries again, and then says what is wrong.
+            # A keeper retries by itself and reports the problem.
             if self.gather is not None or not self.keep:
                 launcher.fail(failure.message)
                 return
@@ -92,7 +92,7 @@ async def bring_in(keeper: Keeper) -> None:
 
 
 async def trouble(keeper: Keeper) -> str:
-    """What is wrong with the cluster after it has had time to find together; empty if nothing is."""
+    """What is wrong with the cluster after it has had time to converge; empty if nothing is."""
     deadline = trio.current_time() + WHOLE_SECONDS
     while True:
         try:
@@ -105,21 +105,21 @@ async def trouble(keeper: Keeper) -> str:
 
 
 def tell(launcher: Launcher, wrong: str, place: Address, as_json: bool) -> None:
-    """Says how the cluster is, and how to reach it."""
+    """Prints the cluster's state and how to connect."""
     if as_json:
         launcher.say(json.dumps({"address": str(place), "state": "idle", "why": wrong}))
     else:
-        stands = f"The cluster is not whole: {wrong}." if wrong else "The cluster stands."
+        stands = f"The cluster is not healthy: {wrong}." if wrong else "The cluster is ready."
         launcher.say(f"{stands} {how_to_reach(place)}")
 
 
 def how_to_reach(place: Address) -> str:
-    """For people who have redis-cli."""
+    """The redis-cli command for connecting."""
     return f"Reach the cluster by: redis-cli -c -h {place.host} -p {place.port}"
 
 
 async def keep_alone(keeper: Keeper, as_json: bool) -> None:
-    """Keeps a cluster whose nodes others run, until SIGINT or SIGTERM."""
+    """Runs a keeper without local nodes, until SIGINT or SIGTERM."""
     with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(keeper.run, Diary(Board([], as_json).line, as_json))

@@ -1,4 +1,4 @@
-"""Carries out the steps of a keeper, with what the verbs of ``shardkv-admin`` do."""
+"""Executes a keeper's steps, using the code of the ``shardkv-admin`` commands."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from ..exits import Failure
 from ..render import Progress
 from .picture import Attach, Forget, HandOver, Join, MoveSlots, Release, Step
 
-#: A node that has been taken out is brought in again even if somebody ends the keeper just then.
+#: Seconds allowed for re-adding a removed node, even if the keeper is being stopped.
 FINISHING_SECONDS: Final = 15.0
 
 
 async def carry_out(step: Step, seen: Survey, access: Access) -> None:
-    """Do it, in the cluster that ``seen`` shows. Raises Failure."""
+    """Execute a step on the cluster in ``seen``. Raises Failure."""
     nodes = {node.line.id: node for node in seen.nodes}
     match step:
         case Join(place):
@@ -49,10 +49,10 @@ async def carry_out(step: Step, seen: Survey, access: Access) -> None:
 
 
 async def admit(place: Address, seen: Survey, access: Access) -> None:
-    """Bring a node that stands outside into the cluster, as a spare. Raises Failure.
+    """Add a node to the cluster as a spare. Raises Failure.
 
-    One that was forgotten while it was away may still take itself for a member: its copy of the data is old, and goes
-    if the cluster has it all.
+    A node that was forgotten while it was down may still consider itself a member. Its stale data is discarded if the
+    cluster is complete.
     """
     async with connect(place, access) as client:
         view = await read_view(client)
@@ -61,7 +61,7 @@ async def admit(place: Address, seen: Survey, access: Access) -> None:
         if not mine and (not others or others & {node.line.id for node in seen.nodes}):
             served = sum(node.line.slot_count for node in seen.nodes if node.failure is None)
             if others and served < SLOTS:
-                raise Failure(f"{place} has a copy of old data, and the cluster is not whole: it is left as it is")
-            # Under its old name nobody would hear of it for a minute: that is how long nodes forget for.
+                raise Failure(f"{place} has a copy of old data, and the cluster is not healthy: it is left as it is")
+            # It needs a new id, because a forgotten id is banned for a minute.
             await client.ask("CLUSTER", "RESET", "HARD")
     await join(seen, await examine_one(place, access), None, access)

@@ -1,4 +1,4 @@
-"""What the slots cost: asked of their primaries, and made into costs a second."""
+"""Collects per-slot statistics from the primaries and converts them to rates."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ from .picture import Cost
 
 #: Slots asked for at once, so that no client of the node waits for long.
 PORTION: Final = 512
-#: How much of a new reading counts at least; the rest is what was known before. A burst is no reason to move slots.
+#: The minimum weight of a new reading in the moving average, which keeps bursts from moving slots.
 FRESH: Final = 0.2
-#: So many readings tell a load well enough to act on it.
+#: The readings needed before acting on a load.
 ENOUGH: Final = 4
 
 
 class Meter:
-    """Makes the processor time that slots have taken so far into loads. The clock is an argument."""
+    """Converts the slots' cumulative CPU time to loads. The clock is an argument."""
 
     def __init__(self) -> None:
         self._readings: dict[str, tuple[float, dict[int, float]]] = {}
@@ -32,7 +32,7 @@ class Meter:
         self._loads: dict[int, float] = {}
 
     def read(self, node: str, taken: Mapping[int, float], now: float) -> None:
-        """``taken``: seconds that each slot of a node has taken since it came there."""
+        """``taken``: each slot's CPU seconds since it arrived on the node."""
         then, before = self._readings.get(node, (now, {}))
         self._readings[node] = now, dict(taken)
         if now <= then:
@@ -40,7 +40,7 @@ class Meter:
         self._counts[node] += 1
         fresh = max(FRESH, 1 / self._counts[node])
         for slot, seconds in taken.items():
-            # A slot that has just come, or counters that began anew, tell nothing yet.
+            # A new slot or a reset counter has no baseline yet.
             if slot not in before or seconds < before[slot]:
                 continue
             load = (seconds - before[slot]) / (now - then)
@@ -53,11 +53,11 @@ class Meter:
 
     @property
     def is_settled(self) -> bool:
-        """Whether the loads are more than a moment's."""
+        """Whether there are enough readings to act on."""
         return max(self._counts.values(), default=0) >= ENOUGH
 
     def load(self, slot: int) -> float:
-        """Seconds of processor time that a slot takes in a second."""
+        """A slot's CPU seconds per second."""
         return self._loads.get(slot, 0.0)
 
 
@@ -76,7 +76,7 @@ async def costs_now(owners: Sequence[NodeReport], access: Access, meter: Meter, 
 
 
 async def _statistics(client: Client, node: NodeReport) -> tuple[dict[int, int], dict[int, float]]:
-    """How many keys each slot has, and how many seconds it has taken; no seconds where nobody counts them."""
+    """Each slot's key count and, if the node tracks it, its CPU seconds."""
     keys: dict[int, int] = {}
     taken: dict[int, float] = {}
     slots = [slot for first, last in node.line.slots for slot in range(first, last + 1)]

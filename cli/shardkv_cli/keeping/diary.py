@@ -1,4 +1,4 @@
-"""What a keeper tells: a line or a JSON object for each step, on stdout and in a file."""
+"""The keeper's log: a line or a JSON object for each step, on stdout and in a file."""
 
 from __future__ import annotations
 
@@ -13,28 +13,28 @@ from .picture import Step
 
 
 def step_document(step: Step, friend: Address) -> dict[str, Any]:
-    """A step for programs; ``friend`` is a node that stays."""
+    """A step as a JSON document. ``friend`` is a node that remains in the cluster."""
     return {"step": step.word, "text": str(step), "why": step.why, "back": step.back(friend)}
 
 
 class Diary:
-    """``say`` shows a line; ``file`` gets one JSON object a line."""
+    """``say`` shows a line; ``file`` gets one JSON object per line."""
 
     def __init__(self, say: Callable[[str], None], as_json: bool, file: Path | None = None) -> None:
         self._say = say
         self._as_json = as_json
         self._file = file
-        self._idle = ""  #: what was said last
+        self._idle = ""  #: the last reason logged
         self._seen = ""
 
     def step(self, state: str, step: Step, friend: Address, **more: Any) -> None:
         """A step is ``planned``, ``done``, or has ``failed``."""
         self._idle = self._seen = ""
-        line = {"planned": f"{step}: {step.why}", "done": f"Done. It is taken back by: {step.back(friend)}"}
+        line = {"planned": f"{step}: {step.why}", "done": f"Done. To undo: {step.back(friend)}"}
         self._tell(line.get(state, f"Failed: {more.get('error')}"), state=state, **step_document(step, friend), **more)
 
     def idle(self, why: str) -> None:
-        """Nothing is done, and why; said once, and only if it is so at two looks. All is well if there is no reason."""
+        """Log why nothing is done, once, after two checks with the same reason. An empty reason means healthy."""
         text = f"Nothing is done: {why}." if why else "All is well."
         is_passing, self._seen = text != self._seen and bool(why), text
         if text != self._idle and not is_passing:
@@ -50,4 +50,4 @@ class Diary:
                 with self._file.open("a") as file:
                     file.write(document + "\n")
             except OSError:
-                pass  # a full disk is no reason to leave the cluster alone; stdout has it, too
+                pass  # a full disk must not stop the keeper; stdout has the line too

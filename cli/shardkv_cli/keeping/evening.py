@@ -1,8 +1,8 @@
-"""Which slots go from whom to whom so that load and memory are even. No sockets.
+"""Chooses slot moves that balance load and memory. No I/O.
 
-Every primary has a share of the load (processor time that requests took) and of the memory. The sum of the squares of
-all these shares is smallest when they are even. A slot moves only if that makes the sum smaller, so whatever is done
-in whatever portions, no slot comes back to where it was: with costs that stand still it ends.
+Each primary has a share of the load (CPU time of requests) and of the memory. The sum of the squared shares is smallest
+when they are equal. A slot moves only if that lowers the sum, so with constant costs the process terminates and no slot
+moves back, however the moves are batched.
 """
 
 from __future__ import annotations
@@ -13,15 +13,15 @@ from typing import Final
 
 from .picture import NOTHING, Cost, Member
 
-#: A slot counts as if it held so many bytes more: in an almost empty cluster slots are spread by their number.
+#: Bytes added to each slot's size, so that a nearly empty cluster is balanced by slot count.
 BYTES_OF_A_SLOT: Final = 16 * 1024
-#: A primary whose load is above its share by less than this (seconds of processor time a second) is left alone.
+#: A primary whose load is above its share by less than this (CPU seconds per second) is left alone.
 LEAST_LOAD: Final = 0.05
-#: What is not worth a move: less than this part of the difference between two primaries.
+#: The minimum gain of a move, as a fraction of the difference between two primaries.
 LEAST_GAIN: Final = 0.1
 
-#: Slots that cost so many times as much as others go first; the rest goes in runs, for every gap between slots makes
-#: the tables longer that nodes and clients exchange.
+#: Slots that cost this many times as much as others move first. The rest move in ranges, since every gap lengthens the
+#: slot tables that nodes and clients exchange.
 MUCH: Final = 8
 
 LOAD, MEMORY = 0, 1
@@ -30,7 +30,7 @@ WORDS: Final = ("load", "memory")
 
 @dataclass(frozen=True, slots=True)
 class Shift:
-    """Slots that should move, those that cost much first; ``what`` they even out."""
+    """Slots to move, costliest first. ``what`` names the resource that they balance."""
 
     source: Member
     target: Member
@@ -40,7 +40,7 @@ class Shift:
 
 @dataclass(slots=True)
 class _Side:
-    """A primary and what it carries, each as a part of the whole."""
+    """A primary with its shares of load and memory."""
 
     member: Member
     load: float = 0.0
@@ -51,8 +51,8 @@ class _Side:
 
 
 def shift(carriers: Sequence[Member], costs: Mapping[int, Cost], tolerance: float) -> Shift | None:
-    """What to move next so that nobody carries ``tolerance`` (0.2 for a fifth) more than its share. None: all is even,
-    or cannot be made more so."""
+    """The next move towards no primary exceeding its share by ``tolerance`` (0.2 for 20%). None if the balance is fine
+    or cannot be improved."""
     shares = _Shares(carriers, costs)
     for dimension, giver, taker in shares.uneven(tolerance):
         slots = shares.fitting(dimension, giver, taker)
@@ -62,7 +62,7 @@ def shift(carriers: Sequence[Member], costs: Mapping[int, Cost], tolerance: floa
 
 
 def first_share(owners: Sequence[Member], newcomer: Member, costs: Mapping[int, Cost]) -> Shift | None:
-    """What a primary without slots gets first; None if nobody has one to spare."""
+    """The first slots for an empty primary; None if no primary can spare one."""
     shares = _Shares([*owners, newcomer], costs)
     for giver, taker in shares.fullest(newcomer):
         slots = shares.fitting(MEMORY, giver, taker)
@@ -75,7 +75,7 @@ class _Shares:
     def __init__(self, carriers: Sequence[Member], costs: Mapping[int, Cost]) -> None:
         self._costs = costs
         owned = [slot for member in carriers for slot in member.slots]
-        # A cluster without much to do has its load on one node by chance.
+        # In a nearly idle cluster, the distribution of load is noise.
         self._load = max(sum(costs.get(slot, NOTHING)[LOAD] for slot in owned), 2 * LEAST_LOAD * len(carriers))
         self._memory = sum(costs.get(slot, NOTHING)[MEMORY] + BYTES_OF_A_SLOT for slot in owned) or 1.0
         self._sides = [_Side(member) for member in carriers]
@@ -92,13 +92,13 @@ class _Shares:
         return load / self._load, (memory + BYTES_OF_A_SLOT) / self._memory
 
     def uneven(self, tolerance: float) -> Iterator[tuple[int, _Side, _Side]]:
-        """Who carries too much and who could take some of it, the worst first."""
+        """Pairs of an overloaded primary and a possible receiver, worst first."""
         found: list[tuple[float, str, int, _Side, bool]] = []
         for dimension, fair in enumerate(self._fair):
             for side in self._sides:
                 off = side[dimension] - fair
                 if dimension == LOAD and off * self._load < LEAST_LOAD:
-                    continue  # also: who has little to do is no reason to move anything
+                    continue  # an underloaded primary alone is no reason to move slots
                 if abs(off) > tolerance * fair:
                     found.append((-abs(off) / fair, side.member.id, dimension, side, off > 0))
         for _, _, dimension, side, is_giver in sorted(found, key=lambda entry: entry[:3]):
@@ -111,14 +111,14 @@ class _Shares:
                 yield (dimension, side, other) if is_giver else (dimension, other, side)
 
     def fullest(self, newcomer: Member) -> Iterator[tuple[_Side, _Side]]:
-        """Each of the others with the newcomer, the one with most memory first."""
+        """Pairs of each other primary and the new one, by descending memory."""
         taker = next(side for side in self._sides if side.member is newcomer)
         others = (side for side in self._sides if side is not taker)
         for side in sorted(others, key=lambda side: (-side.memory, side.member.id)):
             yield side, taker
 
     def fitting(self, dimension: int, giver: _Side, taker: _Side) -> tuple[int, ...]:
-        """The slots whose move makes both more even, those that cost much first; none if they are not worth it."""
+        """The slots whose move makes both more even, costliest first; none if they are not worth it."""
         fair = self._fair[dimension]
         if giver[dimension] <= fair or taker[dimension] >= fair:
             return ()
@@ -133,7 +133,7 @@ class _Shares:
                 break
             cost = costs[slot]
             if len(chosen) + 1 == len(costs):
-                break  # who gives its last slot away is no primary any more
+                break  # without its last slot it would become a replica
             if sum(part * (get[at] - have[at] + part) for at, part in enumerate(cost)) > -1e-12:
                 continue
             for at, part in enumerate(cost):

@@ -15,7 +15,7 @@ from .keeper import Keeper
 
 
 def foresee(home: Home, keeper: Keeper | None, as_json: bool) -> None:
-    """Shows it. ``keeper``: of the cluster that the nodes would join. Raises Failure."""
+    """Prints the dry run. ``keeper`` belongs to the cluster that the nodes would join. Raises Failure."""
     nodes = [
         {"address": str(node.probe), "role": role, "command": list(node.words)}
         for node, role in zip(home.plan.nodes, home.roles, strict=True)

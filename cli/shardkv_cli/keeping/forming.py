@@ -1,4 +1,4 @@
-"""Makes a cluster of the nodes of several hosts, once enough of them have come."""
+"""Forms a cluster from several hosts' nodes, once enough have joined."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ async def form(keeper: Keeper, shape: Shape, patience: float, access: Access) ->
     while True:
         seen = await keeper.look()
         if any(node.line.slots for node in seen.nodes):
-            return  # somebody has made it already
+            return  # the cluster has already been formed
         there = [node for node in seen.nodes if node.failure is None]
         hosts = {node.address.host for node in there}
         are_enough = len(hosts) >= shape.hosts and len(there) >= shape.working
@@ -44,7 +44,8 @@ async def form(keeper: Keeper, shape: Shape, patience: float, access: Access) ->
             )
         await trio.sleep(POLL_SECONDS)
     design = design_for(list(evenly(there))[: shape.working], shape.replicas)
-    slots = [step for step in design.claims() if "ADDSLOTSRANGE" in step.words]  # epochs are for nodes that are alone
+    # SET-CONFIG-EPOCH only works on lone nodes.
+    slots = [step for step in design.claims() if "ADDSLOTSRANGE" in step.words]
     await send("Slots", slots, access, QUIET)
     await send("Replicas attached", design.attachments(), access, QUIET)
 
@@ -55,7 +56,7 @@ def they_agree(seen: Survey) -> bool:
 
 
 def evenly(nodes: Sequence[NodeReport]) -> Iterator[Member]:
-    """The nodes as members to be, in turn from each host."""
+    """The future members, taken from each host in turn."""
     by_host: dict[str, list[Member]] = defaultdict(list)
     for node in sorted(nodes, key=lambda node: node.address):
         by_host[node.address.host].append(Member(node.line.id, node.address, node.line.bus_port))

@@ -19,13 +19,13 @@ from ..exits import Failure
 from ..launcher.launch import NODE_CONF, NODES_CONF, LaunchPlan, plan_launch, prepare
 from ..launcher.secret import write_private
 
-#: What nodes need so that their load is known slot by slot.
+#: The node options that enable per-slot load statistics.
 COUNTING: Final = ("--cluster-slot-stats-enabled", "yes")
 
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """A cluster to be made, on so many ``hosts``."""
+    """The shape of a new cluster on ``hosts`` hosts."""
 
     shards: int
     replicas: int
@@ -34,14 +34,14 @@ class Shape:
 
     @property
     def working(self) -> int:
-        """How many nodes have a place from the beginning."""
+        """The initial number of primaries and replicas."""
         return self.shards * (1 + self.replicas)
 
     def roles(self) -> list[str]:
         """What each node of the first host begins as."""
         spares = ["spare"] * self.spares
         if self.hosts > 1:
-            # Never one alone: nobody could tell it from a node that belongs to no cluster.
+            # At least two: a single node would look like one that belongs to no cluster.
             return ["primary or replica"] * max(2, -(-self.working // self.hosts)) + spares
         replicas = [f"replica of the {number % self.shards + 1}." for number in range(self.shards * self.replicas)]
         return ["primary"] * self.shards + replicas + spares
@@ -59,12 +59,12 @@ class Home:
 def plan_home(
     shape: Shape, port: int, folder: Path, options: Sequence[str], command: Sequence[str], *, joins: bool
 ) -> Home:
-    """What to run here. ``joins``: for a cluster that is there. Raises ValueError.
+    """The nodes to run on this host. ``joins``: they join an existing cluster. Raises ValueError.
 
     Nodes that have run here before run again, unless none is to be run at all.
     """
     earlier = 0
-    while os.path.exists(folder / str(port + earlier) / NODES_CONF):  # who may not look is told at the start
+    while os.path.exists(folder / str(port + earlier) / NODES_CONF):  # a permission error is reported at startup
         earlier += 1
     roles = ["spare"] * shape.spares if joins else shape.roles()
     if earlier and roles:
@@ -80,7 +80,7 @@ def options_of(host: str | None, access: Access, options: Sequence[str]) -> list
     try:
         address = ipaddress.ip_address(host)
     except ValueError:
-        raise ValueError(f"--host {host!r} is no IP address, and nodes know each other by those") from None
+        raise ValueError(f"--host {host!r} is not an IP address, which cluster nodes require") from None
     if address.is_unspecified:
         raise ValueError(f"--host {host} means every address of this host: name the one by which others reach it")
     if not address.is_loopback and access.password is None and "--protected-mode" not in options:
@@ -96,7 +96,7 @@ def furnish(plan: LaunchPlan, home: Home, access: Access, seed: Address | None) 
     lines = ""
     if access.password is not None and access.user is None:
         lines += "".join(f"{name} {quote(access.password)}\n" for name in ("requirepass", "masterauth"))
-    if seed is not None:  # should this host have another address when it comes back
+    if seed is not None:  # in case this host's address changes across a restart
         lines += f"cluster-seeds {seed} {' '.join(str(node.probe) for node in plan.nodes)}\n"
     try:
         if lines:

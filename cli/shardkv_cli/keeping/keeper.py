@@ -1,4 +1,4 @@
-"""The loop that keeps a cluster whole: look, plan, do one step, rest."""
+"""The keeper's loop: survey, plan, execute one step, pause."""
 
 from __future__ import annotations
 
@@ -25,16 +25,16 @@ from .planner import Idle, Wants, milder, next_step, plan
 from .turn import Turn
 
 MINUTE: Final = 60.0
-#: A load is told by two readings that are at least so many seconds apart.
+#: The minimum seconds between the two readings of a load.
 READING_SECONDS: Final = 1.0
-#: A node that could not be brought in keeps nobody from other work for so long.
+#: Seconds before a node that failed to join is retried. Other work continues meanwhile.
 RETRY_SECONDS: Final = 300.0
 
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """What the operator allows: at most ``rate`` slots move in a minute, ``pause`` seconds lie between two steps, and a
-    node has been silent for ``patience`` seconds before it is given up."""
+    """The operator's limits: at most ``rate`` slots move per minute, steps are ``pause`` seconds apart, and a node
+    counts as lost after ``patience`` seconds of silence."""
 
     rate: int = 512
     pause: float = 5.0
@@ -42,7 +42,7 @@ class Limits:
 
 
 def wants_like(picture: Picture, shards: int | None, replicas: int | None, tolerance: float) -> Wants:
-    """What a cluster is to be where nobody says it: what it is. As many replicas as most shards have."""
+    """The default goal: the current shape, with as many replicas as most shards have."""
     usual = Counter(len(picture.replicas_of(owner)) for owner in picture.owners)
     return Wants(
         len(picture.owners) if shards is None else shards,
@@ -59,13 +59,13 @@ async def outside(seen: Survey, own: Collection[Address], access: Access) -> lis
         async with connect(place, access) as client:
             return (await client.text("CLUSTER", "MYID")) not in known
 
-    missing = sorted(set(own) - {node.address for node in seen.nodes})  # who is known by another address is no stranger
+    missing = sorted(set(own) - {node.address for node in seen.nodes})  # a member may be known under another address
     answers = await each(missing, is_stranger)
     return [place for place, stranger in zip(missing, answers, strict=True) if stranger is True]
 
 
 class Keeper:
-    """Looks after the cluster of which ``places`` are nodes. ``own`` tells which nodes should belong to it."""
+    """Maintains the cluster that ``places`` belong to. ``own`` returns the nodes that should be members."""
 
     def __init__(
         self,
@@ -85,11 +85,11 @@ class Keeper:
         self._meter = Meter()
         self._moved: deque[tuple[float, int]] = deque()
         self._begun = False
-        self._astray: set[Address] = set()  #: taken out by us, and not in again
-        self._refused: dict[Address, float] = {}  #: since when a node could not be brought in
+        self._astray: set[Address] = set()  #: removed by this keeper and not yet re-added
+        self._refused: dict[Address, float] = {}  #: when each node failed to join
 
     async def run(self, diary: Diary) -> None:
-        """Keeps the cluster until it is cancelled. What goes wrong is told, and tried again."""
+        """Maintains the cluster until cancelled. Failures are logged and retried."""
         async with Turn(self._access) as turn:
             while True:
                 try:
@@ -99,7 +99,7 @@ class Keeper:
                 await trio.sleep(self._limits.pause)
 
     async def bring_in(self) -> None:
-        """Have all that should belong to the cluster be in it. Raises Failure."""
+        """Add all nodes that should be members. Raises Failure."""
         for place in await outside(await self.look(), self._own(), self._access):
             await admit(place, await self.look(), self._access)
 
@@ -111,7 +111,7 @@ class Keeper:
         strangers = await outside(seen, self._expected(), self._access)
         picture = picture_of(seen, lost, strangers)
         if self._wants is None and not picture.doubts:
-            self._wants = self._wants_of(picture)  # also beside another: who takes over knows what there was
+            self._wants = self._wants_of(picture)  # also on standby, so that the shape is known after a takeover
         step = await self._next(seen, picture) if is_ours else self._beside_another(picture)
         self._begun = isinstance(step, MoveSlots)
         if isinstance(step, Idle):
@@ -121,13 +121,13 @@ class Keeper:
 
     @staticmethod
     def _beside_another(picture: Picture) -> Step | Idle:
-        """What is left to a keeper that is not the first: nobody else knows of its own nodes."""
+        """A standby keeper's only work: joining its own nodes, which other keepers do not know."""
         if picture.strangers and picture.is_sound:
             return next_step(picture, Wants(0, 0))
         return Idle("another keeper looks after this cluster")
 
     async def _next(self, seen: Survey, picture: Picture) -> Step | Idle:
-        """One step. The slots are looked at only when nothing else is to be done, for that costs the nodes time."""
+        """The next step. Slot statistics cost the nodes time, so they are read only if there is no other work."""
         wants = replace(self._wants or self._wants_of(picture), slots=self._allowance())
         step = next_step(picture, wants)
         if isinstance(step, Idle) and picture.is_sound:
@@ -153,8 +153,8 @@ class Keeper:
             diary.step("done", step, seen.asked)
 
     async def plan(self, coming: Collection[Address]) -> tuple[Survey, tuple[Step, ...], Idle]:
-        """All that would be done if nothing else happened, the nodes ``coming`` were there, and nobody who is away now
-        came back. Raises Failure."""
+        """The full plan, assuming that the ``coming`` nodes exist, failed nodes stay down and nothing else changes.
+        Raises Failure."""
         seen = await self.look()
         lost = {node.line.id for node in seen.nodes if node.failure is not None and "fail" in node.line.flags}
         picture = picture_of(seen, lost, set(coming) - {node.address for node in seen.nodes})
@@ -164,11 +164,11 @@ class Keeper:
         return seen, steps, rest
 
     async def look(self) -> Survey:
-        """The cluster as the first of its nodes sees it that answers. Raises Failure if none does."""
+        """Survey the cluster through the first node that answers. Raises Failure if none does."""
         why: Failure | None = None
         outsider: Survey | None = None
         places = list(self._places)
-        for place in places:  # it grows by the nodes that an outsider knows
+        for place in places:  # the list grows by the peers of non-members
             try:
                 seen = await survey(place, self._access)
             except Failure as failure:
@@ -195,7 +195,7 @@ class Keeper:
         return await costs_now(owners, self._access, self._meter, trio.current_time())
 
     def _expected(self) -> set[Address]:
-        """The nodes that should belong to the cluster, but for those that have just been refused."""
+        """The nodes that should belong to the cluster, except those that have just been refused."""
         now = trio.current_time()
         shy = {place for place, since in self._refused.items() if now - since < RETRY_SECONDS}
         return {*self._own(), *self._astray} - shy

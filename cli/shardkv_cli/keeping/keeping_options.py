@@ -28,14 +28,14 @@ class Keeping:
 def keeping_options(command: Callable[..., R]) -> Callable[..., R]:
     """Adds --keep and its limits to a click command, which gets them as one ``keeping: Keeping``."""
 
-    @click.option("--keep", is_flag=True, help="Keep the cluster whole and even for as long as this runs.")
+    @click.option("--keep", is_flag=True, help="Keep the cluster healthy and balanced while this runs.")
     @click.option(
         "--gone-after",
         type=FloatRange(min=0),
         default=USUAL.patience,
         show_default=True,
         metavar="SECONDS",
-        help="How long a node that has failed is waited for.",
+        help="How long to wait for a failed node before replacing it.",
     )
     @click.option(
         "--pause",
@@ -43,7 +43,7 @@ def keeping_options(command: Callable[..., R]) -> Callable[..., R]:
         default=USUAL.pause,
         show_default=True,
         metavar="SECONDS",
-        help="Rest between two steps.",
+        help="Pause between two steps.",
     )
     @click.option(
         "--rate",

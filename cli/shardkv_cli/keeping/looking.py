@@ -1,4 +1,4 @@
-"""From what the nodes say to a picture of the cluster, with everything in it that speaks against changing it."""
+"""Builds the keeper's model of the cluster from a survey, including any reasons not to change it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Silence:
         self._since: dict[str, float] = {}
 
     def lost(self, seen: Survey, now: float) -> frozenset[str]:
-        """The ids of those that have failed, as the cluster sees it, and been silent for longer than anybody waits."""
+        """The ids of nodes that are marked as failed and have been silent for longer than the limit."""
         silent = {node.line.id for node in seen.nodes if node.failure is not None}
         self._since = {node: self._since.get(node, now) for node in silent}
         return frozenset(
@@ -35,8 +35,8 @@ class Silence:
 
 
 def is_inside(place: Address, seen: Survey) -> bool:
-    """Whether the cluster knows the node at ``place`` as ``seen`` by it. One that has left knows nobody; one that was
-    forgotten while it was away still takes itself for a member."""
+    """Whether the node at ``place``, whose own view is ``seen``, is a member. A node that left has no peers; one that
+    was forgotten while it was down still considers itself a member."""
     own = next((node.line.id for node in seen.nodes if node.address == place), None)
     owners = [node for node in seen.nodes if node.line.slots and node.view is not None]
     return len(seen.nodes) > 1 and all(any(line.id == own for line in owner.view or ()) for owner in owners)

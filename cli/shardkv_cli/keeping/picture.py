@@ -1,7 +1,6 @@
-"""A cluster as its keeper sees it, and the steps that change it. Values only: a step gives the next picture.
+"""The keeper's immutable model of a cluster (``Picture``) and the steps that change it.
 
-What a step makes of a picture is what the nodes will show once it is done. With that a whole plan can be made, shown
-and tested without a single node.
+Applying a step to the model predicts the cluster's state, so plans can be computed, shown and tested without nodes.
 """
 
 from __future__ import annotations
@@ -13,7 +12,7 @@ from typing import ClassVar, Final, Protocol, TypeAlias
 from ..address import Address
 from ..cluster.view import show_ranges, to_ranges
 
-#: What a slot costs: seconds of processor time a second, and bytes.
+#: A slot's cost: CPU seconds per second, and bytes.
 Cost: TypeAlias = tuple[float, float]
 NOTHING: Final = (0.0, 0.0)
 
@@ -22,7 +21,7 @@ NOTHING: Final = (0.0, 0.0)
 class Member:
     """A node of the cluster. ``primary`` is the id that it follows; without one and without slots it is a spare.
 
-    ``gone``: it has failed and been silent for so long that nobody waits for it.
+    ``gone``: it has failed and been silent for longer than the limit.
     """
 
     id: str
@@ -33,18 +32,18 @@ class Member:
 
     @property
     def host(self) -> str:
-        """What is lost with it when a machine is lost."""
+        """Its host, which is its failure domain."""
         return self.address.host
 
     @property
     def is_spare(self) -> bool:
-        """Whether it could take any place."""
+        """Whether it is available for any role."""
         return self.primary is None and not self.slots and not self.gone
 
 
 @dataclass(frozen=True, slots=True)
 class Picture:
-    """A whole cluster. ``doubts`` say why nobody should change it now; ``costs`` are None if they were not asked for.
+    """A whole cluster. ``doubts`` are reasons not to change it now. ``costs`` is None unless requested.
 
     ``strangers`` are nodes that should belong to it and do not.
     """
@@ -56,25 +55,25 @@ class Picture:
 
     @property
     def owners(self) -> list[Member]:
-        """The primaries with slots, in an order that does not depend on who was asked."""
+        """The primaries with slots, in an order that does not depend on which node was queried."""
         return sorted((member for member in self.members if member.slots), key=lambda member: member.id)
 
     @property
     def spares(self) -> list[Member]:
-        """Those that could take any place."""
+        """The nodes available for any role."""
         return [member for member in self.members if member.is_spare]
 
     @property
     def is_sound(self) -> bool:
-        """Whether nothing speaks against changing it: all slots are served, and everybody agrees."""
+        """Whether it is safe to change: all slots are served and all nodes agree."""
         return not self.doubts and not any(member.gone and member.slots for member in self.members)
 
     def replicas_of(self, primary: Member) -> list[Member]:
-        """The replicas of a primary that are there."""
+        """A primary's replicas that are not gone."""
         return [member for member in self.members if member.primary == primary.id and not member.gone]
 
     def but(self, *changed: Member) -> Picture:
-        """The same with these members as they are given."""
+        """A copy with these members replaced."""
         fresh = {member.id: member for member in changed}
         return replace(self, members=tuple(fresh.get(member.id, member) for member in self.members))
 
@@ -83,12 +82,12 @@ class Picture:
 
 
 class _Change(Protocol):
-    """What all steps can say."""
+    """The interface of all steps."""
 
     __slots__ = ()
 
     def back(self, friend: Address) -> str:
-        """The command that takes the step back; ``friend`` is any node that stays."""
+        """The command that undoes the step. ``friend`` is any node that remains in the cluster."""
 
     def after(self, picture: Picture) -> Picture:
         """The picture once it is done."""
@@ -96,7 +95,7 @@ class _Change(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Join(_Change):
-    """A node that stands outside comes in as a spare."""
+    """A new node joins as a spare."""
 
     word: ClassVar = "join"
     node: Address
@@ -193,7 +192,7 @@ class HandOver(_Change):
 
 @dataclass(frozen=True, slots=True)
 class MoveSlots(_Change):
-    """Slots go from one primary to another; to a spare, and it is a new shard."""
+    """Slots move between primaries. Moving them to a spare creates a shard."""
 
     word: ClassVar = "move-slots"
     slots: tuple[int, ...]

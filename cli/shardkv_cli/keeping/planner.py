@@ -1,19 +1,19 @@
-"""What a keeper does next. Pure: from a picture of the cluster and what is wanted of it to one step, or none.
+"""Chooses the keeper's next step, as a pure function of the cluster's state and the goal.
 
 The rules, in their order; the first that finds something to do decides:
 
 1. While anything is in doubt, nothing is done.
-2. A shard with too few replicas gets a spare: of a host where it has nobody, if there is one.
+2. A shard with too few replicas gets a spare, preferably on a host that the shard does not use yet.
 3. A node that is gone for good is forgotten, once all shards have their replicas without it.
 4. No host has two primaries more than another, as long as a replica or a spare can change that.
-5. A shard with replicas beyond the number wanted gives one back.
-6. A shard does not have two nodes on one host, as long as a spare stands elsewhere: the spare comes first, then rule 5
-   sends one away.
+5. A shard with replicas beyond the number wanted releases one.
+6. A shard does not have two nodes on one host, as long as a spare exists elsewhere: the spare is attached first, then
+   rule 5 releases a replica.
 7. While there are fewer shards than wanted, and spares for one with its replicas, a spare gets slots.
 8. Slots go from primaries with too much load or memory to those with little.
 
-Each rule only makes a number smaller that no later rule makes greater again, so it ends; and none takes a copy away
-that is not there once more.
+Each rule decreases a quantity that no later rule increases, so the process terminates. No rule removes a copy before it
+is redundant.
 """
 
 from __future__ import annotations
@@ -26,14 +26,14 @@ from ..cluster.whole import GROUP
 from .evening import Shift, first_share, shift
 from .picture import Attach, Forget, HandOver, Join, Member, MoveSlots, Picture, Release, Step
 
-#: More steps than any plan for people has.
+#: The most steps in a displayed plan.
 LONGEST_PLAN = 1000
 
 
 @dataclass(frozen=True, slots=True)
 class Wants:
-    """What a cluster is to be. ``tolerance``: how far a primary may be above its share; ``slots``: how many may move in
-    one step."""
+    """The desired state. ``tolerance``: how far a primary may be above its share; ``slots``: how many may move in one
+    step."""
 
     shards: int
     replicas: int
@@ -65,7 +65,7 @@ def next_step(picture: Picture, wants: Wants) -> Step | Idle:
 
 
 def plan(picture: Picture, wants: Wants) -> tuple[tuple[Step, ...], Idle]:
-    """All steps from here, as long as nothing else happens, and what is left to say then."""
+    """All steps from this state, assuming no other changes, and the reason for stopping."""
     steps: list[Step] = []
     while len(steps) < LONGEST_PLAN:
         step = next_step(picture, wants)
@@ -77,7 +77,7 @@ def plan(picture: Picture, wants: Wants) -> tuple[tuple[Step, ...], Idle]:
 
 
 def _crowd(host: str, shard: Sequence[Member], but: Member | None = None) -> int:
-    """How many nodes of a shard stand on a host."""
+    """How many nodes of a shard are on a host."""
     return sum(member.host == host for member in shard if member is not but)
 
 
@@ -96,18 +96,20 @@ def _repair(picture: Picture, wants: Wants) -> Step | None:
 
 
 def _best(picture: Picture, owner: Member, spares: Sequence[Member]) -> Member:
-    """The spare that stands farthest from the others of a shard, on the host with most spares."""
+    """The spare on the host least used by the shard, preferring hosts with more spares."""
     shard = _shard(picture, owner)
     hosts = Counter(spare.host for spare in spares)
     return min(spares, key=lambda spare: (_crowd(spare.host, shard), -hosts[spare.host], spare.id))
 
 
 def _forget(picture: Picture, wants: Wants) -> Step | None:
-    # Where replicas are missing one that comes back is welcome.
+    # While replicas are missing, keep failed nodes in case they return.
     if all(len(picture.replicas_of(owner)) >= wants.replicas for owner in picture.owners):
         gone = [member for member in picture.members if member.gone]
         if gone:
-            return Forget(min(gone, key=lambda member: member.id), "it has been gone for long, and its place is taken")
+            return Forget(
+                min(gone, key=lambda member: member.id), "it has been down for too long and has been replaced"
+            )
     return None
 
 
@@ -132,7 +134,7 @@ def _spread_primaries(picture: Picture, wants: Wants) -> Step | None:
 def _thin_out(picture: Picture, wants: Wants) -> Step | None:
     for owner in picture.owners:
         replicas = picture.replicas_of(owner)
-        # Who wants none has not asked for the last one to be taken away.
+        # A goal of zero replicas does not remove the last one.
         if len(replicas) > max(wants.replicas, 1):
             shard = _shard(picture, owner)
             worst = max(replicas, key=lambda replica: (_crowd(replica.host, shard), replica.id))
@@ -150,7 +152,7 @@ def _spread_replicas(picture: Picture, wants: Wants) -> Step | None:
         worst = max(shard[1:], key=lambda replica: (_crowd(replica.host, shard), replica.id))
         spare = _best(picture, owner, picture.spares)
         if _crowd(spare.host, shard, worst) < _crowd(worst.host, shard, worst):
-            return Attach(spare, owner, f"several nodes of its shard stand on {worst.host}")
+            return Attach(spare, owner, f"several nodes of its shard are on {worst.host}")
     return None
 
 
@@ -175,12 +177,12 @@ def _even_out(picture: Picture, wants: Wants) -> Step | Idle | None:
 
 def _move(found: Shift, why: str, wants: Wants) -> Step | Idle:
     if wants.slots < 1:
-        return Idle(f"{why}; as many slots as may have moved in the last minute")
+        return Idle(f"{why}; the limit of slots per minute is reached")
     return MoveSlots(found.slots[: wants.slots], found.source, found.target, why)
 
 
 def _lack(picture: Picture, wants: Wants) -> str:
-    """What cannot be done for want of spares."""
+    """What cannot be done because spares are missing."""
     for owner in picture.owners:
         count = len(picture.replicas_of(owner))
         if count < wants.replicas:
@@ -192,5 +194,5 @@ def _lack(picture: Picture, wants: Wants) -> str:
 
 
 def milder(wants: Wants) -> Wants:
-    """For slots that are on their way already: what has been begun is done well, so that it need not begin again."""
+    """The goal with a tighter tolerance, used during rebalancing so that it does not start again soon."""
     return replace(wants, tolerance=wants.tolerance / 2)

@@ -1,4 +1,4 @@
-"""Of several keepers of one cluster the one that came first acts; the others watch, and one of them takes its place."""
+"""Leader election among keepers: the oldest acts, and the others stand by to take over."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from ..client import Client, connect
 from ..cluster.survey import Survey
 from ..exits import Failure
 
-#: What the connections of keepers are called.
+#: The client name of keepers' connections.
 NAME: Final = "shardkv-keeper"
 
 
@@ -30,14 +30,14 @@ class Turn:
         await self._stack.aclose()
 
     async def is_ours(self, seen: Survey) -> bool:
-        """Whether nobody was there before us. Raises Failure."""
+        """Whether this keeper is the oldest. Raises Failure."""
         place = min((node.line.id, node.address) for node in seen.nodes if node.failure is None)[1]
         try:
             client = await self._connected(place)
             own = await client.number("CLIENT", "ID")
             text = await client.text("CLIENT", "LIST")
         except Failure:
-            await self._leave()  # the next look begins anew
+            await self._leave()  # reconnect at the next check
             raise
         return min(keepers_in(text), default=own) == own
 

@@ -1,4 +1,5 @@
-"""``shardkv-admin up``: one command makes a cluster of this host's nodes, or brings them into one, and can keep it."""
+"""``shardkv-admin up``: runs nodes on this host as a new cluster or as part of an existing one, optionally with a
+keeper."""
 
 from __future__ import annotations
 
@@ -33,24 +34,34 @@ from .keeping_options import Keeping, keeping_options
 @click.option(
     "--shards",
     type=click.IntRange(min=FEWEST_PRIMARIES),
-    show_default=f"{FEWEST_PRIMARIES}; of a cluster that is there, as many as it has",
+    show_default=f"{FEWEST_PRIMARIES}, or as many as the existing cluster has",
     help="Primaries that share the slots.",
 )
 @click.option(
     "--replicas",
     type=click.IntRange(min=0),
-    show_default="1; of a cluster that is there, as many as most of its shards have",
-    help="Replicas of each.",
+    show_default="1, or as many as most existing shards have",
+    help="Replicas per primary.",
 )
-@click.option("--spares", type=click.IntRange(min=0), default=0, show_default=True, help="Nodes that wait to be used.")
+@click.option(
+    "--spares",
+    type=click.IntRange(min=0),
+    default=0,
+    show_default=True,
+    help="Spare nodes, without slots or a primary.",
+)
 @click.option("--seed", type=address_word, metavar="HOST:PORT", help="A node of the cluster that the spares join.")
-@click.option("--host", metavar="IP", help="Where other hosts reach this one; without it nodes serve this host alone.")
+@click.option(
+    "--host",
+    metavar="IP",
+    help="The address at which other hosts reach this one; without it, nodes serve only this host.",
+)
 @click.option(
     "--hosts",
     type=click.IntRange(min=1),
     default=1,
     show_default=True,
-    help="Make the cluster once nodes of so many hosts are there; this one runs its part of them.",
+    help="Create the cluster once this many hosts have joined; this host runs its share of the nodes.",
 )
 @click.option(
     "--wait",
@@ -58,7 +69,7 @@ from .keeping_options import Keeping, keeping_options
     default=600.0,
     show_default=True,
     metavar="SECONDS",
-    help="How long the other hosts are waited for.",
+    help="How long to wait for the other hosts.",
 )
 @click.option("--port", type=click.IntRange(1, HIGHEST_PORT), default=7000, show_default=True, help="The first port.")
 @click.option(
@@ -92,12 +103,12 @@ def up(
     node_command: str | None,
     options: tuple[str, ...],
 ) -> None:
-    """Make a cluster on this host and run it, or run spares that join the cluster of a seed.
+    """Create a cluster on this host and run it, or run spares that join the cluster of a seed.
 
-    With --keep it stays as it should be: a node that is gone for good is replaced by a spare, replicas and primaries
-    spread over the hosts, and slots leave primaries that carry too much load or memory. Each step is told, with the
-    command that takes it back. --password is what the nodes ask for, too; every other --OPTION VALUE is passed to each
-    of them. SIGINT and SIGTERM stop the nodes in good order.
+    With --keep the cluster is maintained: a lost node is replaced by a spare, replicas and primaries are spread over
+    the hosts, and slots move away from primaries with too much load or memory. Each step is logged with the command
+    that undoes it. --password also becomes the nodes' password; every other --OPTION VALUE is passed to each node.
+    SIGINT and SIGTERM stop the nodes gracefully.
     """
     if seed is not None and not spares and not keeping.on:
         raise click.UsageError("with --seed there is nothing to do without --spares or --keep")

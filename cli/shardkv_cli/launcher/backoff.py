@@ -8,7 +8,7 @@ HEALTHY_AFTER = 60.0
 
 
 class Backoff:
-    """Doubles the wait, from ``shortest`` to ``longest`` seconds; a run of ``healthy_after`` seconds starts anew."""
+    """Doubles the wait, from ``shortest`` to ``longest`` seconds; a run of ``healthy_after`` seconds resets it."""
 
     def __init__(
         self, shortest: float = SHORTEST, longest: float = LONGEST, healthy_after: float = HEALTHY_AFTER
@@ -24,7 +24,7 @@ class Backoff:
         self._started = now
 
     def crashed(self, now: float) -> float:
-        """A run has ended by itself; gives the seconds to wait before the next one."""
+        """Records a crash and returns the seconds to wait before the restart."""
         if self._started is not None and now - self._started >= self.healthy_after:
             self._next = self.shortest
         wait = self._next

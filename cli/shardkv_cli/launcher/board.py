@@ -1,4 +1,4 @@
-"""The status of a launcher's nodes: a live table on a terminal, otherwise one line (or one JSON object) a change."""
+"""The status of a launcher's nodes: a live table on a terminal, otherwise one line (or one JSON object) per change."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class NodeStatus:
 
 
 class Board:
-    """Shows ``nodes``; a context manager, for a live table must be put away in the end."""
+    """Displays ``nodes``. A context manager, because a live table must be closed."""
 
     def __init__(self, nodes: Sequence[NodeStatus], as_json: bool) -> None:
         self._nodes = nodes
@@ -48,7 +48,7 @@ class Board:
 
     @property
     def live(self) -> bool:
-        """Whether uptimes are on show, so that it wants a ``refresh`` now and then."""
+        """Whether uptimes are displayed, which needs a periodic ``refresh``."""
         return self._console.is_terminal and not self._as_json
 
     def __enter__(self) -> Board:
@@ -62,7 +62,7 @@ class Board:
             self._live.stop()
 
     def changed(self, node: NodeStatus, now: float) -> None:
-        """Tells that ``node`` has changed."""
+        """Reports a change of ``node``."""
         if self._as_json:
             facts = {"port": node.port, "state": node.state, "pid": node.pid, "restarts": node.restarts}
             self._show(click.echo, json.dumps({**facts, "note": node.note}))
@@ -71,12 +71,12 @@ class Board:
         self.refresh(now)
 
     def say(self, line: str) -> None:
-        """One line about all of them, for people."""
+        """Prints a message about all nodes."""
         if not self._as_json:
             self._show(partial(self._console.print, markup=False), line)
 
     def line(self, line: str) -> None:
-        """Somebody else's line, for people or for programs."""
+        """Prints another component's line, text or JSON."""
         self._show(click.echo if self._live is None else partial(self._console.print, markup=False), line)
 
     def refresh(self, now: float) -> None:
@@ -85,7 +85,7 @@ class Board:
             self._show(partial(self._live.update, refresh=True), self._table(now))
 
     def _show(self, show: Callable[[Any], object], what: object) -> None:
-        """Show something, if anybody can see it: nodes do not end with the terminal, pipe or disk that it goes to."""
+        """Print, ignoring output errors: a closed terminal or pipe, or a full disk, must not stop the nodes."""
         try:
             show(what)
         except BrokenPipeError:
@@ -93,7 +93,7 @@ class Board:
             os.dup2(nowhere, sys.stdout.fileno())
             os.close(nowhere)
         except (OSError, SystemExit):
-            pass  # rich has sent the rest to nowhere, and would leave the program
+            pass  # rich has redirected its output to /dev/null and tries to exit
 
     def _table(self, now: float) -> Table:
         table = Table()

@@ -33,7 +33,7 @@ RESERVED = {
     "--unixsocket": "all nodes of a host would share it",
     "--pidfile": "all nodes of a host would share it",
 }
-# Options whose port is the first node's; the others have those behind it.
+# Port options that apply to the first node. The other nodes use the following ports.
 OWN_PORTS = ("--metrics-port", "--tls-port")
 NODE_COMMAND = (sys.executable, "-m", "shardkv_cli.node")
 
@@ -56,7 +56,7 @@ def cores() -> int:
 def plan_launch(
     nodes: int, port: int, folder: Path, options: Sequence[str], command: Sequence[str] = NODE_COMMAND
 ) -> LaunchPlan:
-    """The command lines of ``nodes`` processes on consecutive ports. Pure; raises ValueError for what cannot be."""
+    """The command lines of ``nodes`` processes on consecutive ports. Pure; raises ValueError for invalid arguments."""
     if port + nodes - 1 + BUS_OFFSET > HIGHEST_PORT:
         highest = HIGHEST_PORT - BUS_OFFSET
         raise ValueError(
@@ -79,7 +79,7 @@ def plan_launch(
 
 
 def options_of(number: int, options: Sequence[str]) -> list[str]:
-    """The options of all nodes as the one with this number has them: it has ports of its own."""
+    """The shared options for the node with this number, with its own ports."""
     words = list(options)
     for place, word in enumerate(words[1:], 1):
         if words[place - 1].lower() in OWN_PORTS and word.isdecimal() and int(word):
@@ -117,7 +117,7 @@ def probe_host(options: Sequence[str]) -> str:
 
 
 def busy_port(plan: LaunchPlan) -> int | None:
-    """The first client or bus port of the plan that somebody listens on already."""
+    """The first client or bus port of the plan that is already in use."""
     for node in plan.nodes:
         for port in (node.probe.port, node.probe.port + BUS_OFFSET):
             if is_busy(node.probe.host, port):
@@ -129,12 +129,12 @@ def is_busy(host: str, port: int) -> bool:
     """Whether a listener on this port would be refused now."""
     family, kind, protocol, _, where = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
     with socket.socket(family, kind, protocol) as trial:
-        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # a closed connection's leftover is no hindrance
+        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # ignore connections in TIME_WAIT
         try:
             trial.bind(where)
             trial.listen(1)
         except OSError as error:
-            return error.errno == errno.EADDRINUSE  # of other troubles the node itself tells more
+            return error.errno == errno.EADDRINUSE  # the node reports other errors in more detail
     return False
 
 
@@ -144,7 +144,7 @@ def prepare(plan: LaunchPlan) -> None:
         for node in plan.nodes:
             node.home.mkdir(parents=True, exist_ok=True)
         secret = cluster_secret(plan.folder)
-        seeds = " ".join(str(node.probe) for node in plan.nodes)  # should the addresses of this host change
+        seeds = " ".join(str(node.probe) for node in plan.nodes)  # in case this host's addresses change
         for node in plan.nodes:
             write_private(node.home / NODE_CONF, f"cluster-auth-secret {secret}\ncluster-seeds {seeds}\n")
     except OSError as error:
@@ -152,7 +152,7 @@ def prepare(plan: LaunchPlan) -> None:
 
 
 def document(plan: LaunchPlan) -> dict[str, Any]:
-    """The plan for programs."""
+    """The plan as a JSON document."""
     return {
         "command": "launch",
         "dir": str(plan.folder),
@@ -203,9 +203,9 @@ def launch(
 ) -> None:
     """Run and supervise several nodes on this host, on consecutive ports.
 
-    Every other --OPTION VALUE is passed to each node. A crashed node is started again, after 1 to 30 seconds. SIGINT
-    and SIGTERM stop the nodes in good order, a second one kills them. A shared secret keeps strangers out of the
-    cluster bus. With --json every change of a node is one JSON object on a line; with --dry-run it is the whole plan.
+    Every other --OPTION VALUE is passed to each node. A crashed node is restarted after 1 to 30 seconds. SIGINT and
+    SIGTERM stop the nodes gracefully; a second one kills them. A shared secret authenticates the cluster bus. With
+    --json every change of a node is one JSON object on a line; with --dry-run it is the whole plan.
     """
     command = tuple(shlex.split(node_command)) if node_command else NODE_COMMAND
     try:
@@ -227,7 +227,7 @@ def start(
 ) -> int:
     """Runs the plan to its end; gives the exit code. Raises Failure when a node cannot be started at all.
 
-    ``furnish`` makes the files of the nodes, ``beside`` is done while they run; they stay when it ends.
+    ``furnish`` creates the nodes' files. ``beside`` runs alongside the nodes, which keep running when it returns.
     """
     earlier = read_record(plan.folder)
     if earlier is not None and earlier.living:

@@ -1,4 +1,4 @@
-"""Which processes are ours: a pid together with the time of its start, for pids are used again.
+"""Identifies processes by pid and start time, because pids are reused.
 
 Everything that ends a process by a pid read from a file goes through ``Identity``, so that nothing else is ever hit.
 """
@@ -58,7 +58,7 @@ def identify(pid: int) -> Identity | None:
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """What a launcher leaves in its folder: itself and its nodes (port, process)."""
+    """The launcher's state file: its own process, and each node's port and process."""
 
     launcher: Identity
     nodes: tuple[tuple[int, Identity], ...]
@@ -77,7 +77,7 @@ class Record:
 def write_record(folder: Path, nodes: Sequence[tuple[int, int]]) -> None:
     """Writes down this process as launcher of ``nodes``: (port, pid) pairs."""
     launcher = identify(os.getpid())
-    assert launcher is not None  # we run
+    assert launcher is not None  # this process exists
     document = {
         "pid": launcher.pid,
         "started": launcher.started,
@@ -93,7 +93,8 @@ def write_record(folder: Path, nodes: Sequence[tuple[int, int]]) -> None:
 
 
 def read_record(folder: Path) -> Record | None:
-    """What the last launcher left in ``folder``; None when nothing of use is there. Raises Failure for a closed one."""
+    """The last launcher's record in ``folder``; None if it is missing or invalid. Raises Failure if access is
+    denied."""
     try:
         document = json.loads((folder / RECORD).read_text())
         return Record(

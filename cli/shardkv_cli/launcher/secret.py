@@ -16,7 +16,7 @@ SECRET_BYTES = 32
 
 
 def cluster_secret(folder: Path) -> str:
-    """The secret of ``folder``, made if there is none. Raises Failure if anybody else could have read it."""
+    """The secret of ``folder``, made if there is none. Raises Failure if another user could have read it."""
     path = folder / SECRET_FILE
     try:
         handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
@@ -31,7 +31,7 @@ def cluster_secret(folder: Path) -> str:
 
 
 def read_secret(path: Path) -> str:
-    """An existing secret; raises Failure unless it is one word in a file that nobody but us may touch."""
+    """An existing secret; raises Failure unless it is one word in a file that only this user can access."""
     try:
         handle = os.open(path, os.O_RDONLY | os.O_NOFOLLOW)
     except OSError as error:
@@ -40,7 +40,7 @@ def read_secret(path: Path) -> str:
         facts = os.fstat(file.fileno())
         mode = stat.S_IMODE(facts.st_mode)
         if facts.st_uid != os.geteuid() or not stat.S_ISREG(facts.st_mode):
-            raise Failure(f"{path} is not a file of yours; the cluster secret must be")
+            raise Failure(f"{path} is not a file owned by you, as the cluster secret must be")
         if mode & 0o077:
             raise Failure(f"{path} has mode {mode:04o}, so others may have read the cluster secret; make it 0600")
         words = read_text(file.read()).split()
@@ -50,7 +50,7 @@ def read_secret(path: Path) -> str:
 
 
 def write_private(path: Path, text: str) -> None:
-    """Writes a file that only its owner can read, in one step: nobody ever sees half of it, or it with a wider mode."""
+    """Atomically writes a file that is never readable by other users."""
     fresh = path.with_name(path.name + ".new")
     fresh.unlink(missing_ok=True)
     with os.fdopen(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:

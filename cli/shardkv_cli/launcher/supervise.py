@@ -1,8 +1,8 @@
 """Keeps node processes alive: starts them, waits until they answer, starts a crashed one again, passes signals on.
 
-A node's life: starting -> ready -> crashed -> starting ..., and in the end stopped. Three ends are told apart: a first
-start that fails ends everything (the options are wrong, or a port is taken, and trying again helps nobody); a later
-crash is repaired; a node that leaves with code 0 was told to by a client (SHUTDOWN), and that is respected.
+A node's states: starting -> ready -> crashed -> starting ..., and finally stopped. If the first start fails, everything
+stops, since retrying cannot fix wrong options or a busy port. After a later crash the node is restarted. A node that
+exits with code 0 was shut down by a client and stays down.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class Launcher:
         self._unrecorded = False
 
     async def run(self) -> int:
-        """Starts all nodes and stays until they have ended; gives the exit code."""
+        """Starts all nodes, waits until they have exited, and returns the exit code."""
         with (
             self._board,
             trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM, signal.SIGHUP) as signals,
@@ -75,7 +75,7 @@ class Launcher:
                             keepers.start_soon(self._keep, spec, node)
                     helpers.cancel_scope.cancel()
             finally:
-                for process in self._processes.values():  # none is left but after a fault of our own
+                for process in self._processes.values():  # only an internal error leaves any running
                     process.kill()
         return PROBLEM if self.failure is not None else OK
 
@@ -97,7 +97,7 @@ class Launcher:
         self._board.line(line)
 
     def fail(self, reason: str) -> None:
-        """Stops the nodes, for a reason that is told in the end."""
+        """Stops the nodes. The reason is reported at exit."""
         if self.failure is None and not self._stop.is_set():
             self.failure = reason
             self._begin_stop(signal.SIGTERM)
@@ -111,7 +111,7 @@ class Launcher:
                 for process in self._processes.values():
                     process.kill()
             else:
-                self._board.say("Stopping the nodes; once more kills them.")
+                self._board.say("Stopping the nodes; a second signal kills them.")
                 self._begin_stop(signal.Signals(number))
 
     def _begin_stop(self, number: signal.Signals) -> None:
@@ -174,7 +174,7 @@ class Launcher:
         return code
 
     async def _watch_start(self, spec: NodeSpec, node: NodeStatus) -> None:
-        """Waits until the node serves. Any answer will do (NOAUTH is one), but for LOADING."""
+        """Waits until the node serves. Any reply except LOADING counts, even NOAUTH."""
         while True:
             await trio.sleep(PROBE_SECONDS)
             try:
@@ -203,14 +203,14 @@ class Launcher:
             self._record([(port, process.pid) for port, process in sorted(self._processes.items())])
         except OSError as error:
             if not self._unrecorded:
-                self._board.say(f"Which processes run cannot be written down: {error.strerror}. They go on.")
+                self._board.say(f"The process list cannot be saved: {error.strerror}. The nodes keep running.")
             self._unrecorded = True
         else:
             self._unrecorded = False
 
 
 def output_of(home: Path) -> BinaryIO:
-    """Where a node's own output goes: to a file, or nowhere while the disk has no place for it."""
+    """The file for a node's output, which is discarded if the file cannot be opened."""
     try:
         return (home / OUTPUT).open("wb")
     except OSError:
@@ -226,7 +226,7 @@ def size_of(path: Path) -> int:
 
 
 def last_line(home: Path, log_before: int) -> str:
-    """The last thing a node said in its latest run: in its log (from byte ``log_before`` on), else on its output."""
+    """A node's last line in its latest run: in its log (from byte ``log_before`` on), else on its output."""
     for path, begin in ((home / LOG, log_before), (home / OUTPUT, 0)):
         size = size_of(path)
         if size <= begin:
