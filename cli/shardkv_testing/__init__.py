@@ -1,4 +1,4 @@
-"""What people test with: an engine in their own process, real nodes and clusters, and a simulated one.
+"""Testing tools: an in-process engine, real nodes and clusters, and a simulated cluster.
 
 All of it is reached as ``shardkv.Server``, ``shardkv.Cluster``, ``shardkv.client`` and so on, or by the fixtures of
 ``plugin``. Each part is imported when it is first used: pytest loads this package in every run. PYTEST_DONT_REWRITE
@@ -61,9 +61,7 @@ def __getattr__(name: str) -> Any:
     except ModuleNotFoundError as missing:
         if missing.name != "redis":
             raise
-        raise ModuleNotFoundError(
-            f"shardkv.{name} gives clients of redis-py: pip install redis", name="redis"
-        ) from None
+        raise ModuleNotFoundError(f"shardkv.{name} needs redis-py: pip install redis", name="redis") from None
     finally:
         if collecting:
             gc.enable()

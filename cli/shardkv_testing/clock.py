@@ -22,7 +22,7 @@ class Clock:
     def __init__(self, source: Callable[[], float] = _system_time) -> None:
         """``source`` gives Unix seconds."""
         self._source = source
-        self._ahead = 0.0  #: seconds before ``source``
+        self._ahead = 0.0  #: seconds ahead of ``source``
         self._frozen: float | None = None
         self.changed: Callable[[], None] = lambda: None  #: called when a test has moved, stopped or started it
 
@@ -43,7 +43,7 @@ class Clock:
 
     @property
     def frozen(self) -> bool:
-        """Whether it stands still."""
+        """Whether it is stopped."""
         return self._frozen is not None
 
     @property
@@ -52,8 +52,8 @@ class Clock:
         return self._frozen is not None or self._source is not _system_time
 
     def advance(self, span: timedelta | float = 0, /, **units: float) -> None:
-        """Move on by a span, in seconds or in units that ``timedelta`` knows: ``advance(minutes=2)``. Raises ValueError
-        for a span that leads back."""
+        """Advance by a span, in seconds or in units that ``timedelta`` knows: ``advance(minutes=2)``. Raises ValueError
+        for a negative span."""
         step = (span if isinstance(span, timedelta) else timedelta(seconds=span)) + timedelta(**units)
         if step < timedelta():
             raise ValueError(f"the clock of an engine cannot go back (by {-step})")
@@ -64,18 +64,18 @@ class Clock:
         self.changed()
 
     def freeze(self) -> None:
-        """Stand still until ``resume``, but for ``advance``. A command that waits (BLPOP) then waits for a push, or for
-        somebody who moves the clock."""
+        """Stop until ``resume``; only ``advance`` moves it. A blocking command (BLPOP) then waits for a push or for the
+        clock to be advanced."""
         self._frozen = self.seconds
         self.changed()
 
     def resume(self) -> None:
-        """Run again, from where it stands."""
+        """Continue from the current time."""
         if self._frozen is not None:
             self._ahead = self._frozen - self._source()
             self._frozen = None
             self.changed()
 
     def reset(self) -> None:
-        """Show the source's time again. Only for an engine that is about to be emptied: this may lead back."""
+        """Return to the source's time. That may go backwards, so use it only before emptying the engine."""
         self._ahead, self._frozen = 0.0, None

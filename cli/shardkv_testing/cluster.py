@@ -1,4 +1,4 @@
-"""A real cluster for as long as a ``with`` lasts, and the faults that a test wants to see it survive."""
+"""A real cluster as a context manager, with fault injection."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ if TYPE_CHECKING:
     from redis.asyncio.cluster import RedisCluster as AsyncRedisCluster
     from redis.cluster import RedisCluster
 
-#: Short, so that tests of failovers are. A machine that is busy for as long has one that nobody asked for.
+#: Short, to keep failover tests fast. A machine that stalls this long causes a spurious failover.
 NODE_TIMEOUT: Final = 1000
-#: How often a client tries again while nobody serves a slot, and the pause between two tries, in seconds.
+#: A client's retries while a slot is not served, and the seconds between them.
 RETRIES, PAUSE = 300, 0.05
 
 
@@ -37,13 +37,13 @@ class NodeLine:
 
     @classmethod
     def read(cls, line: str) -> NodeLine:
-        """The line as text has the ranges last, and slots on the move in brackets."""
+        """Parse a line. Slot ranges come last, and open slots are in brackets."""
         identity, _, flags, _, _, _, epoch, _, *ranges = line.split()
         pairs = (word.split("-") for word in ranges if not word.startswith("["))
         return cls(identity, "master" in flags, int(epoch), tuple((int(pair[0]), int(pair[-1])) for pair in pairs))
 
     def has(self, slot: int) -> bool:
-        """Whether a slot is among its own."""
+        """Whether it owns a slot."""
         return any(first <= slot <= last for first, last in self.slots)
 
 
@@ -53,7 +53,7 @@ class ClusterServer(Server):
     def __init__(self, identity: str, shard: int, options: dict[str, Any]) -> None:
         super().__init__(**options)
         self.id = identity
-        self.shard = shard  #: its place among the shards when the cluster was made
+        self.shard = shard  #: the index of its initial shard
 
     def __repr__(self) -> str:
         return f"<node {self.id[:8]} on port {self.port}>"
@@ -64,20 +64,20 @@ class ClusterServer(Server):
         return dict(line.split(":", 1) for line in told if ":" in line)
 
     def table(self) -> list[NodeLine]:
-        """What it knows of all nodes (CLUSTER NODES)."""
+        """Its CLUSTER NODES table."""
         return [NodeLine.read(line) for line in self.request("CLUSTER", "NODES").splitlines()]
 
     def line(self) -> NodeLine:
-        """What it says of itself."""
+        """Its own line in CLUSTER NODES."""
         return next(line for line in self.table() if line.id == self.id)
 
     @property
     def is_primary(self) -> bool:
-        """Whether it runs, and says that it is one."""
+        """Whether it is running and reports being a primary."""
         return not self.ended and self.line().is_primary
 
     def has_taken(self, slot: int) -> bool:
-        """Whether it says that it serves a slot. While that changes hands nobody may."""
+        """Whether it reports owning a slot. During a handover no node may."""
         line = self.line()
         return line.is_primary and line.has(slot)
 
@@ -98,7 +98,7 @@ class Cluster(Started):
         self._shards = shards
         #: Whether a primary that has lost its last slot follows the one that has taken it.
         self._follow = str(self.options.get("cluster-allow-replica-migration", "yes")).lower() in ("yes", "true")
-        self.tampered = False  #: its nodes or slots are not what they were
+        self.tampered = False  #: its nodes or slots have changed
 
     # ---- start and end
 
@@ -110,7 +110,7 @@ class Cluster(Started):
             for node in self.nodes:
                 node.begin()
             try:
-                wait_for(lambda: self._lost_port() or self.is_ok(), START_SECONDS, "a whole cluster")
+                wait_for(lambda: self._lost_port() or self.is_ok(), START_SECONDS, "a healthy cluster")
                 if not self._lost_port():
                     return self
             except TimeoutError as fault:
@@ -122,13 +122,14 @@ class Cluster(Started):
         raise ServerFault(f"no free ports\n{self.log}")
 
     def _introduce(self) -> None:
-        """Write the nodes.conf of each: who there is, and who has which slots."""
+        """Write each node's nodes.conf with all members and slots."""
         places = [Place(node.id, node.host, node.port) for node in self.nodes]
         for node, text in zip(self.nodes, newborn_files(places, self._shards), strict=True):
             (node.folder / "nodes.conf").write_text(text)
 
     def _lost_port(self) -> bool:
-        """Whether somebody else has taken one of the ports. Raises ServerFault for a node that has ended otherwise."""
+        """Whether another process has taken one of the ports. Raises ServerFault for a node that has ended
+        otherwise."""
         for node in self.nodes:
             if node.ended:
                 if "Address already in use" in node.log:
@@ -137,17 +138,17 @@ class Cluster(Started):
         return False
 
     def stop(self) -> None:
-        """End all nodes in order, and remove their folders."""
+        """Stop all nodes gracefully and remove their folders."""
         for node in self.nodes:
             node.ask_to_end()
         for node in self.nodes:
             node.stop()
 
-    # ---- reaching it
+    # ---- connecting
 
     @property
     def url(self) -> str:
-        """That of one node, from which cluster clients find the others."""
+        """One node's URL, from which cluster clients discover the others."""
         return self._up()[0].url
 
     def client(self, **arguments: Any) -> RedisCluster:
@@ -181,15 +182,15 @@ class Cluster(Started):
             raise ServerFault("no node of the cluster runs")
         return up
 
-    # ---- who is who
+    # ---- roles
 
     def primary_of(self, key: str | bytes) -> ClusterServer:
-        """The node that serves a key now. Raises ServerFault while nobody does."""
+        """The node that serves a key now. Raises ServerFault if there is none."""
         slot = slot_of(key)
         claims = {node: node.line() for node in self._up()}
         owners = [node for node, line in claims.items() if line.is_primary and line.has(slot)]
         if not owners:
-            raise ServerFault(f"nobody serves slot {slot}")
+            raise ServerFault(f"no node serves slot {slot}")
         return max(owners, key=lambda node: claims[node].epoch)  # one that has lost it may not know yet
 
     def replicas_of(self, node: ClusterServer) -> list[ClusterServer]:
@@ -198,8 +199,8 @@ class Cluster(Started):
         return [other for other in self.nodes if other.id in told and not other.ended]
 
     def is_ok(self) -> bool:
-        """Whether every running node finds the cluster whole, all agree who has which slots, those run, and every
-        replica is linked to its primary."""
+        """Whether all running nodes report ok and agree on the slot owners, the owners are running, and every replica
+        is connected to its primary."""
         tables, running = set(), {node.id for node in self.nodes if not node.ended}
         try:
             for node in self.nodes:
@@ -209,7 +210,7 @@ class Cluster(Started):
                 mine = next(line for line in lines if line.id == node.id)
                 leaves = mine.is_primary and not mine.slots and self._follow
                 if leaves or (facts["role"] == "master") != mine.is_primary:
-                    return False  # it is about to follow another, or to follow nobody any more
+                    return False  # it is about to change its primary or be promoted
                 if facts["cluster_state"] != "ok" or facts.get("master_link_status", "up") != "up":
                     return False
                 tables.add(frozenset((line.id, line.slots) for line in lines if line.slots))
@@ -228,7 +229,7 @@ class Cluster(Started):
         node.kill()
 
     def kill_primary_of(self, key: str | bytes) -> ClusterServer:
-        """End the process that serves a key; the node, to be started again by ``restart``."""
+        """Kill the node that serves a key and return it, for ``restart``."""
         node = self.primary_of(key)
         node.kill()
         return node
@@ -242,7 +243,7 @@ class Cluster(Started):
         node.pause()
 
     def slow(self, node: ClusterServer, milliseconds: int) -> None:
-        """Have a node's clients wait so long for each answer, until ``heal``."""
+        """Delay each reply of a node, until ``heal``."""
         node.slow(milliseconds)
 
     def fill_memory(self, node: ClusterServer) -> None:
@@ -250,8 +251,8 @@ class Cluster(Started):
         node.fill_memory()
 
     def partition(self, *sides: Iterable[ClusterServer] | ClusterServer) -> None:
-        """Let nothing pass between nodes of different sides, until ``heal``; nodes that are not named are one more
-        side. Clients reach all of them."""
+        """Block traffic between the sides until ``heal``. Unlisted nodes form one more side. Clients can reach all
+        nodes."""
         groups = [{side.id} if isinstance(side, Server) else {node.id for node in side} for side in sides]
         named = set().union(*groups)
         groups.append({node.id for node in self.nodes} - named)
@@ -261,14 +262,14 @@ class Cluster(Started):
             node.request("DEBUG", "PARTITION", *sorted({other.id for other in self.nodes} - side))
 
     def heal(self) -> None:
-        """End partitions, pauses, slowness and want of memory. What was killed stays so."""
+        """End partitions, pauses, delays and OOM conditions. Killed nodes stay down."""
         for node in self._up():
             node.resume()
             node.heal()
             node.request("DEBUG", "PARTITION")
 
     def failover(self, key: str | bytes) -> ClusterServer:
-        """Have a replica take over the shard of a key in order, without loss; it, once it serves."""
+        """Run a lossless manual failover of a key's shard. Returns the new primary once it serves."""
         primary = self.primary_of(key)
         replicas = self.replicas_of(primary)
         if not replicas:

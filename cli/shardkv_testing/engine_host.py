@@ -30,7 +30,7 @@ from .timeouts import RealTimeouts
 if TYPE_CHECKING:
     from shardkv.state.session import Session
 
-#: How often somebody who waits looks for what time has brought: expired keys, and the events of them.
+#: How often a waiting client checks for expired keys and their events.
 LOOK_SECONDS: Final = 0.05
 #: The same for the timer thread, which looks on behalf of clients that poll.
 TIMER_SECONDS: Final = 0.02
@@ -43,7 +43,7 @@ LOG_LINES: Final = 1000
 
 
 class Client:
-    """One connected client, whatever its end looks like: the replies that it has not taken yet."""
+    """A connected client of any transport, with its unread replies."""
 
     def __init__(self, host: EngineHost, session: Session, came: Callable[[], None]) -> None:
         """``came`` is called when there is something to read for it, or its connection has ended."""
@@ -58,21 +58,21 @@ class Client:
 
     @property
     def needs_timer(self) -> bool:
-        """Whether time alone may bring it a reply, which it would not come to look for."""
+        """Whether time alone can produce a reply for it, which it would not check for itself."""
         session = self.session
         return self.polls and bool(session.held or session.subscribed or session.tracking is not None)
 
 
 class EngineHost:
-    """Carries requests out, wakes who waits, and lets time pass."""
+    """Executes requests, wakes blocked clients and handles timeouts."""
 
     def __init__(self, clock: Clock, seed: int, options: Mapping[str, object]) -> None:
-        """``seed`` decides what is random (SPOP). ``options`` are those of a node. Raises ConfigFault for others."""
+        """``seed`` controls randomness (SPOP). ``options`` are those of a node. Raises ConfigFault for others."""
         self.clock = clock
         self.process = os.getpid()
         self.reachable = True
         self.lock = RLock()
-        self.news = Condition(self.lock)  #: somebody has something to read
+        self.news = Condition(self.lock)  #: signalled when a client has data to read
         self.probe = secrets.token_bytes(16)
         self.log: deque[str] = deque(maxlen=LOG_LINES)
         self._lines = list(cmdline.parse(words_of(options)).lines) if options else []
@@ -116,7 +116,7 @@ class EngineHost:
             self._own()
 
     def reset(self) -> None:
-        """As if it were new: no clients, no keys, no scripts, the options of the start."""
+        """Restore the initial state: no clients, keys or scripts, and the original options."""
         with self.lock:
             self._check_ownership()
             self.set_reachable(False)
@@ -219,7 +219,7 @@ class EngineHost:
         self._world.woken[session] = None
 
     def _settle(self) -> None:
-        """Go on with whoever was woken, and hand replies out."""
+        """Resume woken clients and deliver replies."""
         engine, woken = self.engine, self._world.woken
         answered: dict[Session, None] = {}
         while woken:
@@ -246,7 +246,7 @@ class EngineHost:
     # ---- time
 
     def moved(self) -> None:
-        """The clock was moved: what is over by now ends, and those who wait look again."""
+        """After the clock has moved, process expiries and timeouts and wake waiting clients."""
         with self.lock:
             self._expired_at = self._passed_at = 0
             self._timeouts = RealTimeouts(self.engine)
@@ -256,7 +256,7 @@ class EngineHost:
             self.news.notify_all()
 
     def look(self) -> None:
-        """See what time has brought."""
+        """Process expiries and timeouts that are due."""
         with self.lock:
             self._run(self._pass_time)
             if not self.clock.manual:
@@ -292,7 +292,7 @@ class EngineHost:
                 self.look()
 
     def wait(self, seconds: float | None) -> None:
-        """Let others work until there is news, for so long at most (None: until time itself may have brought some)."""
+        """Release the lock until there is new data or the timeout passes (None: until the next check of expiries)."""
         with self.news:
             pause = LOOK_SECONDS if seconds is None else min(LOOK_SECONDS, seconds)
             deadline = self.engine.deadline
@@ -312,7 +312,7 @@ def _never() -> bool:
 
 
 class _World(NoWorld):
-    """What the engine asks of a node, as far as an ordinary process can do it."""
+    """The engine's ``World`` for an ordinary process."""
 
     woken: dict[Session, None]  # type: ignore[assignment]  # each is served once
 
@@ -337,7 +337,7 @@ class _World(NoWorld):
             self._host.drop(client)
 
     def save(self) -> None:
-        """There is no disk that could be asked: SAVE and BGSAVE note that a snapshot has been made, and make none."""
+        """There is no disk: SAVE and BGSAVE record a successful save but write nothing."""
         engine = self.engine
         engine.snapshots.stored(engine.now // 1000, engine.databases.changes)
 
@@ -346,7 +346,7 @@ class _World(NoWorld):
         self.save()
 
     def sleep(self, seconds: float) -> None:
-        """DEBUG SLEEP: everybody waits."""
+        """DEBUG SLEEP, which blocks all clients."""
         time.sleep(seconds)
 
     def microseconds(self) -> int:
@@ -354,7 +354,7 @@ class _World(NoWorld):
         return int(self._host.clock.seconds * 1_000_000)
 
     def log(self, level: str, text: str) -> None:
-        """Keep it for whoever looks."""
+        """Keep the line in memory."""
         self._host.log.append(f"{level}: {text}")
 
     def facts(self) -> Facts:

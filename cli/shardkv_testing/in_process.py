@@ -33,7 +33,7 @@ class InProcess:
     """An engine with its clients. Options are a node's, as keywords: ``InProcess(maxmemory="10mb")``."""
 
     def __init__(self, *, clock: Clock | None = None, seed: int = 0, **options: object) -> None:
-        """``seed`` decides what is random (SPOP, RANDOMKEY). Raises ConfigFault for a bad option."""
+        """``seed`` controls randomness (SPOP, RANDOMKEY). Raises ConfigFault for a bad option."""
         self.clock = clock or Clock()
         self._host = EngineHost(self.clock, seed, node_options(options))
         forks.share(self._host)
@@ -85,7 +85,8 @@ class InProcess:
         return RedisCluster(url="redis://127.0.0.1:6379", connection_pool_class=Pool, **arguments)
 
     def reset(self) -> None:
-        """As new: connected, without clients, keys and scripts, with the options and the clock of the start."""
+        """Restore the initial state: connected, without clients, keys or scripts, with the original options and
+        clock."""
         self.clock.reset()
         self._host.reset()
 

@@ -1,4 +1,4 @@
-"""Keys as tests write them."""
+"""Hash slots of keys, for tests."""
 
 from __future__ import annotations
 

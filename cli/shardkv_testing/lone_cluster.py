@@ -59,7 +59,7 @@ class LoneCluster:
         told()
 
     def depart(self) -> None:
-        """Nothing leaves."""
+        """No keys are ever migrated."""
 
     def settle(self) -> None:
         """There is no disk."""
@@ -92,7 +92,7 @@ class LoneCluster:
         raise ReplyError("ERR an engine in this process has no other nodes")
 
     def lease_over(self) -> None:
-        """It has the majority of itself."""
+        """A single node is always a majority."""
 
     def links(self) -> list[Any]:
         return []

@@ -1,4 +1,4 @@
-"""Options of a node as Python writes them: ``maxmemory="10mb"``, ``appendonly=True``, ``save=("900 1", "300 10")``."""
+"""Node options as Python keywords: ``maxmemory="10mb"``, ``appendonly=True``, ``save=("900 1", "300 10")``."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def node_options(options: Mapping[str, object]) -> dict[str, object]:
 
 
 def words_of(options: Mapping[str, object]) -> list[str]:
-    """The command line that says the same. True and False are yes and no; several values make several lines."""
+    """The equivalent command line. True and False are yes and no; several values make several lines."""
     words: list[str] = []
     for name, value in options.items():
         for one in value if isinstance(value, list | tuple) else (value,):

@@ -1,7 +1,7 @@
 """The pytest plugin: ``shardkv``, ``shardkv_server`` and ``shardkv_cluster``, with nothing to import.
 
 Loaded in every run of pytest where shardkv is installed, so it imports nothing before a test asks for a fixture.
-Servers are kept for the next test that wants the same, wiped; what a test has killed or reconfigured is replaced.
+Servers are wiped and reused by later tests with the same options; killed or reconfigured ones are replaced.
 
 PYTEST_DONT_REWRITE
 """
@@ -53,19 +53,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="an option of every node; repeatable",
     )
     group.addoption("--shardkv-shards", type=int, metavar="N", help="primaries of shardkv_cluster (3)")
-    group.addoption("--shardkv-replicas", type=int, metavar="N", help="replicas of each of them (1)")
+    group.addoption("--shardkv-replicas", type=int, metavar="N", help="replicas per primary (1)")
     redirect = "for the whole run, connect redis-py to an engine in this process: all, or HOST:PORT ..."
     listen = "for the whole run, serve that engine on this port of 127.0.0.1, for subprocesses"
     group.addoption("--shardkv-redirect", metavar="ADDRESSES", help=redirect)
     group.addoption("--shardkv-listen", metavar="PORT", help=listen)
     parser.addini("shardkv_redirect", redirect)
     parser.addini("shardkv_listen", listen)
-    parser.addini("shardkv_options", "options of every node, a line each: maxmemory=10mb", type="linelist")
+    parser.addini("shardkv_options", "options of every node, one per line: maxmemory=10mb", type="linelist")
     parser.addini("shardkv_shards", "primaries of shardkv_cluster", default="3")
-    parser.addini("shardkv_replicas", "replicas of each of them", default="1")
-    parser.addini(
-        "shardkv_scope", "how long one is kept: function, class, module, package or session", default="function"
-    )
+    parser.addini("shardkv_replicas", "replicas per primary", default="1")
+    parser.addini("shardkv_scope", "fixture scope: function, class, module, package or session", default="function")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -100,9 +98,7 @@ def _begin_run(config: pytest.Config, flags: Any) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Declare the marker."""
-    config.addinivalue_line(
-        "markers", "shardkv(shards=3, replicas=1, **options): what the nodes of this test are started with"
-    )
+    config.addinivalue_line("markers", "shardkv(shards=3, replicas=1, **options): options for the nodes of this test")
     config.stash[_POOL] = Pool()
     if _ENGINES not in config.stash:  # loaded late, by pytest_plugins of a conftest.py
         _begin_run(config, config.option)
@@ -116,7 +112,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
-    """Have nodes start quickly when their turn comes."""
+    """Start the spawner early, so that nodes start quickly."""
     if not session.config.option.collectonly and any(
         not _WITH_PROCESSES.isdisjoint(getattr(item, "fixturenames", ())) for item in session.items
     ):
@@ -126,7 +122,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:
-    """End all that still runs."""
+    """Stop everything that is still running."""
     if _POOL in config.stash:
         config.stash[_POOL].close()
 
@@ -142,14 +138,14 @@ def pytest_runtest_makereport(item: pytest.Item) -> Any:
 
 
 class Pool:
-    """The servers of one run of pytest, by what they were started with."""
+    """The servers of one pytest run, by their options."""
 
     def __init__(self) -> None:
         self._idle: dict[tuple[object, ...], list[Started]] = {}
         self.lent: list[Started] = []
 
     def borrow(self, kind: Callable[..., Kept], options: dict[str, Any]) -> tuple[Kept, Callable[[], None]]:
-        """One that nobody uses, and what gives it back."""
+        """An idle server, and a function that returns it to the pool."""
         key = (kind, *sorted((name, str(value)) for name, value in options.items()))
         idle = self._idle.setdefault(key, [])
         while idle:
@@ -308,7 +304,7 @@ def shardkv_server(request: pytest.FixtureRequest) -> Iterator[Server]:
 
 @pytest.fixture(scope=_scope)
 def shardkv_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    """Three primaries and three replicas: ``client()``, and faults as verbs: ``kill_primary_of``, ``partition``,
+    """Three primaries and three replicas: ``client()``, and fault injection: ``kill_primary_of``, ``partition``,
     ``heal``."""
     from .cluster import Cluster
 

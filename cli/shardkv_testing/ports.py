@@ -1,4 +1,4 @@
-"""Ports that nobody uses: a client port whose bus port (10000 above) is free too."""
+"""Finds a client port whose bus port (10000 above) is free too."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import socket
 from typing import Final
 
 BUS_OFFSET: Final = 10_000
-#: Both the port and its bus port stay below 32768, where Linux begins to hand out ports to connections that leave.
+#: Both the port and its bus port stay below 32768, where Linux's ephemeral ports begin.
 FIRST, LAST = 11_000, 22_000
 
 #: The ``host:port`` of each node that this process has started and not stopped. Redirects leave them alone.
@@ -17,7 +17,7 @@ _pick = random.SystemRandom()
 
 
 def free_port() -> int:
-    """A port on 127.0.0.1 that is free, and so is its bus port. Somebody else may still take it."""
+    """A port on 127.0.0.1 that is free, and so is its bus port. Another process may still take it."""
     while True:
         port = _pick.randrange(FIRST, LAST)
         if is_free(port):
@@ -25,7 +25,7 @@ def free_port() -> int:
 
 
 def is_free(port: int) -> bool:
-    """Whether nobody listens on a port, nor on its bus port."""
+    """Whether a port and its bus port are both free."""
     return _can_bind(port) and _can_bind(port + BUS_OFFSET)
 
 

@@ -1,4 +1,4 @@
-"""Requests to a node, one after the other: what tests' tools need, without a client library."""
+"""A minimal synchronous client for the testing tools."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ PATIENCE: Final = 30.0
 
 
 class Requests:
-    """One connection, made when it is needed and made anew when it has broken."""
+    """One connection, opened on demand and reopened after it breaks."""
 
     def __init__(self, host: str, port: int, password: str | None) -> None:
         self._address = (host, port)
@@ -65,7 +65,7 @@ class Requests:
         return reply
 
     def close(self) -> None:
-        """Hang up."""
+        """Close the connection."""
         if self._socket is not None:
             self._socket.close()
             self._socket = None

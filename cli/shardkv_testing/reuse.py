@@ -16,12 +16,12 @@ from shardkv.state.world import World
 
 from .clock import monotonic
 
-#: Groups of commands that leave nothing behind in an engine but keys, and what ends with its client.
+#: Command groups whose only lasting effects are keys and per-client state.
 _GROUPS_OF_KEYS: Final = frozenset({
     "array", "bitmap", "connection", "generic", "geo", "hash", "hyperloglog", "list", "pubsub", "set", "sorted-set",
     "stream", "string", "transactions",
 })  # fmt: skip
-#: Those of other groups that don't either, or only what is flushed with the keys.
+#: Commands of other groups that leave no state, or only state that a wipe removes.
 _HARMLESS: Final = frozenset({
     "command", "config|get", "dbsize", "eval", "eval_ro", "evalsha", "evalsha_ro", "flushall", "flushdb", "info",
     "lastsave", "script|exists", "script|flush", "script|load", "swapdb", "time",

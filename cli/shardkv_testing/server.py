@@ -1,4 +1,4 @@
-"""A real node for as long as a ``with`` lasts."""
+"""A real node as a context manager."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ if TYPE_CHECKING:
     import redis
     import redis.asyncio
 
-#: How often another port is tried when somebody was faster.
+#: How many ports are tried if another process takes them first.
 TRIES: Final = 20
 START_SECONDS: Final = 30.0
-#: So long a node may go on serving clients before it does what it was told of them.
+#: How long a node may keep serving before a change to its client handling takes effect.
 ROUNDS_SECONDS: Final = 0.01
 STOP_SECONDS: Final = 10.0
 #: What differs from a node's defaults unless a test says otherwise.
@@ -42,7 +42,7 @@ _spawners: Final[list[Spawner]] = []
 
 
 class ServerFault(Exception):
-    """A node did not do what it was told; the text has the end of its log."""
+    """An operation on a node failed. The message includes the end of its log."""
 
 
 def spawner() -> Spawner:
@@ -63,7 +63,7 @@ def close_spawner() -> None:
 
 
 def wait_for(condition: Callable[[], object], seconds: float, what: str) -> None:
-    """Look until it is so. Raises TimeoutError."""
+    """Poll until the condition holds. Raises TimeoutError."""
     until = monotonic() + seconds
     pause = 0.001
     while not condition():
@@ -74,7 +74,7 @@ def wait_for(condition: Callable[[], object], seconds: float, what: str) -> None
 
 
 class Started(ABC):
-    """What runs for as long as a ``with`` lasts."""
+    """A server or cluster that runs for the duration of a ``with`` block."""
 
     @abstractmethod
     def start(self) -> Self:
@@ -82,7 +82,7 @@ class Started(ABC):
 
     @abstractmethod
     def stop(self) -> None:
-        """End it in order, and remove its files."""
+        """Stop it gracefully and remove its files."""
 
     @abstractmethod
     def wipe(self) -> bool:
@@ -113,7 +113,7 @@ class Server(Started):
         self.folder = Path(tempfile.mkdtemp(prefix="shardkv-"))
         self.pid: int | None = None
         self.request = Requests(self.host, self.port, self.password)  #: ``server.request("INFO", "memory")``
-        self.tampered = False  #: it was killed, stopped, filled: a test that comes later wants another one
+        self.tampered = False  #: a fault was injected, so later tests must not reuse it
 
     # ---- start and end
 
@@ -151,19 +151,19 @@ class Server(Started):
         self.port, self.request = port, Requests(self.host, port, self.password)
 
     def ask_to_end(self) -> None:
-        """Have the node end in order, and do not wait for it."""
+        """Request a graceful shutdown without waiting."""
         self._signal(signal.SIGTERM)
         self._signal(signal.SIGCONT)
 
     def stop(self) -> None:
-        """End the node in order, and remove its folder."""
+        """Stop the node gracefully and remove its folder."""
         self.request.close()
         self.terminate()
         NODE_ADDRESSES.discard(f"{self.host}:{self.port}")
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def terminate(self) -> int | None:
-        """End the node in order, and keep its files; its exit code."""
+        """Stop the node gracefully, keep its files, and return its exit code."""
         if self.pid is None:
             return None
         self.ask_to_end()
@@ -179,7 +179,7 @@ class Server(Started):
         return self.pid is None or spawner().ended(self.pid) is not None
 
     def answers(self) -> bool:
-        """Whether it serves clients, and not another that has its port."""
+        """Whether this process, rather than another on its port, is serving clients."""
         try:
             told: str = self.request("INFO", "server", "persistence")
         except OSError:
@@ -188,16 +188,16 @@ class Server(Started):
             return not refusal.text.startswith("LOADING")
         return f"process_id:{self.pid}\r\n" in told and "\nloading:1" not in told
 
-    # ---- reaching it
+    # ---- connecting
 
     @property
     def password(self) -> str | None:
-        """The one that ``requirepass`` asks for."""
+        """The ``requirepass`` password."""
         return str(self.options.get("requirepass", "")) or None
 
     @property
     def url(self) -> str:
-        """For clients that take one."""
+        """The node's URL."""
         secret = f":{self.password}@" if self.password else ""
         return f"redis://{secret}{self.host}:{self.port}/0"
 
@@ -240,7 +240,7 @@ class Server(Started):
             spawner().ended(self.pid, STOP_SECONDS)
 
     def restart(self) -> Self:
-        """Start it again with its files, on the same port; one that runs is ended in order first."""
+        """Restart it with the same files and port. A running node is stopped gracefully first."""
         self.tampered = True
         self.terminate()
         return self.start()
@@ -255,7 +255,7 @@ class Server(Started):
         self._signal(signal.SIGCONT)
 
     def slow(self, milliseconds: int) -> None:
-        """Have clients wait so long for each answer; 0: no longer."""
+        """Delay each reply by this time; 0 ends the delay."""
         self.tampered = True
         self.request("DEBUG", "DELAY-CLIENTS", milliseconds)
         time.sleep(ROUNDS_SECONDS)
@@ -266,7 +266,7 @@ class Server(Started):
         self.request("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", "1")
 
     def heal(self) -> None:
-        """End slowness and want of memory."""
+        """Undo ``slow`` and ``fill_memory``."""
         memory, policy = (str(self.options.get(name, value)) for name, value in _MEMORY.items())
         self.request("CONFIG", "SET", "maxmemory", memory, "maxmemory-policy", policy)
         self.request("DEBUG", "DELAY-CLIENTS", 0)
@@ -290,7 +290,7 @@ class Server(Started):
 
 
 _MEMORY: Final = {"maxmemory": "0", "maxmemory-policy": "noeviction"}
-#: Commands after which a node is not as it was, whatever is flushed.
+#: Commands whose effects a flush does not undo.
 _CHANGES: Final = (
     "acl|deluser", "acl|load", "acl|setuser", "client|pause", "config|set", "debug", "replicaof", "shutdown", "slaveof",
     "cluster|addslots", "cluster|delslots", "cluster|failover", "cluster|forget", "cluster|meet",
@@ -315,7 +315,7 @@ class _Options(MutableMapping[str, str]):
         self._server.request("CONFIG", "SET", name.replace("_", "-"), words_of({name: value})[1])
 
     def __delitem__(self, name: str) -> None:
-        raise TypeError("options have values; none can be taken away")
+        raise TypeError("options cannot be deleted")
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._asked("*"))

@@ -1,4 +1,4 @@
-"""What redis-py takes for the socket of a connection, with an engine in this process behind it."""
+"""A socket substitute that connects redis-py to an in-process engine."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from typing import Any, Final
 from .clock import monotonic
 from .engine_host import EngineHost
 
-#: A descriptor that never has anything to read, for those who poll one though ``pending`` has told them all.
+#: A descriptor that is never readable, for callers that poll after checking ``pending``.
 _QUIET: Final[list[int]] = []
 
 
 class EngineSocket:
-    """Has of ``socket.socket`` what clients use. Raises what a socket would."""
+    """The parts of ``socket.socket`` that clients use, with the same exceptions."""
 
     def __init__(self, host: EngineHost, timeout: float | None = None) -> None:
         self._host = host
@@ -28,16 +28,16 @@ class EngineSocket:
     # ---- writing and reading
 
     def sendall(self, data: Any) -> None:
-        """Carry out the requests in ``data``; their replies can be read when this returns, but for those that wait."""
+        """Execute the requests in ``data``. Replies are readable on return, except those of blocking commands."""
         self._host.receive(self._client, bytes(data))
 
     def send(self, data: Any) -> int:
-        """The same; everything is taken."""
+        """Like ``sendall``; always accepts all data."""
         self.sendall(data)
         return len(data)
 
     def recv(self, size: int, flags: int = 0) -> bytes:
-        """What has come, once something has; empty when the connection has ended."""
+        """Wait for data and return it; empty at EOF."""
         with self._host.lock:
             if not self.wait(self._timeout):
                 if self._timeout == 0:
@@ -89,7 +89,7 @@ class EngineSocket:
                 host.wait(left)
             return True
 
-    # ---- for those who poll
+    # ---- polling
 
     def fileno(self) -> int:
         """A descriptor that is readable whenever there is something to read."""
@@ -118,7 +118,7 @@ class EngineSocket:
         self._show()
 
     def _show(self) -> None:
-        """Make the descriptor tell the truth."""
+        """Make the descriptor's readability match the buffer."""
         if self._pipe is None:
             return
         readable = bool(self._client.unread) or self._client.ended
@@ -128,7 +128,7 @@ class EngineSocket:
             os.read(self._pipe[0], 1)
         self._signalled = readable
 
-    # ---- what else a socket has
+    # ---- other socket methods
 
     def settimeout(self, seconds: float | None) -> None:
         """How long ``recv`` waits: None for ever, 0 not at all."""
@@ -139,7 +139,7 @@ class EngineSocket:
         return self._timeout
 
     def setblocking(self, blocking: bool) -> None:
-        """The same in two steps."""
+        """Set the timeout to None or 0."""
         self._timeout = None if blocking else 0.0
 
     def setsockopt(self, *option: object) -> None:
@@ -154,11 +154,11 @@ class EngineSocket:
         return ("127.0.0.1", self._client.session.id)
 
     def shutdown(self, how: int) -> None:
-        """The connection ends."""
+        """Close the connection."""
         self.close()
 
     def close(self) -> None:
-        """The same."""
+        """Close the connection."""
         if self._host.forked:
             return  # the connection is the parent's, and the lock may have been copied while held
         self._host.disconnect(self._client)

@@ -127,5 +127,5 @@ def test_all_nodes_of_a_cluster_are_walked_and_one_that_is_gone_is_named(cluster
     assert {key["key"] for key in partly["keys"]} == {"{b}large", "{a}large"}
     assert "cannot be reached" in partly["nodes"][addresses[1]]["error"]
     assert (
-        f"Not all keys are in this: {addresses[1]} cannot be reached" in admin("bigkeys", addresses[0], code=1).stderr
+        f"The result is incomplete: {addresses[1]} cannot be reached" in admin("bigkeys", addresses[0], code=1).stderr
     )

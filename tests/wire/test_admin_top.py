@@ -46,7 +46,7 @@ def test_a_cluster_is_seen_while_its_nodes_come_and_go(cluster_nodes: Cluster) -
         assert all(len(line) <= 80 for line in terminal.screen.splitlines())
         assert len(terminal.screen.splitlines()) <= 24
         nodes[0].kill()  # the one that was asked
-        terminal.shows("slots served by nobody")
+        terminal.shows("slots not covered")
         terminal.shows("failed")
         client.must("SET", "{c}used", "x")
         terminal.press("h")

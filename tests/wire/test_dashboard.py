@@ -247,11 +247,11 @@ def test_sixty_nodes_fit_on_every_screen_in_light_and_dark(browser: Browser) -> 
     with shown(kv) as url:
         browser.open(url)
         browser.wait_for(lambda page: "30 shards, 60 nodes" in page.text("#cluster-summary"))
-        assert "550 slots served by nobody" in browser.text("#cluster-summary")
+        assert "550 slots not covered" in browser.text("#cluster-summary")
         assert "10.0.2.20:7000 failed" in browser.text("#cluster-summary")
         assert browser.run("document.querySelectorAll('#shards tbody tr').length") == 30
         assert "10-99 (90)" in browser.text("#migrations")
-        assert "streaming, 12 keys to send again" in browser.text("#migrations")
+        assert "streaming, 12 keys to resend" in browser.text("#migrations")
         middle = browser.run(
             "(({x, y, width, height}) => [x + width / 2, y + height / 2])"
             "(document.querySelector('#map svg').getBoundingClientRect())"

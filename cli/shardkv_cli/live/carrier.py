@@ -1,4 +1,4 @@
-"""Brings what one primary has, and what it changes, into the target. See the package for the theory."""
+"""Copies one primary's data and changes to the target. The package docstring explains how."""
 
 from __future__ import annotations
 
@@ -23,18 +23,18 @@ from .servers import PORTION, Parcel, Servers, error_in, keys_by_database, page_
 from .snapshot import Restores
 from .target import Target
 
-#: About how many bytes of values are on their way to the target at a time.
+#: The approximate bytes of values in flight to the target.
 PORTION_BYTES: Final = 4 << 20
-#: Keys that are read at a time: the more, the sooner all are known, but the source answers nobody meanwhile.
+#: The range of batch sizes for reading keys. Larger batches finish sooner but block the source longer.
 KEYS_READ: Final = range(20, 1001)
 READ_BYTES: Final = 4 << 20
-#: A key that is about to expire (milliseconds) is compared by nobody: clocks differ.
+#: Keys that expire within this many milliseconds are not compared, since clocks differ.
 SOON: Final = 5000
 
 
 class Carrier:
-    """``scope``: the slots of the primary, None for a server that is no cluster. ``alone``: the target has nothing but
-    what comes from the source. ``place``: where an earlier run has ended."""
+    """``scope``: the primary's slots, None for a standalone server. ``alone``: the target holds only data from the
+    source. ``place``: where an earlier run stopped."""
 
     def __init__(
         self,
@@ -48,7 +48,7 @@ class Carrier:
     ) -> None:
         self.feed = feed
         self.scope = scope
-        self.guarded = False  #: the target may be in use already: a new snapshot must not go over it
+        self.guarded = False  #: the target may be in use, so a new snapshot must not overwrite it
         self.copying = place is None  #: the snapshot is not restored yet
         self.copied = 0
         self.compared = 0
@@ -56,13 +56,13 @@ class Carrier:
         self.whole = False  #: all was copied and compared
         self._target = Target(target)
         self._primary = Primary(feed, access, clustered=scope is not None)
-        self._others: set[Name] = set()  #: what the target had before, under names that the source has not used yet
+        self._others: set[Name] = set()  #: the target's earlier keys that the source has not written yet
         self._alone = alone
         self._mixed = place is not None and not alone
         self._cutter = Cutter(*place) if place is not None else None
         self._changes: deque[Change] = deque()
-        self._under_way: list[Change] = []  #: nobody knows yet whether the target has these
-        self._later: list[Change] = []  #: what has to be done everywhere, once the snapshot is restored
+        self._under_way: list[Change] = []  #: sent to the target but not confirmed
+        self._later: list[Change] = []  #: changes for all nodes, applied after the restore
         self._doubts = Doubts()
         self._watched: dict[Name, int] = {}  #: keys that are being read, with the end of their latest change
         self._resumes = place is not None  #: what came up to now may have been applied by an earlier run
@@ -78,12 +78,12 @@ class Carrier:
 
     @property
     def in_doubt(self) -> int:
-        """How many keys are still to be read anew."""
+        """The number of keys still to be reread."""
         return len(self._doubts)
 
     @property
     def place(self) -> Place | None:
-        """Where another run may go on: offset and database. None: there is no such place yet."""
+        """The offset and database from which another run can resume, if there is one yet."""
         if self._cutter is None or self.copying or self.feed.snapshot is not None:
             return None
         waiting = [changes[0].begin for changes in (self._under_way, self._changes) if changes]
@@ -109,10 +109,10 @@ class Carrier:
                 await self._primary.aclose()
 
     async def _turn(self) -> None:
-        if self.guarded and self.feed.snapshot is not None:  # it stays there: the old place is none in a new history
+        if self.guarded and self.feed.snapshot is not None:  # leave it untaken: the old position is invalid now
             raise Failure(
-                f"{self.feed.address} cannot go on from where it was left: everything would have to be copied anew, "
-                "over what the target has now. If nobody uses that yet, run the import again with --replace"
+                f"{self.feed.address} cannot resume from the saved position, and a full copy would overwrite the "
+                "target's data. If the target is not in use yet, run the import again with --replace"
             )
         snapshot = self.feed.take_snapshot()
         if snapshot is not None:
@@ -159,7 +159,7 @@ class Carrier:
                 await self._restore(parcels, snapshot, restores)
                 parcels, size = [], 0
         await self._restore(parcels, snapshot, restores)
-        if self._alone:  # an earlier copy has left them, and the source has them no more
+        if self._alone:  # left by an earlier copy, and since deleted on the source
             for name in before:
                 self._doubts.add(name, (snapshot.offset, restores.selected))
         else:
@@ -173,7 +173,7 @@ class Carrier:
         self.copying = False
 
     async def _restore(self, parcels: list[Parcel], snapshot: Snapshot, restores: Restores) -> None:
-        """Send keys of the snapshot; what the stream has brought meanwhile is in doubt."""
+        """Send the snapshot's keys. Keys that the stream changes meanwhile are in doubt."""
         await self._target.insist(parcels)
         self.copied += len(parcels)
         if self._cutter is None:
@@ -189,7 +189,7 @@ class Carrier:
     # ---- the stream
 
     def _pull(self) -> None:
-        """Take what has come of the stream. Raises Again if it is another one now."""
+        """Parse the received stream. Raises Again if a new stream has started."""
         if self.feed.snapshot is not None:
             raise Again
         assert self._cutter is not None
@@ -199,7 +199,7 @@ class Carrier:
             self.feed.acknowledge(self.offset)
 
     async def _advance(self, until: int | None = None) -> None:
-        """Bring the changes to the target, those up to an offset or all that are here."""
+        """Apply the received changes to the target, optionally only up to an offset."""
         sent = self._under_way = []
         changes = self._changes
         while changes and (until is None or changes[0].end <= until):
@@ -221,7 +221,7 @@ class Carrier:
         await self._send(sent)
 
     def _is_known(self, change: Change) -> bool:
-        """Whether the target has what a change is about, and one node of it all of that."""
+        """Whether a change's keys are up to date on the target, and all on one node."""
         if change.end <= self._doubt_until:
             return False
         for name in change.names:
@@ -232,14 +232,15 @@ class Carrier:
         return len({key_slot(key) for _, key in change.names}) == 1
 
     def _doubt(self, change: Change) -> None:
-        """What a change has written is to be read anew."""
+        """Mark the keys that a change wrote for rereading."""
         for step in change.steps:
             for name in written_by(step):
                 self._doubts.add(name, change.begin)
                 self._others.discard(name)
 
     async def _send(self, changes: list[Change]) -> None:
-        """Have the target make the changes, too. What it has not, or not so, is in doubt, and all that came of it."""
+        """Apply changes on the target. Keys of failed or diverging changes, and of changes that depend on them, are in
+        doubt."""
         if not changes:
             return
         parcels = [parcel_of(change) for change in changes]
@@ -255,7 +256,7 @@ class Carrier:
             await self._target.look_again()
 
     async def _apply_apart(self, change: Change) -> None:
-        """What is no matter of single keys."""
+        """Apply a change that is not about individual keys."""
         for step in change.steps:
             match change.way:
                 case Way.EVERYWHERE:
@@ -268,8 +269,8 @@ class Carrier:
                     )
 
     async def _doubt_everything(self, change: Change) -> None:
-        """The source has emptied itself: all that the target has of it is to be looked at. Raises Failure where nobody
-        knows any more what that is."""
+        """After a flush on the source, mark all imported keys as in doubt. Raises Failure if they cannot be
+        distinguished from the target's own."""
         if self._mixed:
             raise Failure(
                 "the source was emptied, and the target has keys of its own among those that an earlier run has "
@@ -281,8 +282,8 @@ class Carrier:
     # ---- keys in doubt
 
     async def _read(self, names: list[Name]) -> dict[Name, Value | None]:
-        """The source's values of keys, once the target has all that came before them but for keys in doubt. Those that
-        were changed meanwhile are left out. Raises Again."""
+        """Read keys from the source and advance the target to the same offset. Keys that changed meanwhile are omitted.
+        Raises Again."""
         read = await self._primary.read(names)
         high = max(offset for _, offset in read.values())
         self._watched = dict.fromkeys(names, 0)
@@ -295,14 +296,14 @@ class Carrier:
         return {name: value for name, (value, offset) in read.items() if changed[name] <= offset}
 
     async def _renew(self) -> None:
-        """Write some of the keys in doubt as the source has them."""
+        """Copy some of the keys in doubt from the source."""
         values = await self._read(self._doubts.first(self._at_once))
         self._judge(values)
         parcels = [Parcel(key_slot(name[1]), [writing(name, value)]) for name, value in values.items()]
         answers = await self._target.servers.send(parcels)
         for at, (name, value) in enumerate(values.items()):
             if value is not None and error_in(answers[at]).startswith("ERR DUMP payload version"):
-                # of a newer Redis than the target
+                # the source is newer than the target
                 payload = repacked(value.payload, valkey=self._target.servers.valkey)
                 parcels[at].steps = [writing(name, value._replace(payload=payload))]
                 (answers[at],) = await self._target.servers.send([parcels[at]])
@@ -311,7 +312,7 @@ class Carrier:
         await self._target.bear(parcels, answers)
 
     def _judge(self, values: dict[Name, Value | None]) -> None:
-        """Read more at a time next, or less."""
+        """Adjust the batch size for the next read."""
         size = sum(len(value.payload) for value in values.values() if value is not None)
         factor = 2 if size < READ_BYTES // 4 else 0.5 if size > READ_BYTES else 1
         self._at_once = min(KEYS_READ[-1], max(KEYS_READ[0], int(self._at_once * factor)))
@@ -339,12 +340,12 @@ class Carrier:
             self._walk.appendleft((database, cursor))
 
     def _now(self) -> Place:
-        """The place up to which the target has everything."""
+        """The position up to which the target has everything."""
         assert self._cutter is not None
         return self._cutter.offset, self._cutter.database
 
     async def _compare(self, names: list[Name]) -> None:
-        """Hold what the source has beside what the target has at the same place in the stream. Raises Again."""
+        """Compare source and target at the same stream position. Raises Again."""
         values = await self._read(names)
         self._judge(values)
         certain = [(name, value) for name, value in values.items() if value is not None and name not in self._doubts]

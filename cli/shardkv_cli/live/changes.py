@@ -1,4 +1,4 @@
-"""The stream of a primary, cut into changes: where each ends, and which keys it is about. No sockets."""
+"""Splits a replication stream into changes, each with its end offset and keys. No I/O."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from shardkv.resp.request_bytes import pack_request
 
 from ..module_data import DEFINITION_COMMANDS
 
-#: A place in a stream: an offset, and the database that is selected there.
+#: A position in a stream: an offset, and the database that is selected there.
 Place: TypeAlias = tuple[int, int]
 #: A key with its database.
 Name: TypeAlias = tuple[int, bytes]
@@ -27,13 +27,13 @@ class Way(Enum):
     """How a change gets to the target."""
 
     AS_IT_IS = auto()
-    READ_ANEW = auto()  #: the keys are read, for what the command does depends on keys that may have expired there
+    READ_ANEW = auto()  #: reread the keys: the command's inputs may have expired on the target
     EVERYWHERE = auto()  #: functions and search indexes: every node has them
     EMPTIES = auto()  #: FLUSHALL, FLUSHDB
-    TOO_MUCH = auto()  #: SWAPDB: nothing is where it was
+    TOO_MUCH = auto()  #: SWAPDB, which cannot be followed
 
 
-#: What makes a key of others: a source that has expired at the target, and not yet here, would be missed.
+#: Commands that derive a key from others. An input may already have expired on the target.
 _MADE_OF_OTHERS: Final = frozenset(
     b"BITOP COPY GEORADIUS GEORADIUSBYMEMBER GEOSEARCHSTORE PFMERGE SDIFFSTORE SINTERSTORE SORT SUNIONSTORE ZDIFFSTORE "
     b"ZINTERSTORE ZRANGESTORE ZUNIONSTORE EVAL EVALSHA FCALL".split()
@@ -44,7 +44,7 @@ _WAYS: Final = {
     b"FLUSHDB": Way.EMPTIES,
     b"SWAPDB": Way.TOO_MUCH,
 } | dict.fromkeys(_MADE_OF_OTHERS, Way.READ_ANEW)
-#: What says nothing of data.
+#: Commands that change no data.
 _NO_CHANGE: Final = frozenset((b"PING", b"REPLCONF", b"PUBLISH", b"SPUBLISH", b"SCRIPT"))
 
 
@@ -67,19 +67,19 @@ class NotUnderstood(Exception):
 
 
 class Cutter:
-    """Takes the bytes of a stream behind ``offset``, in which ``database`` was selected."""
+    """Parses the stream after ``offset``, where ``database`` was selected."""
 
     def __init__(self, offset: int, database: int = 0) -> None:
-        self.offset = offset  #: everything up to here has come out as changes, or was none
+        self.offset = offset  #: everything up to here has been parsed
         self.database = database  #: selected there
-        self.ack_wanted = False  #: the primary has asked how far we are
+        self.ack_wanted = False  #: the primary has requested an acknowledgement
         self._parser = RequestParser()
         self._read = offset
         self._selected = database
         self._transaction: list[Step] | None = None
 
     def feed(self, data: bytes) -> list[Change]:
-        """The changes that become whole by these bytes. Raises NotUnderstood."""
+        """The changes that these bytes complete. Raises NotUnderstood."""
         changes: list[Change] = []
         for words in self._parser.feed(data):
             self._read += len(pack_request(tuple(words)))
@@ -93,11 +93,11 @@ class Cutter:
             else:
                 self._take(rule, words, changes)
         if self._parser.fault is not None:
-            raise NotUnderstood(f"what the source sends is no stream of commands: {self._parser.fault}")
+            raise NotUnderstood(f"invalid replication stream from the source: {self._parser.fault}")
         return changes
 
     def _take(self, rule: Rule, words: list[bytes], changes: list[Change]) -> None:
-        """What is not simply a change of one key."""
+        """Handle anything other than a simple change of one key."""
         name = rule.name
         if name == b"MULTI":
             self._transaction = []
@@ -136,8 +136,8 @@ class Cutter:
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """What is to be known of a command, under one spelling of its name. ``usual``: it changes the key behind the name,
-    and no other."""
+    """How to handle a command, cached per spelling of its name. ``usual``: it changes only the key in its first
+    argument."""
 
     name: bytes  #: in capitals
     command: Command | None
@@ -173,7 +173,7 @@ def _rule(spelling: bytes) -> Rule:
 
 
 def parts_of(step: Step) -> list[Step]:
-    """The same for each key by itself, where a command does nothing but that."""
+    """Split a command into one per key, if that is equivalent."""
     database, words = step
     name = _rule(words[0]).name
     if name in (b"DEL", b"UNLINK"):

@@ -1,4 +1,4 @@
-"""How far a live import is, for people: bars while it copies and compares, then one line that stays."""
+"""The progress display of a live import: bars while it copies and compares, then a status line."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Display:
             self._status.stop()
 
     def update(self, seen: Standing) -> None:
-        """So far is it."""
+        """Show the current progress."""
         if self._status is not None:
             self._status.update(lag_line(seen))
         if self._progress is None:
@@ -47,7 +47,7 @@ class Display:
             self._progress.update("Keys compared", seen.compared, expected)
 
     def in_step(self, lines: list[str], *, follows: bool) -> None:
-        """The target has everything. ``follows``: this goes on."""
+        """Show that the target has caught up. ``follows``: the import continues."""
         self._end_bars()
         if self._quiet:
             return
@@ -64,7 +64,7 @@ class Display:
 
 
 def lag_line(seen: Standing) -> str:
-    """How much the target lacks just now."""
+    """The target's current lag, as text."""
     if seen.age is None or not seen.in_step:
-        return f"behind by {show_bytes(seen.lag)}" + (f", {seen.in_doubt} key(s) to read anew" if seen.in_doubt else "")
-    return f"in step: {show_bytes(seen.lag)} on the way (Ctrl-C ends)"
+        return f"behind by {show_bytes(seen.lag)}" + (f", {seen.in_doubt} key(s) to reread" if seen.in_doubt else "")
+    return f"in sync: {show_bytes(seen.lag)} in flight (Ctrl-C stops)"

@@ -1,4 +1,4 @@
-"""Keys of which nobody is certain what the target has."""
+"""Keys whose value on the target is uncertain."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from .changes import Name, Place
 
 
 class Doubts:
-    """Each key with the place in the stream since when it is in doubt."""
+    """Each key with the stream position since which it has been in doubt."""
 
     def __init__(self) -> None:
         self._since: dict[Name, Place] = {}
@@ -23,20 +23,20 @@ class Doubts:
 
     @property
     def since(self) -> Place | None:
-        """The first place of all; None if nothing is in doubt."""
+        """The earliest position; None if nothing is in doubt."""
         heap = self._by_place
         while heap and self._since.get(heap[0][1]) != heap[0][0]:
             heappop(heap)
         return heap[0][0] if heap else None
 
     def add(self, name: Name, place: Place) -> None:
-        """A key is in doubt since then, if it is not already."""
+        """Mark a key as in doubt from this position, unless it already is."""
         if name not in self._since:
             self._since[name] = place
             heappush(self._by_place, (place, name))
 
     def settle(self, name: Name) -> None:
-        """The target has it as the source."""
+        """Record that a key matches the source again."""
         del self._since[name]
 
     def first(self, count: int) -> list[Name]:

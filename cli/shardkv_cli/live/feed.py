@@ -1,4 +1,4 @@
-"""One primary's snapshot and stream, as a replica gets them: ``ReplicaLink`` says what to do, this does it."""
+"""Receives one primary's snapshot and stream as a replica, by performing the effects of ``ReplicaLink``."""
 
 from __future__ import annotations
 
@@ -34,19 +34,19 @@ from ..client import open_stream, why
 from ..exits import Failure
 
 RECEIVE: Final = 1 << 17
-#: Seconds in which a primary has to say something.
+#: The timeout for a silent primary, in seconds.
 SILENCE: Final = 60.0
-#: So long a lost link is dialled again before it is given up.
+#: How long to keep reconnecting a lost link.
 PATIENCE: Final = 60.0
-#: Before somebody who could not answer is asked again.
+#: The delay before a failed request is retried.
 PAUSE: Final = 0.2
-#: Bytes of the stream that wait here at most; then the source keeps them, as for any replica.
+#: The most stream bytes buffered here. Beyond that the source buffers them, as for any replica.
 HELD_MAX: Final = 1 << 28
 
 
 @dataclass(slots=True)
 class Snapshot:
-    """A whole snapshot in a file, and the place in the history where the stream goes on."""
+    """A complete snapshot file, and the position at which the stream continues."""
 
     file: IO[bytes]
     history: str
@@ -54,8 +54,8 @@ class Snapshot:
 
 
 class Feed:
-    """Follows a primary from ``offer`` (history and offset) on, if it still has what came since; else it brings a
-    snapshot first. ``find`` says where the primary is now."""
+    """Follows a primary from ``offer`` (replication id and offset), or with a full sync if its backlog is too short.
+    ``find`` returns the primary's current address."""
 
     def __init__(self, find: Callable[[], Awaitable[Address]], access: Access, offer: tuple[str, int] | None) -> None:
         self._find = find
@@ -69,10 +69,10 @@ class Feed:
         self._held = 0
         self._reason = ""
         self.address: Address | None = None  #: where the primary was when it was dialled last
-        self.history, self.received = offer or ("", 0)  #: whose stream this is, and the offset of its last byte here
-        self.applied = 0  #: what the primary is told that we have
-        self.snapshot: Snapshot | None = None  #: waits to be taken; what the stream brings comes behind it
-        self.size: int | None = None  #: of the snapshot that is on its way, if that is known
+        self.history, self.received = offer or ("", 0)  #: the replication id and the last offset received
+        self.applied = 0  #: the offset acknowledged to the primary
+        self.snapshot: Snapshot | None = None  #: not yet taken; it precedes the buffered stream
+        self.size: int | None = None  #: of the incoming snapshot, if known
         self.online = False
         self.news = trio.Event()
 
@@ -82,19 +82,19 @@ class Feed:
         return self._link.transfer_read
 
     def take(self) -> bytes:
-        """What has come of the stream since the last call."""
+        """The stream bytes received since the last call."""
         data = b"".join(self._pieces)
         self._pieces.clear()
         self._held = 0
         return data
 
     def take_snapshot(self) -> Snapshot | None:
-        """The snapshot, once it is whole; the caller closes its file."""
+        """The snapshot, once it is complete; the caller closes its file."""
         snapshot, self.snapshot = self.snapshot, None
         return snapshot
 
     async def more(self, seconds: float) -> None:
-        """Wait for the next piece of anything, at most so long."""
+        """Wait for more data, with a timeout."""
         with trio.move_on_after(seconds):
             if not self._pieces and self.snapshot is None:
                 self.news = trio.Event()
@@ -105,12 +105,12 @@ class Feed:
         self.applied = offset
 
     async def dial_anew(self) -> None:
-        """The primary may be another node now."""
+        """Reconnect, because the primary may have changed."""
         if self._stream is not None:
-            await trio.aclose_forcefully(self._stream)  # the next look at it finds that it is lost
+            await trio.aclose_forcefully(self._stream)  # the next read detects the loss
 
     async def run(self) -> None:
-        """Until cancelled. Raises Failure if the primary does not want to be followed, or is gone for too long."""
+        """Run until cancelled. Raises Failure if the primary refuses replication or stays unreachable."""
         todo: deque[Effect] = deque()
         down_since: float | None = trio.current_time()
         try:
@@ -119,7 +119,7 @@ class Feed:
                     await self._perform(todo.popleft(), todo)
                 data = await self._receive()
                 now = trio.current_time()
-                if self.online or self._file is not None:  # a snapshot may be on its way for hours
+                if self.online or self._file is not None:  # a snapshot transfer may take hours
                     down_since = None
                 elif down_since is None:
                     down_since = now
@@ -140,7 +140,7 @@ class Feed:
                 self.snapshot.file.close()
 
     async def _receive(self) -> bytes | None:
-        """What comes next: bytes, none for the end of the connection, None for the link's deadline."""
+        """The next bytes; empty at EOF; None at the link's deadline."""
         with trio.move_on_at(self._link.deadline):
             if self._stream is None or self._held > HELD_MAX:
                 await trio.sleep_forever()
@@ -183,7 +183,7 @@ class Feed:
                 pass
 
     def _judge(self, reason: str) -> None:
-        """The link has failed. Raises Failure where it is of no use to try again."""
+        """Handle a failed link. Raises Failure if retrying is pointless."""
         self._reason = reason
         if any(word in reason for word in ("NOPERM", "WRONGPASS", "NOAUTH", "Unable to AUTH")):
             raise Failure(
@@ -227,7 +227,9 @@ class Feed:
         try:
             self._file = TemporaryFile()  # noqa: SIM115  # it lives on, and without a name: nothing is left of it
         except OSError as error:
-            raise Failure(f"there is no room for the snapshot: {error.strerror} (TMPDIR says where)") from None
+            raise Failure(
+                f"there is no room for the snapshot: {error.strerror} (TMPDIR selects the directory)"
+            ) from None
 
     def _write(self, data: bytes) -> None:
         assert self._file is not None
@@ -245,7 +247,7 @@ class Feed:
             self._file = None
 
     def _complete(self) -> list[Effect]:
-        """The snapshot is whole: the stream may go on at once, for it waits here."""
+        """Finish the snapshot. The stream can start at once, since it is buffered here."""
         file, self._file = self._file, None
         assert file is not None
         try:
@@ -254,7 +256,7 @@ class Feed:
             raise Failure(f"the snapshot cannot be kept in {gettempdir()}: {error.strerror}") from None
         if self.snapshot is not None:
             self.snapshot.file.close()
-        self.take()  # of another history
+        self.take()  # discard data of the previous stream
         self.history, self.received = self._sync.replication_id, self._sync.offset
         self.snapshot = Snapshot(file, self.history, self.received)
         self.news.set()

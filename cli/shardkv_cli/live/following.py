@@ -1,4 +1,4 @@
-"""Runs the carriers of all shards, watches how far they are, notes the position, and finds the moment to change."""
+"""Runs the import of all shards, tracks its progress, saves the position and performs the cutover."""
 
 from __future__ import annotations
 
@@ -24,18 +24,18 @@ from .source import Shard
 
 LOOK_SECONDS: Final = 0.2
 SAVE_SECONDS: Final = 1.0
-#: The target is in step while what it lacks is younger than this.
+#: The target counts as in sync while its lag is below this.
 IN_STEP_SECONDS: Final = 3.0
-#: So much of a hold is left at least when its writers' last words have arrived.
+#: How much of the write pause must remain after the last writes have arrived.
 RESERVE: Final = 0.5
-#: So long a primary may take to let its writers go; later they go by themselves, when their time is up.
+#: The timeout for unpausing a primary. Otherwise its pause ends by itself.
 LET_GO_SECONDS: Final = 5.0
 
 
 @dataclass(frozen=True, slots=True)
 class Standing:
-    """How far an import is, all shards together. ``lag``: bytes of the streams that the target lacks, ``age``: for how
-    many seconds the source has had the oldest of them, None while that is not known."""
+    """An import's progress over all shards. ``lag``: stream bytes that the target lacks. ``age``: seconds since the
+    source wrote the oldest of them, or None if unknown."""
 
     received: int
     size: int | None
@@ -55,17 +55,17 @@ class Standing:
 
 
 class Gauge:
-    """Asks one primary how far its stream is, to see what the target lacks of it."""
+    """Polls one primary's offset to measure the target's lag."""
 
     def __init__(self, shard: Shard, carrier: Carrier) -> None:
         self.shard = shard
         self.carrier = carrier
         self.lag = 0
-        self._seen: deque[tuple[float, int]] = deque()  #: when the primary was at which offset, what is lacked last
+        self._seen: deque[tuple[float, int]] = deque()  #: (time, the primary's offset), not yet reached
         self._met = -1.0  #: when it was last at an offset that the target has reached
 
     def age(self, now: float) -> float | None:
-        """Seconds since the source had no more than the target has."""
+        """Seconds since the target was last level with the source."""
         return None if self._met < 0 else now - self._met
 
     def note(self, offset: int, now: float) -> None:
@@ -78,7 +78,7 @@ class Gauge:
 
 
 class Following:
-    """An import under way. ``show`` is told how far it is, again and again."""
+    """A running import. ``show`` is called periodically with its progress."""
 
     def __init__(
         self,
@@ -94,12 +94,12 @@ class Following:
         self._path = path
         self._show = show
         self.standing: Standing | None = None
-        self.held = False  #: the source's writers are held, and the target has all that they have written
+        self.held = False  #: the source's writes are paused, and the target has all of them
 
     async def run(self, *, wait: bool, hold: float | None, in_step: Callable[[Standing], None]) -> None:
-        """Follow until cancelled; with ``wait`` until the target is in step, with ``hold`` until it has the last word
-        of writers that were stopped for so many seconds. ``in_step`` is told once. Raises Failure."""
-        self.save()  # from here on there may be something at the target
+        """Follow until cancelled; with ``wait``, until the target is in sync; with ``hold``, until it has the last
+        writes after pausing the source for that many seconds. ``in_step`` is called once. Raises Failure."""
+        self.save()  # from here on the target may have data
         async with trio.open_nursery() as nursery:
             try:
                 for gauge in self._gauges:
@@ -122,7 +122,7 @@ class Following:
                 self.save()
 
     async def _heed(self, scope: trio.CancelScope) -> None:
-        """End in good order when told to: what is under way is noted."""
+        """Stop gracefully on a signal, so that the position is saved."""
         with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
             async for _ in signals:
                 scope.cancel()
@@ -135,7 +135,7 @@ class Following:
             self.save()
 
     def save(self) -> None:
-        """Note how far it is. Raises Failure."""
+        """Save the position. Raises Failure."""
         parts = []
         for gauge in self._gauges:
             place, carrier = gauge.carrier.place, gauge.carrier
@@ -144,10 +144,10 @@ class Following:
         self.position = replace(self.position, parts=tuple(parts))
         write_position(self._path, self.position)
 
-    # ---- how far it is
+    # ---- progress
 
     async def _until(self, holds: Callable[[Standing], bool]) -> Standing:
-        """Look again and again until something holds."""
+        """Poll until a condition holds."""
         while True:
             self.standing = standing = self._sum()
             self._show(standing)
@@ -156,7 +156,7 @@ class Following:
             await trio.sleep(LOOK_SECONDS)
 
     async def _measure(self, gauge: Gauge) -> None:
-        """Ask a primary again and again how far it is, wherever it is by then."""
+        """Poll a primary's offset, following address changes."""
         feed = gauge.carrier.feed
         while True:
             address = feed.address
@@ -187,11 +187,10 @@ class Following:
             whole=all(carrier.whole for carrier in carriers),
         )
 
-    # ---- the change
+    # ---- the cutover
 
     async def _hold(self, seconds: float) -> None:
-        """Stop the source's writers, and wait for the last of what they have written. Raises Failure, and they write
-        on."""
+        """Pause the source's writes and wait for the last ones. On Failure the pause is lifted."""
         async with AsyncExitStack() as stack:
             clients = []
             for gauge in self._gauges:
@@ -211,13 +210,13 @@ class Following:
                 self.held = True
             except (trio.TooSlowError, Failure) as error:
                 reason = error.message if isinstance(error, Failure) else "the last writes took too long to arrive"
-                raise Failure(f"{reason}; the source's clients write on, and nothing was changed over") from None
+                raise Failure(f"{reason}; writes on the source have resumed, and no cutover took place") from None
             finally:
                 if not self.held:
                     await _let_go(clients)
 
 
 async def _let_go(clients: Sequence[Client]) -> None:
-    """Have the source's writers write on, also when the import is being ended."""
+    """Unpause the source's writes, even during cancellation."""
     with trio.CancelScope(shield=True, deadline=trio.current_time() + LET_GO_SECONDS):
         await each(clients, lambda client: client.call("CLIENT", "UNPAUSE"))

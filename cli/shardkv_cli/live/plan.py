@@ -28,7 +28,7 @@ class Plan:
 
     @property
     def resumed(self) -> bool:
-        """Whether it goes on from where an earlier run has ended."""
+        """Whether it resumes an earlier run."""
         return bool(self.position.parts)
 
     @property
@@ -58,13 +58,13 @@ async def plan_import(
     earlier = read_position(path, to)
     if earlier is not None and _fits(earlier, seen):
         return Plan(seen, target, earlier, there.keys)
-    # An interrupted run may have left a part of the source's keys, which nobody can have relied on yet.
+    # An interrupted run may have left some of the source's keys, which no client can depend on yet.
     begun = earlier is not None and earlier.source == str(source) and earlier.alone and not earlier.followed
     if (there.keys or there.functions) and not (begun or replace):
         what = f"{there.keys} key(s)" if there.keys else "functions"
         raise Failure(
-            f"{to} has {what} already (nothing was changed); with --replace what {source} has under the same names "
-            "takes their place"
+            f"{to} has {what} already (nothing was changed); with --replace the data of {source} overwrites entries "
+            "of the same name"
         )
     return Plan(seen, target, Position(str(source), str(to), begun or not there.keys, False, ()), there.keys)
 
@@ -76,7 +76,7 @@ def _fits(earlier: Position, seen: Source) -> bool:
 
 
 async def _contents(target: Servers, access: Access, highest: int) -> _Contents:
-    """What there is already. Raises Failure if the target lacks the database with this number."""
+    """The target's existing contents. Raises Failure if the target lacks the database with this number."""
     found = _Contents()
     for place in target.places:
         async with connect(place, access) as client:

@@ -1,4 +1,4 @@
-"""How far an import has come, in a file: where the next run goes on."""
+"""The position file, from which an interrupted import resumes."""
 
 from __future__ import annotations
 
@@ -18,8 +18,7 @@ Ranges = tuple[tuple[int, int], ...]
 
 @dataclass(frozen=True, slots=True)
 class Part:
-    """One primary of the source: its slots (none: it is no cluster), and the place in its stream up to which the target
-    has everything."""
+    """One source primary: its slots (none if standalone), and the stream position that the target has reached."""
 
     slots: Ranges
     history: str
@@ -29,8 +28,8 @@ class Part:
 
 @dataclass(frozen=True, slots=True)
 class Position:
-    """``alone``: the target was empty when the import began. ``followed``: it had everything once, so that clients may
-    have been turned over since."""
+    """``alone``: the target was empty when the import began. ``followed``: it has been in sync before, so clients may
+    have switched to it."""
 
     source: str
     target: str
@@ -44,7 +43,7 @@ class Position:
 
 
 def usual_path(target: Address) -> Path:
-    """Where the position of an import into ``target`` is kept unless somebody says otherwise. Raises Failure."""
+    """The default position file for an import into ``target``. Raises Failure."""
     home = os.environ.get("XDG_STATE_HOME") or "~/.local/state"
     name = str(target).replace(":", "-").strip("[]")
     try:
@@ -54,7 +53,7 @@ def usual_path(target: Address) -> Path:
 
 
 def read_position(path: Path, target: Address) -> Position | None:
-    """What an earlier run has left; None if there was none. Raises Failure for a file that is something else."""
+    """An earlier run's position, or None. Raises Failure for an invalid file."""
     try:
         told = json.loads(path.read_bytes())
         parts = [
@@ -78,7 +77,7 @@ def _no_place(path: Path, error: OSError) -> Failure:
 
 
 def locked(path: Path) -> FileLock:
-    """Keep other imports away from a position until this one has ended. Raises Failure."""
+    """Lock the position file against other imports. Raises Failure."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         return FileLock(path)
@@ -93,7 +92,7 @@ def _ranges(pairs: Sequence[Sequence[int]]) -> Ranges:
 
 
 def write_position(path: Path, position: Position) -> None:
-    """Keep it. Raises Failure."""
+    """Save the position. Raises Failure."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         write_atomically(path, json.dumps(asdict(position), indent=1).encode(), 0o600)

@@ -1,4 +1,4 @@
-"""Asks a primary of the source for its keys, wherever that is by now."""
+"""Reads keys from a source primary, following failovers."""
 
 from __future__ import annotations
 
@@ -21,11 +21,12 @@ _INFO: Final[Step] = (0, [b"INFO", b"replication"])
 
 
 class Again(Exception):
-    """What was under way is void, for a new snapshot is there or the primary is another one: look again."""
+    """The operation must be restarted because of a new snapshot or a new primary."""
 
 
 class Primary:
-    """That which a feed follows. ``clustered``: its keys have slots, and those of several can't be read together."""
+    """The primary that a feed follows. ``clustered``: its keys have slots, and those of several can't be read
+    together."""
 
     def __init__(self, feed: Feed, access: Access, *, clustered: bool) -> None:
         self._feed = feed
@@ -41,7 +42,7 @@ class Primary:
         return await self._sound(answer)
 
     async def offset(self) -> int:
-        """How far its stream is. Raises Again."""
+        """Its replication offset. Raises Again."""
         (info,) = await self.ask(_INFO)
         return place_in(info, self._feed.address)[1]
 
@@ -75,7 +76,7 @@ class Primary:
         return list(groups.values())
 
     async def _found(self) -> Servers:
-        """The way to it, where it is now."""
+        """The connection to its current address."""
         address = self._feed.address
         assert address is not None
         if self._server is None or self._server.address != address:
@@ -84,7 +85,7 @@ class Primary:
         return self._server
 
     async def _sound(self, answer: Answer) -> list[Reply]:
-        """The primary's answer. Raises Again if it cannot be asked just now, Failure if it does not say such things."""
+        """The primary's reply. Raises Again for a temporary error and Failure for a permanent one."""
         error = error_in(answer)
         if error.startswith(("MOVED", "ASK")):
             await self._look_for_slots()
@@ -98,11 +99,12 @@ class Primary:
         return answer
 
     async def _look_for_slots(self) -> None:
-        """The primary says that its slots are elsewhere: at its successor, who is followed then. Raises Failure if
-        there is none for long."""
+        """After a redirect, follow the primary's successor. Raises Failure if none appears in time."""
         now = trio.current_time()
         self._astray_since = self._astray_since or now
         if now - self._astray_since > PATIENCE:
-            raise Failure("slots of the source have moved while they were copied: run the import again when they rest")
+            raise Failure(
+                "slots of the source moved during the copy: run the import again when resharding has finished"
+            )
         await self._feed.dial_anew()
         await trio.sleep(PAUSE)

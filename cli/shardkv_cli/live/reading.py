@@ -1,4 +1,4 @@
-"""Values of keys as DUMP gives them: what asks for them, what they are worth, and whether two are the same."""
+"""Reads values with DUMP, and compares and converts the payloads."""
 
 from __future__ import annotations
 
@@ -19,28 +19,28 @@ from ..cluster.view import parse_info
 from ..exits import Failure
 from .changes import Name, Step
 
-#: What PEXPIRETIME says of a key that is not there.
+#: PEXPIRETIME's reply for a missing key.
 GONE: Final = -2
-#: Behind the value stand the version of the format and a check sum: two bytes and eight.
+#: A payload's footer: two bytes of format version and eight of checksum.
 FOOTER: Final = 10
 _CONFIG: Final = Config()
 _NOWHERE: Final = Database(0, bytearray(SLOT_COUNT))  # a digest asks a database whether the key expires
 
 
 class Value(NamedTuple):
-    """What DUMP gives, and when it expires (Unix milliseconds, -1: never)."""
+    """A DUMP payload and its expiry time (Unix milliseconds, -1: never)."""
 
     payload: bytes
     expires_at: int
 
 
 def steps_for(names: Sequence[Name]) -> list[Step]:
-    """What asks for these keys' values."""
+    """The requests that read these keys."""
     return [(index, [word, key]) for index, key in names for word in (b"DUMP", b"PEXPIRETIME")]
 
 
 def values_in(replies: Sequence[Reply], names: Sequence[Name]) -> dict[Name, Value | None]:
-    """What the replies to ``steps_for`` say, none of them an error."""
+    """The values in the error-free replies to ``steps_for``."""
     return {
         name: Value(payload, at) if isinstance(payload, bytes) and isinstance(at, int) and at != GONE else None
         for name, payload, at in zip(names, replies[::2], replies[1::2], strict=True)
@@ -53,7 +53,7 @@ def place_in(info: Reply, server: object) -> tuple[str, int]:
     try:
         return fields["master_replid"], int(fields["master_repl_offset"])
     except (KeyError, ValueError):
-        raise Failure(f"{server} does not tell how far its replication is") from None
+        raise Failure(f"{server} does not report its replication offset") from None
 
 
 def same(one: bytes, other: bytes) -> bool:
@@ -72,7 +72,7 @@ def _with_built_in_types() -> Config:
 
 
 def digest_of(payload: bytes) -> bytes:
-    """What DEBUG DIGEST-VALUE would say of a value without expiry. Raises Failure for one that cannot be read here."""
+    """The DEBUG DIGEST-VALUE of a value without expiry. Raises Failure for one that cannot be read here."""
     body = unsealed(payload)
     try:
         if body is None:

@@ -1,4 +1,4 @@
-"""Changes and values as requests for the target, and whether it has done them."""
+"""Converts changes and values to requests for the target, and checks the replies."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .changes import Change, Name, Step
 from .reading import Value
 from .servers import Answer, Parcel, error_in
 
-#: What prolongs a key's life: if its time has passed at the target before this arrived, it is gone there.
+#: Commands that can extend a TTL. The key may have expired on the target before they arrive.
 _PROLONG: Final = frozenset((b"EXPIRE", b"PEXPIRE", b"EXPIREAT", b"PEXPIREAT", b"PERSIST"))
 #: The same for fields of a hash; the reply says whether a field was missing.
 _PROLONG_FIELDS: Final = frozenset((b"HEXPIRE", b"HPEXPIRE", b"HEXPIREAT", b"HPEXPIREAT", b"HPERSIST"))
@@ -26,7 +26,7 @@ _XADD_OPTIONS: Final = {
 
 
 def parcel_of(change: Change) -> Parcel:
-    """A change as the target gets it: before a key's life is prolonged, how long it has is asked."""
+    """A change as requests for the target. A TTL extension is preceded by a query of the current TTL."""
     steps: list[Step] = []
     for database, words in change.steps:
         if words[0].upper() in _PROLONG:
@@ -57,7 +57,7 @@ def _for_clients(words: list[bytes]) -> list[list[bytes]]:
 
 
 def agrees(parcel: Parcel, answer: Answer) -> bool:
-    """Whether the target has done what it was sent, and had the keys that it was about."""
+    """Whether the target executed the requests and had their keys."""
     if isinstance(answer, Failure) or error_in(answer):
         return False
     for (_, words), reply in zip(parcel.steps, answer, strict=True):
@@ -71,7 +71,7 @@ def agrees(parcel: Parcel, answer: Answer) -> bool:
 
 
 def over_the_old(words: list[bytes]) -> list[bytes]:
-    """A request of FUNCTION so that it may be done twice: libraries that are there already are replaced."""
+    """Make a FUNCTION request idempotent by replacing existing libraries."""
     match [word.upper() for word in words[1:]]:
         case [b"LOAD", first, *_] if first != b"REPLACE":
             return [*words[:2], b"REPLACE", *words[2:]]
@@ -81,7 +81,7 @@ def over_the_old(words: list[bytes]) -> list[bytes]:
 
 
 def writing(name: Name, value: Value | None) -> Step:
-    """What gives a key this value, or takes it away."""
+    """The request that sets a key to this value, or deletes it."""
     database, key = name
     if value is None:
         return database, [b"UNLINK", key]

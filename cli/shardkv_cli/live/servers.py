@@ -1,4 +1,4 @@
-"""Servers that take many requests at once: a single one, or a cluster in which each key has its primary."""
+"""A pipelining client for a single server or a cluster."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from ..cluster.view import parse_info
 from ..exits import Failure
 from .changes import Name, Step
 
-#: Errors of a node that another one, or the same one a little later, does not make.
+#: Errors that a retry or another node can resolve.
 _PASSING: Final = frozenset(("MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN", "BUSY"))
 SCAN_COUNT: Final = 500
 #: Requests that are sent before their replies are read.
@@ -33,7 +33,7 @@ Answer: TypeAlias = "list[Reply] | Failure"
 
 @dataclass(slots=True)
 class Parcel:
-    """Requests that one node runs one after the other; ``slot`` says which one, None: it does not matter."""
+    """Requests that run in order on the owner of ``slot``, or on any node if it is None."""
 
     slot: int | None
     steps: list[Step]
@@ -41,11 +41,11 @@ class Parcel:
 
 
 class Unfit(Failure):
-    """The target cannot have these data, however often it is tried."""
+    """The target can never accept this data."""
 
 
 def passes(answer: Answer) -> bool:
-    """Whether what went wrong may go well in a while: a node that is gone, a slot that has moved."""
+    """Whether an error is temporary, such as a failed node or a moved slot."""
     if isinstance(answer, Failure):
         return True
     return error_in(answer).partition(" ")[0] in _PASSING
@@ -74,7 +74,7 @@ def _of_transaction(replies: list[Reply], places: list[int]) -> Answer:
 
 @dataclass(slots=True)
 class _Line:
-    """A connection, the database selected on it, and those that are known to be there."""
+    """A connection, its selected database, and the databases known to exist."""
 
     client: Client
     stack: AsyncExitStack
@@ -95,14 +95,14 @@ class Servers:
     _lines: dict[Address, _Line] = field(default_factory=dict)
 
     async def send(self, parcels: Sequence[Parcel]) -> list[Answer]:
-        """Have the parcels done, each node's in their order and all nodes at the same time. An answer has a reply for
-        each step, or is the Failure that left it open whether they were done."""
+        """Send the batches, in order per node and to all nodes concurrently. Each result has a reply per step, or is a
+        Failure if the outcome is unknown."""
         answers: list[Answer] = [[] for _ in parcels]
         heaps: dict[Address, list[int]] = defaultdict(list)
         for at, parcel in enumerate(parcels):
             place = self.owners.get(parcel.slot or 0) if self.clustered else self.address
             if place is None:
-                answers[at] = Failure(f"slot {parcel.slot} is served by nobody")
+                answers[at] = Failure(f"slot {parcel.slot} is not covered")
             else:
                 heaps[place].append(at)
 
@@ -178,7 +178,7 @@ class Servers:
         return answers
 
     async def look_again(self) -> None:
-        """The target may have changed: ask who serves what. A cluster that cannot be asked stays as it was known."""
+        """Refresh the slot map. The old one is kept if the cluster is unreachable."""
         if not self.clustered:
             return
         for place in (self.address, *self.places):
@@ -190,7 +190,7 @@ class Servers:
             return
 
     def learn(self, seen: Survey) -> None:
-        """Know who serves what."""
+        """Set the slot map."""
         heads = primaries_of(seen)
         self.places = [node.address for node in heads]
         self.owners = {slot: node.address for node in heads for slot in slots_of(node)}
@@ -227,11 +227,11 @@ def page_in(answer: Answer, database: int, place: object) -> tuple[bytes, list[N
 
 
 async def reach(address: Address, access: Access) -> Servers:
-    """Look at the target. Raises Failure if it is in no state to take data in."""
+    """Inspect the target. Raises Failure if it cannot accept data."""
     async with connect(address, access) as client:
         facts = parse_info(await client.text("INFO"))
     if facts.get("role") == "slave":
-        raise Failure(f"{address} is a replica: data go to its primary (nothing was changed)")
+        raise Failure(f"{address} is a replica: import into its primary (nothing was changed)")
     target = Servers(address, access, facts.get("cluster_enabled") == "1", [address])
     target.valkey = "valkey_version" in facts
     if target.clustered:

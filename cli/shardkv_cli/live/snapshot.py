@@ -19,8 +19,8 @@ CHUNK: Final = 1 << 18
 
 
 class Restores:
-    """Walks over a snapshot once. ``libraries`` and ``selected`` (the database in which the stream goes on) are known
-    at the end."""
+    """Iterates over a snapshot once. ``libraries`` and ``selected`` (the database in which the stream continues) are
+    known at the end."""
 
     def __init__(self, file: IO[bytes], *, valkey: bool = False) -> None:
         self._valkey = valkey

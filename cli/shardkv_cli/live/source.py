@@ -15,24 +15,24 @@ from ..exits import Failure
 from .position import Ranges
 from .servers import keys_by_database
 
-#: Since this version PEXPIRETIME is there, and scripts are told by what they do.
+#: The first version that has PEXPIRETIME and always replicates scripts by their effects.
 OLDEST = (7, 0)
 
 
 @dataclass(slots=True)
 class Shard:
-    """One primary of the source, or the only one; it may be another node later. ``slots``: none if there are none."""
+    """One source primary, whose node may change by failover. ``slots`` is empty for a standalone server."""
 
     address: Address
     slots: Ranges
     known: Sequence[Address]  #: all nodes that may know who the primary is
     access: Access
-    histories: frozenset[str] = frozenset()  #: under which its stream is known
+    histories: frozenset[str] = frozenset()  #: its replication ids
     _dialled: bool = False
 
     @property
     def scope(self) -> frozenset[int] | None:
-        """The slots one by one; None for a server that is no cluster."""
+        """The slots one by one; None for a standalone server."""
         if not self.slots:
             return None
         return frozenset(slot for first, last in self.slots for slot in range(first, last + 1))
@@ -51,7 +51,9 @@ class Shard:
                 if "fail" not in node.line.flags and node.line.slots == self.slots:
                     self.address = node.address
                     return node.address
-        raise Failure(f"no primary has the slots that {self.address} had: it fails over, or they have moved")
+        raise Failure(
+            f"no primary has the slots that {self.address} had: a failover is in progress, or they have moved"
+        )
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""The target, with patience: nodes fail over and slots move, and then the same is asked again."""
+"""The import's target, with retries across failovers and slot moves."""
 
 from __future__ import annotations
 
@@ -40,19 +40,19 @@ class Target:
         self._trouble_since: float | None = None
 
     async def look_again(self) -> None:
-        """A node is gone, or has other slots."""
+        """Refresh the topology after a node failed or slots moved."""
         self.distrusted = True
         await self.servers.look_again()
 
     async def insist(self, parcels: Sequence[Parcel]) -> None:
-        """Have requests done that may be done twice. Raises Failure where the target does not want to."""
+        """Retry idempotent requests until they succeed. Raises Failure on a permanent error."""
         while parcels:
             answers = await self.servers.send(parcels)
             await self.bear(parcels, answers)
             parcels = [parcel for parcel, answer in zip(parcels, answers, strict=True) if error_in(answer)]
 
     async def bear(self, parcels: Sequence[Parcel], answers: Sequence[Answer]) -> None:
-        """If something went wrong, wait a little. Raises Failure if that is of no use, or was for long."""
+        """Wait briefly after an error. Raises Failure if it is permanent or has lasted too long."""
         for parcel, answer in zip(parcels, answers, strict=True):
             if error_in(answer):
                 await self._bear(answer, parcel.steps[0])
@@ -93,7 +93,7 @@ class Target:
         return found
 
     async def _patiently(self, ask: Callable[[], Awaitable[T]]) -> T:
-        """Ask, and again if need be. Raises Failure after a while."""
+        """Send with retries. Raises Failure on timeout."""
         while True:
             try:
                 answer = await ask()

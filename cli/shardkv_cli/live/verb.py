@@ -1,4 +1,4 @@
-"""``shardkv-admin import redis://...``: what is asked and told before, during and after a live import."""
+"""``shardkv-admin import redis://...``: the prompts and messages of a live import."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ ANSWER_SECONDS: Final = 60.0
 
 @dataclass(frozen=True, slots=True)
 class Wishes:
-    """What the command line says of a live import."""
+    """The command-line options of a live import."""
 
     replace: bool
     wait: bool
@@ -69,18 +69,16 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, w
 
 
 def _conclude(following: Following, source: Address, to: Address, path: Path, wishes: Wishes) -> None:
-    """Tell how it ended. Raises Failure if something is missing."""
+    """Print the outcome. Raises Failure if the target is incomplete."""
     standing = following.standing
     complete = following.held if wishes.hold is not None else standing is not None and standing.in_step
     if standing is None or not complete:
-        raise Failure(f"interrupted: {to} does not have everything yet; the same command goes on from here")
+        raise Failure(f"interrupted: {to} does not have everything yet; the same command resumes from here")
     if following.held:
-        path.unlink(missing_ok=True)  # whoever imports again means something else
-        line = (
-            f"Nothing is missing. {source} holds its writers for {wishes.hold:g} s: turn the clients over to {to} now."
-        )
+        path.unlink(missing_ok=True)  # a later import starts from scratch
+        line = f"Nothing is missing. {source} has paused writes for {wishes.hold:g} s: switch the clients to {to} now."
     else:
-        line = f"{to} has everything that {source} had. The same command goes on from here."
+        line = f"{to} has everything that {source} had. The same command resumes from here."
     finish(
         "import",
         "held" if following.held else "in step",
@@ -94,12 +92,12 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, wi
 
 
 def _patient(access: Access) -> Access:
-    """The same with more time for an answer."""
+    """The same access settings with a longer timeout."""
     return Access(access.password, access.user, max(access.timeout, ANSWER_SECONDS), access.tls)
 
 
 def _described(plan: Plan, source: Address, to: Address) -> list[str]:
-    """Both sides, for people."""
+    """A description of source and target."""
     shards, places = len(plan.source.shards), len(plan.target.places)
     kind = f"cluster of {shards} primaries" if plan.source.shards[0].slots else "server"
     there = f"cluster of {places} primaries" if plan.target.clustered else "server"
@@ -111,24 +109,24 @@ def _described(plan: Plan, source: Address, to: Address) -> list[str]:
 
 def _question(plan: Plan, source: Address, to: Address) -> str:
     if plan.resumed:
-        return f"Go on with the import into {to}?"
+        return f"Resume the import into {to}?"
     if not plan.there:
         return f"Copy everything into {to}, and follow {source}?"
     if plan.position.alone:
-        return f"Copy everything anew into {to}, over what an interrupted import has left there?"
-    return f"Copy everything into {to}, over keys of the same names there, and follow {source}?"
+        return f"Copy everything again into {to}, overwriting what an interrupted import has left there?"
+    return f"Copy everything into {to}, overwriting keys of the same names there, and follow {source}?"
 
 
 def _moment(seen: Standing, source: Address, to: Address, wishes: Wishes) -> list[str]:
-    """What to say, and what to type, when the target has everything."""
+    """The message and cutover instructions for when the target has caught up."""
     equal = f"{seen.compared} key(s) compared"
     if seen.differed:
-        equal += f", {seen.differed} of them differed and were read anew"
-    lines = [f"In step: {to} has everything that {source} has ({equal})."]
+        equal += f", {seen.differed} of them differed and were reread"
+    lines = [f"In sync: {to} has everything that {source} has ({equal})."]
     if wishes.hold is None and not wishes.wait:
         lines += [
-            "To change over without losing a write, end this with Ctrl-C and type the same command with --hold 60:",
-            "it goes on from here, holds the writers, brings their last writes, and says when to turn clients over.",
+            "To switch without losing a write, press Ctrl-C and run the same command with --hold 60:",
+            "it resumes, pauses writes, copies the last ones, and reports when to switch the clients.",
         ]
     return lines
 

@@ -1,1 +1,1 @@
-"""Looking at a running cluster: its largest and busiest keys, and all of it live."""
+"""Monitoring commands: ``bigkeys``, ``hotkeys`` and ``top``."""

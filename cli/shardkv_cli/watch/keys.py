@@ -20,7 +20,7 @@ from ..fitting import Column, FittingTable
 from ..render import emit, show, show_bytes, told_as_json
 from .walk import Page, Route, answered, nodes_to_walk, walk, walk_options
 
-#: What tells how many elements a value has; of a string its bytes.
+#: The length command for each type.
 LENGTH: Final = {
     "string": "STRLEN",
     "list": "LLEN",
@@ -45,7 +45,7 @@ class Found:
 
 
 class Highest:
-    """The few highest of many, each once, though SCAN may tell of a key twice."""
+    """The top N keys, without the duplicates that SCAN may return."""
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
@@ -53,7 +53,7 @@ class Highest:
         self._least = -1
 
     def add(self, found: Found) -> None:
-        """Keep it, if it is one of them."""
+        """Keep a key if it ranks in the top N."""
         if found.rank <= self._least:
             return
         self._found[found.database, found.key] = found
@@ -83,7 +83,7 @@ class Census:
     totals: dict[str, Total] = field(default_factory=lambda: defaultdict(Total))
 
     async def look(self, client: Client, page: Page, samples: int) -> None:
-        """Weigh the keys of a page."""
+        """Measure the keys of a page."""
         asked = [("MEMORY", "USAGE", key, "SAMPLES", samples) for key in page.keys]
         sizes = answered(await client.many(asked), client, "MEMORY USAGE")
         types = answered(await client.many([("TYPE", key) for key in page.keys]), client, "TYPE")
@@ -104,14 +104,14 @@ class Census:
     default=5,
     show_default=True,
     metavar="N",
-    help="Weigh so many elements of a collection; 0: all of them.",
+    help="Elements sampled per collection; 0: all.",
 )
 @access_options
 @json_option
 def bigkeys(address: Address, limit: int, samples: int, access: Access, as_json: bool, **route: Any) -> None:
-    """Show the keys that take the most memory, in the cluster of HOST:PORT or in a server that is in none.
+    """Show the keys that take the most memory, in the cluster of HOST:PORT or in a standalone server.
 
-    Walks all keys by SCAN, no faster than --rate. Exit code 1 if a node could not tell of all of its keys.
+    Scans all keys, no faster than --rate. Exit code 1 if a node could not be scanned completely.
     """
     census = Census(Highest(limit))
 
@@ -164,7 +164,7 @@ def bigkeys(address: Address, limit: int, samples: int, access: Access, as_json:
 
 
 async def lengths(found: Sequence[Found], access: Access) -> dict[Found, int | None]:
-    """How many elements these have; None where nobody can tell (any more)."""
+    """These keys' lengths; None where unavailable."""
     by_node: dict[Address, list[Found]] = defaultdict(list)
     for one in found:
         by_node[one.node].append(one)
@@ -172,7 +172,7 @@ async def lengths(found: Sequence[Found], access: Access) -> dict[Found, int | N
 
     async def ask(node: Address) -> None:
         async with connect(node, access) as client:
-            await client.call("READONLY")  # an error from what is no cluster
+            await client.call("READONLY")  # a standalone server replies with an error
             for one in by_node[node]:
                 if one.type in LENGTH:
                     await client.call("SELECT", one.database)
@@ -189,11 +189,10 @@ async def lengths(found: Sequence[Found], access: Access) -> dict[Found, int | N
 @access_options
 @json_option
 def hotkeys(address: Address, limit: int, access: Access, as_json: bool, **route: Any) -> None:
-    """Show the keys that are used the most, in the cluster of HOST:PORT or in a server that is in none.
+    """Show the keys that are used the most, in the cluster of HOST:PORT or in a standalone server.
 
-    Nodes count that only under a maxmemory-policy with lfu in its name. What is shown is their counter: it grows with
-    the logarithm of the uses, up to 255, and falls with time. Walks all keys by SCAN, no faster than --rate. Exit code
-    1 if a node could not tell of all of its keys.
+    Needs an LFU maxmemory-policy. Shows the LFU counter, which grows logarithmically with use, up to 255, and decays
+    over time. Scans all keys, no faster than --rate. Exit code 1 if a node could not be scanned completely.
     """
     with told_as_json(as_json, command="hotkeys", address=str(address)):
         found, walked = run(lambda: most_used(address, access, Route(**route), limit, quiet=as_json))
@@ -215,8 +214,7 @@ def hotkeys(address: Address, limit: int, access: Access, as_json: bool, **route
 async def most_used(
     address: Address, access: Access, route: Route, limit: int, *, quiet: bool
 ) -> tuple[list[Found], dict[Address, int | Failure]]:
-    """The keys that are used the most, the first of all before the others; and what each node told of. Raises
-    Failure."""
+    """The most used keys in descending order, and each node's scan result. Raises Failure."""
     hottest = Highest(limit)
 
     async def look(client: Client, page: Page) -> None:
@@ -235,9 +233,9 @@ def counts_uses(node: Address, info: dict[str, str]) -> None:
     policy = info.get("maxmemory_policy", "")
     if "lfu" not in policy:
         raise Failure(
-            f"{node} does not count how often keys are used, for its maxmemory-policy is {policy or 'unknown'}. After "
-            "CONFIG SET maxmemory-policy allkeys-lfu (or volatile-lfu), on each node, it counts from then on; which "
-            "keys go when maxmemory is reached changes with it"
+            f"{node} does not count how often keys are used, because its maxmemory-policy is {policy or 'unknown'}. "
+            "After CONFIG SET maxmemory-policy allkeys-lfu (or volatile-lfu), on each node, it counts from then on; "
+            "this also changes which keys are evicted"
         )
 
 
@@ -245,7 +243,7 @@ def counts_uses(node: Address, info: dict[str, str]) -> None:
 
 
 def keys_table(found: Sequence[Found], *columns: Column) -> FittingTable:
-    """A row a key, its name last."""
+    """One row per key, with its name last."""
     databases = [str(one.database) if one.database else "" for one in found]
     return FittingTable(
         [
@@ -258,12 +256,12 @@ def keys_table(found: Sequence[Found], *columns: Column) -> FittingTable:
 
 
 def row_of(found: Found) -> dict[str, Any]:
-    """The key for programs."""
+    """The key as a JSON document."""
     return {**key_fields(found.key), "db": found.database, "node": str(found.node)}
 
 
 def nodes_document(walked: dict[Address, int | Failure]) -> dict[str, Any]:
-    """How many keys each node told of, or why it did not."""
+    """Each node's number of scanned keys, or its error."""
     return {
         str(node): {"error": result.message} if isinstance(result, Failure) else {"keys": result}
         for node, result in walked.items()
@@ -271,7 +269,7 @@ def nodes_document(walked: dict[Address, int | Failure]) -> dict[str, Any]:
 
 
 def failures(walked: dict[Address, int | Failure]) -> list[Failure]:
-    """Why nodes did not tell of all of their keys."""
+    """The errors of nodes that were not scanned completely."""
     return [result for result in walked.values() if isinstance(result, Failure)]
 
 
@@ -285,5 +283,5 @@ def tell_failures(walked: dict[Address, int | Failure], as_json: bool) -> None:
     """Ends the command with the exit code of a problem if a node is missing from what was shown."""
     if wrong := failures(walked):
         if not as_json:
-            show(*(f"Not all keys are in this: {failure.message}" for failure in wrong), err=True)
+            show(*(f"The result is incomplete: {failure.message}" for failure in wrong), err=True)
         raise SystemExit(PROBLEM)

@@ -1,5 +1,5 @@
-"""Asks all nodes of a cluster how they are, again and again, over connections that stay open. One that is silent or
-gone holds nobody up: it is a Failure in what was seen, and is asked again next time."""
+"""Polls all nodes of a cluster over persistent connections. An unresponsive node does not block the others: it is
+recorded as a Failure and retried at the next poll."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ..exits import Failure
 
 T = TypeVar("T")
 
-#: In a cluster of more nodes the slots that are opened by hand are not looked for: each node would tell of all others.
+#: Larger clusters are not checked for open slots, since that needs CLUSTER NODES from every node.
 OPEN_SLOTS_MAX = 100
 SLOW = 8
 
@@ -37,7 +37,7 @@ class SlowCommand:
 
 @dataclass(frozen=True, slots=True)
 class Reading:
-    """What a node told at a moment, in seconds by a clock that only grows. ``commands``: calls and microseconds."""
+    """One node's statistics at a monotonic time in seconds. ``commands``: calls and microseconds."""
 
     at: float
     info: dict[str, str]
@@ -53,7 +53,7 @@ class Reading:
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """A node with its line in the cluster's view (None: it is in no cluster) and what it told."""
+    """A node with its line in CLUSTER NODES (None if standalone) and its statistics."""
 
     address: Address
     line: NodeLine | None
@@ -69,10 +69,10 @@ class Sight:
 
 
 class Observer:
-    """Keeps looking at the cluster of a node. That one may go, as long as another is left."""
+    """Polls a node's cluster, and continues through other nodes if that one fails."""
 
     def __init__(self, address: Address, access: Access, patience: float = math.inf) -> None:
-        """``patience``: how many seconds one look may take."""
+        """``patience``: the timeout of one poll, in seconds."""
         self._asked = address
         self._access = access
         self._patience = min(patience, access.timeout)
@@ -80,7 +80,7 @@ class Observer:
         self._lines: dict[Address, NodeLine | None] = {address: None}
 
     async def look(self) -> Sight:
-        """See all nodes. Raises Failure if none of them answers."""
+        """Poll all nodes. Raises Failure if none of them answers."""
         state = await self._meet()
         addresses = list(self._lines)
         for address in self._clients.keys() - self._lines:  # it has left, or goes by another name
@@ -92,14 +92,14 @@ class Observer:
         )
 
     async def aclose(self) -> None:
-        """Let go of all connections."""
+        """Close all connections."""
         for address in list(self._clients):
             await self._forget(address)
 
     async def _meet(self) -> str:
-        """Learn who is in the cluster from the first node that answers; the state of the cluster."""
+        """Get the member list from the first node that answers, and return the cluster state."""
         first: Failure | None = None
-        known = dict.fromkeys([*self._clients, *self._lines, self._asked])  # those that have answered before the others
+        known = dict.fromkeys([*self._clients, *self._lines, self._asked])  # nodes that have answered come first
         for address in known:
             try:
                 return await self._bounded(address, self._learn)
@@ -147,7 +147,7 @@ class Observer:
         )
 
     async def _bounded(self, address: Address, work: Callable[[Client], Awaitable[T]]) -> T:
-        """Work with a node for as long as patience lasts. After a Failure it is called anew."""
+        """Run a request on a node with a timeout. After a Failure the node is reconnected."""
         try:
             with trio.fail_after(self._patience):
                 return await work(await self._client(address))
@@ -177,7 +177,7 @@ def _lines(text: Reply) -> tuple[NodeLine, ...]:
 
 
 def _commands(text: Reply) -> dict[str, tuple[int, int]]:
-    """Calls and microseconds by the name of the command, from INFO commandstats; none for who may not ask."""
+    """Calls and microseconds by the name of the command, from INFO commandstats; empty without permission."""
     found = {}
     for name, shown in parse_info(text.decode("utf-8", "replace")).items() if isinstance(text, bytes) else ():
         fields = dict(pair.split("=", 1) for pair in shown.split(","))

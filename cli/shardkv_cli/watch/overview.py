@@ -1,4 +1,4 @@
-"""What two looks at a cluster say together: rates, shards, the busiest commands. Pure."""
+"""Computes rates, shards and the busiest commands from two polls. Pure."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from .observing import Node, Reading, Sight, SlowCommand
 
 @dataclass(frozen=True, slots=True)
 class NodeRates:
-    """A node: ``operations`` a second, ``cpu`` as a share of one core, ``lag`` in bytes behind its primary (None for a
-    primary, and where nobody knows). ``trouble``: a few words, empty when it is well."""
+    """A node: ``operations`` per second, ``cpu`` as a share of one core, ``lag`` in bytes behind its primary (None for
+    a primary, or if unknown). ``trouble``: a few words, empty if it is healthy."""
 
     node: Node
     operations: float = 0.0
@@ -41,7 +41,7 @@ class Shard:
 
 @dataclass(frozen=True, slots=True)
 class CommandRates:
-    """A command at all primaries: calls a second, microseconds a call, its share of all time spent."""
+    """A command over all primaries: calls per second, microseconds per call, and its share of the total time."""
 
     name: str
     calls: float
@@ -61,7 +61,7 @@ class Overview:
 
     @property
     def nodes(self) -> tuple[NodeRates, ...]:
-        """All of them, a shard after the other."""
+        """All nodes, shard by shard."""
         return tuple(node for shard in self.shards for node in (shard.primary, *shard.replicas))
 
     @property
@@ -71,7 +71,7 @@ class Overview:
 
 
 def overview(before: Sight, now: Sight) -> Overview:
-    """What has happened between two looks."""
+    """What has happened between two polls."""
     earlier = {node.address: node.told for node in before.nodes}
     offsets = {
         node.line.id: int(node.told.number("master_repl_offset"))
@@ -158,7 +158,7 @@ def _commands(earlier: Mapping[Address, Reading | Failure], now: Sight) -> list[
     for node in now.nodes:
         before = earlier.get(node.address)
         if node.line is not None and not node.line.is_primary:
-            continue  # what it copies has been counted
+            continue  # replicated commands are counted on the primary
         if not isinstance(node.told, Reading) or not isinstance(before, Reading) or before.at >= node.told.at:
             continue
         for name, (count, microseconds) in node.told.commands.items():
@@ -177,7 +177,7 @@ def _slow(now: Sight) -> list[tuple[Node, SlowCommand]]:
 
 
 def _moves(now: Sight) -> Iterator[str]:
-    """What moves, told by the nodes that give slots away."""
+    """The running migrations, as reported by their sources."""
     names = {node.line.id: str(node.address) for node in now.nodes if node.line is not None}
     for node in now.nodes:
         if not isinstance(node.told, Reading):

@@ -1,5 +1,4 @@
-"""A terminal that is taken over for a while: a screen of its own, keys as they are pressed, and all as before in the
-end, however that comes."""
+"""Full-screen terminal mode with unbuffered keys. The terminal is always restored on exit."""
 
 from __future__ import annotations
 
@@ -14,7 +13,7 @@ from typing import Any, Final, Self
 
 import trio
 
-#: Another screen without a cursor; and back.
+#: Switch to the alternate screen and hide the cursor; and back.
 _ENTER: Final = "\x1b[?1049h\x1b[?25l"
 _LEAVE: Final = "\x1b[?25h\x1b[?1049l"
 _HOME, _REST_OF_LINE, _REST = "\x1b[H", "\x1b[K", "\x1b[J"
@@ -34,7 +33,7 @@ class Terminal:
         self._received: AsyncIterator[int]
 
     def __enter__(self) -> Self:
-        # Before anything is changed: no signal may end the program without a word from then on.
+        # Catch signals first, so that none can exit without restoring the terminal.
         self._received = self._listening.enter_context(
             trio.open_signal_receiver(*_ENDS, signal.SIGWINCH, signal.SIGTSTP)
         )
@@ -50,7 +49,7 @@ class Terminal:
             self._before = termios.tcgetattr(self._keys)
             tty.setcbreak(self._keys)
             mode = termios.tcgetattr(self._keys)
-            mode[3] |= termios.NOFLSH  # or Ctrl-C would take keys away that are about to be read, which then waits
+            mode[3] |= termios.NOFLSH  # otherwise Ctrl-C flushes pending input and the read blocks
             termios.tcsetattr(self._keys, termios.TCSANOW, mode)
         self._write(_ENTER)
 
@@ -76,7 +75,7 @@ class Terminal:
 
     def draw(self, lines: Sequence[str]) -> None:
         """Show these lines, and nothing else."""
-        # What was there goes first: behind a line that is full the cursor stands on its last letter.
+        # Clear before writing: after a full line the cursor stays on its last character.
         *others, last = lines
         self._write(_HOME + "".join(f"{_REST_OF_LINE}{line}\r\n" for line in others) + _REST + last)
 

@@ -21,7 +21,7 @@ from .top_view import LISTED, ORDERS, Wishes, body, document, head, lines
 from .walk import Route
 
 HOT_KEYS = "h"
-PAUSE_SECONDS = 5.0  # between two walks over all keys
+PAUSE_SECONDS = 5.0  # between two scans of all keys
 
 
 @click.command("top")
@@ -32,16 +32,16 @@ PAUSE_SECONDS = 5.0  # between two walks over all keys
     default=2.0,
     show_default=True,
     metavar="SECONDS",
-    help="How often to look, and what rates are measured over.",
+    help="Refresh interval, over which rates are measured.",
 )
-@click.option("--once", is_flag=True, help="Print it once and leave; so it is without a terminal, and with --json.")
+@click.option("--once", is_flag=True, help="Print once and exit. Implied by --json or without a terminal.")
 @access_options
 @json_option
 def top(address: Address, interval: float, once: bool, access: Access, as_json: bool) -> None:
-    """Watch the cluster of HOST:PORT, or a server that is in none: shards, operations, memory, lag, commands.
+    """Watch the cluster of HOST:PORT, or a standalone server: shards, operations, memory, lag, commands.
 
-    The letters s, o, m and k order the shards by slots, operations, memory or keys; h looks for the keys that are used
-    the most, as hotkeys does; q leaves.
+    The letters s, o, m and k sort the shards by slots, operations, memory or keys; h looks for the keys that are used
+    the most, as hotkeys does; q quits.
     """
     with told_as_json(as_json, command="top", address=str(address)):
         if once or as_json or not sys.stdout.isatty():
@@ -68,7 +68,7 @@ async def look_once(address: Address, access: Access, interval: float) -> Overvi
 
 
 class Watch:
-    """The live view: one task looks at the cluster, others at keys and signals, and whoever has news draws."""
+    """The live view. One task polls the cluster and others handle keys and signals; each redraws after a change."""
 
     def __init__(self, address: Address, access: Access, interval: float) -> None:
         self._address = address
@@ -82,7 +82,7 @@ class Watch:
         self._seen: Overview
 
     async def live(self) -> None:
-        """Until somebody has seen enough. Raises Failure if there is nothing to see at first."""
+        """Run until the user quits. Raises Failure if the first poll fails."""
         try:
             first = await self._observer.look()
             self._seen = overview(first, first)
@@ -118,7 +118,7 @@ class Watch:
             self._draw()
 
     def _toggle(self, nursery: trio.Nursery) -> None:
-        """Begin or end to look for hot keys."""
+        """Start or stop the scan for hot keys."""
         self._no_hot_keys = self._wishes.remark = ""
         if self._wishes.hot is None:
             self._wishes.hot = ()
@@ -129,7 +129,7 @@ class Watch:
             self._wishes.hot = None
 
     async def _find_hot_keys(self, scope: trio.CancelScope) -> None:
-        """Walk all keys, again and again."""
+        """Scan all keys repeatedly."""
         with scope:
             while True:
                 address = next((one.node.address for one in self._seen.nodes if not one.trouble), self._address)

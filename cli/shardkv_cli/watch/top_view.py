@@ -1,4 +1,4 @@
-"""What ``top`` shows: an overview as lines for a terminal of any size, and as a document for programs."""
+"""What ``top`` shows: an overview as lines for a terminal of any size, and as JSON."""
 
 from __future__ import annotations
 
@@ -19,21 +19,20 @@ from ..render import show_bytes, show_count, show_microseconds
 from .keys import Found
 from .overview import NodeRates, Overview, Shard
 
-#: By the key that asks for it: how shards are ordered.
+#: The shard sort orders, by key press.
 ORDERS: Final[dict[str, tuple[str, Callable[[Shard], float]]]] = {
     "s": ("slots", lambda shard: 0),
     "o": ("operations", lambda shard: -shard.primary.operations),
     "m": ("memory", lambda shard: -shard.primary.memory),
     "k": ("keys", lambda shard: -shard.primary.keys),
 }
-#: So many commands and slow ones are shown where there is room.
+#: The most commands and slow log entries shown.
 LISTED: Final = 5
 
 
 @dataclass(slots=True)
 class Wishes:
-    """What somebody wants to see: the order of the shards, and the keys that are used the most (None: not those).
-    ``remark`` is what else there is to say."""
+    """Display settings: the shard order, the hot keys (None: hidden), and an extra message (``remark``)."""
 
     order: str = "s"
     hot: Sequence[Found] | None = None
@@ -41,7 +40,7 @@ class Wishes:
 
 
 def lines(seen: Overview, width: int, height: int, wishes: Wishes) -> list[str]:
-    """The lines of a screen, as many as it has at most."""
+    """The screen's lines, limited to its height."""
     tables = 2 if wishes.hot is None else 3
     listed = max(1, min(LISTED, (height - 12) // (tables + 1)))
     # The head, a blank and a heading before each table, the last line.
@@ -58,13 +57,13 @@ def lines(seen: Overview, width: int, height: int, wishes: Wishes) -> list[str]:
 
 
 def cut(text: Text, width: int) -> Text:
-    """A text that is one line. (What rich puts together forgets that its parts were not to be folded.)"""
+    """A text that never wraps. (rich loses the no-wrap flag when it joins texts.)"""
     text.truncate(width, overflow="ellipsis")
     return text
 
 
 def head(seen: Overview, width: int) -> list[Text]:
-    """Two lines on the whole."""
+    """Two summary lines."""
     nodes = seen.nodes
     primaries = [shard.primary for shard in seen.shards]
     first = Text()
@@ -72,7 +71,7 @@ def head(seen: Overview, width: int) -> list[Text]:
         first.append(f"cluster {seen.state}", style="bold green" if seen.state == "ok" else "bold red")
         missing = SLOTS - seen.served
         first.append(f"  {sum(shard.slots > 0 for shard in seen.shards)} shards  {len(nodes)} nodes  ")
-        first.append(f"{missing} slots served by nobody" if missing else "all slots served", "red" if missing else "")
+        first.append(f"{missing} slots not covered" if missing else "all slots served", "red" if missing else "")
     else:
         first.append(str(nodes[0].node.address), style="bold")
     first.append(f"  {time.strftime('%H:%M:%S')}")
@@ -88,7 +87,7 @@ def head(seen: Overview, width: int) -> list[Text]:
 
 
 def body(seen: Overview, wishes: Wishes, room: int, listed: int, width: int) -> list[RenderableType]:
-    """The shards (as many as there is room for), what moves, commands, keys, slow ones."""
+    """The shards that fit, migrations, commands, hot keys and the slow log."""
     shards = sorted(seen.shards, key=ORDERS[wishes.order][1])
     shown = shards if len(shards) <= room else shards[: room - 1]
     parts: list[RenderableType] = ["", shards_table(shown)]
@@ -124,7 +123,7 @@ def body(seen: Overview, wishes: Wishes, room: int, listed: int, width: int) -> 
 
 
 def shards_table(shards: Sequence[Shard]) -> FittingTable:
-    """A row a shard."""
+    """One row per shard."""
     heads = [shard.primary for shard in shards]
     return FittingTable(
         [
@@ -161,7 +160,7 @@ def state_of(shard: Shard) -> str:
 
 
 def document(seen: Overview) -> dict[str, Any]:
-    """All of it for programs."""
+    """The overview as a JSON document."""
     return {
         "state": seen.state or None,
         "slots_served": seen.served,
@@ -191,7 +190,7 @@ def document(seen: Overview) -> dict[str, Any]:
 
 
 def node_document(node: NodeRates) -> dict[str, Any]:
-    """One node for programs."""
+    """One node as a JSON document."""
     told = node.node.told
     return {
         "address": str(node.node.address),

@@ -1,4 +1,4 @@
-"""Walks all keys of a cluster (or of one node) at a pace that its clients do not feel, and asks something of each."""
+"""Scans all keys of a cluster or node at a limited rate, and queries each."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ..render import Progress
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-#: What a key answers whose slot has moved since SCAN told of it; its new node tells of it, too.
+#: Errors for a key whose slot moved after SCAN returned it. The scan of its new node returns it too.
 ELSEWHERE = ("MOVED", "ASK", "TRYAGAIN")
 RATE = 20_000
 COUNT = 100
@@ -29,8 +29,8 @@ COUNT = 100
 
 @dataclass(frozen=True, slots=True)
 class Route:
-    """Which keys are walked, and how fast: ``rate`` keys a second of each node (0: as fast as it answers), ``count`` at
-    a time; ``alone``: only those of the node that is named."""
+    """Which keys to scan and how fast: ``rate`` keys per second and node (0: no limit), ``count`` at a time. ``alone``:
+    only the named node."""
 
     rate: int = RATE
     count: int = COUNT
@@ -45,7 +45,7 @@ class Page:
     node: Address
     database: int
     keys: Sequence[bytes]
-    passed: int  #: more than these, where a pattern has left some out
+    passed: int  #: keys examined, including those that did not match the pattern
 
 
 def walk_options(command: F) -> F:
@@ -53,7 +53,12 @@ def walk_options(command: F) -> F:
     for option in reversed(
         (
             click.option(
-                "--limit", type=click.IntRange(1), default=20, show_default=True, metavar="N", help="Show so many."
+                "--limit",
+                type=click.IntRange(1),
+                default=20,
+                show_default=True,
+                metavar="N",
+                help="Number of keys to show.",
             ),
             click.option("--match", metavar="PATTERN", help="Only keys that match this glob-style pattern."),
             click.option("--alone", is_flag=True, help="Only the keys of HOST:PORT itself, which may be a replica."),
@@ -63,7 +68,7 @@ def walk_options(command: F) -> F:
                 default=RATE,
                 show_default=True,
                 metavar="KEYS",
-                help="Look at so many keys a second of each node at most; 0: as fast as it answers.",
+                help="Maximum keys per second on each node; 0: no limit.",
             ),
             click.option(
                 "--count",
@@ -71,7 +76,7 @@ def walk_options(command: F) -> F:
                 default=COUNT,
                 show_default=True,
                 metavar="KEYS",
-                help="Ask for so many at a time: what a node does in one go.",
+                help="Keys per SCAN request.",
             ),
         )
     ):
@@ -80,7 +85,7 @@ def walk_options(command: F) -> F:
 
 
 async def nodes_to_walk(address: Address, access: Access, alone: bool) -> list[Address]:
-    """The primaries of the cluster, or a server that is in none. Raises Failure."""
+    """The primaries of the cluster, or a standalone server. Raises Failure."""
     async with connect(address, access) as client:
         info = parse_info(await client.text("INFO", "cluster"))
         if alone or info.get("cluster_enabled") != "1":
@@ -98,8 +103,8 @@ async def walk(
     *,
     quiet: bool,
 ) -> dict[Address, int | Failure]:
-    """Take every page of every node to ``look``, all nodes at once; ``examine`` is shown a node's INFO before, and may
-    raise Failure. How many keys each had, or why they are not all in it."""
+    """Pass every page of every node to ``look``, scanning all nodes concurrently. ``examine`` first gets each node's
+    INFO and may raise Failure. Returns each node's key count or error."""
     infos: dict[Address, dict[str, str]] = {}
     done = 0
 

@@ -1,7 +1,6 @@
-"""Clusters of any size in virtual time: the nodes' own rules, and a network that loses what you say.
+"""Clusters of any size in virtual time, running the real cluster machine on a network with injected faults.
 
-``network`` is the world with all its details, as this project's own tests use it; ``Simulation`` has the verbs for
-everybody.
+``network`` is the low-level simulator that this project's tests use; ``Simulation`` is the public interface.
 """
 
 from .simulation import Simulation, simulate

@@ -1,11 +1,11 @@
-"""A whole cluster in one process: machines, a virtual network between them, and one heap of what happens when.
+"""A whole cluster in one process: machines, a virtual network between them, and a heap of timed events.
 
 Everything is decided by one seed: the heap is ordered by (time, sequence), each machine has its own ``Random``, and
-messages travel as the immutable objects they are. Two runs of the same story with the same seed give the same
+messages travel as the immutable objects they are. Two runs of the same scenario with the same seed give the same
 ``trace``, on any machine. A failing test prints the seed; ``SEED=n`` in the environment replays it.
 
 The network is TCP as the bus sees it: a dial to a dead host is refused, one into a partition hangs; a closed link is
-noticed at the other end unless a partition swallows it; and, harsher than TCP, single messages may be lost.
+noticed at the other end unless a partition hides it; and, harsher than TCP, single messages may be lost.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ _WIRE_MIN, _WIRE_MAX = 0.0005, 0.002
 
 
 class Link:
-    """One connection: who dialled, who accepted, and the number it has at either end."""
+    """One connection: its two ends and its link number at each."""
 
     __slots__ = ("accepted", "acceptor", "dialled", "dialler", "latest", "open")
 
@@ -81,14 +81,14 @@ class Link:
 
 @dataclass
 class Host:
-    """One node's place in the world: it outlives the process that runs there."""
+    """A simulated machine, which outlives the node process that runs on it."""
 
     name: str
     ip: str
     disk: ClusterView
     settings: Settings
     unwritten: ClusterView | None = None
-    """What is on its way to the disk."""
+    """A view that is not on disk yet."""
     machine: ClusterMachine | None = None
     links: dict[int, Link] = field(default_factory=dict)
     accepted: int = 0
@@ -98,29 +98,29 @@ class Host:
     routed: ClusterView | None = None
     following: str | None = None
     source: str = ""
-    """The address that it copies from: of the primary, as far as it knows."""
+    """The address that it replicates from."""
     dropped: list[tuple[int, ...]] = field(default_factory=list)
     keys: dict[int, set[str]] = field(default_factory=dict)
-    """What it holds, by slot, where a story is about keys."""
+    """Its keys by slot, in scenarios that track keys."""
     delivered: list[Deliver] = field(default_factory=list)
     counting: int | None = None
-    """The slots whose keys it is to count before anything else happens to it."""
+    """The slots of a ``CountKeys`` to answer before its next event."""
     logs: list[str] = field(default_factory=list)
     answers: dict[int, Any] = field(default_factory=dict)
     data: list[int] = field(default_factory=list)
     """What was written here, in order; the replication offset is its length."""
     copy_of: str | None = None
-    """The primary whose whole data the replica once had, in this life."""
+    """The primary that this replica has fully synced with since its start."""
     byte_at: float = 0.0
     """When the last byte of the primary's stream came."""
     paused_until: float = 0.0
 
 
 class Cluster:
-    """The world. Verbs change it; ``wait`` lets time pass."""
+    """The simulated cluster. Its methods send commands and inject faults; ``wait`` advances time."""
 
     def __init__(self, count: int, seed: int = 0, **settings: Any) -> None:
-        """``count`` nodes named ``n0``, ``n1`` ..., running and strangers to each other."""
+        """``count`` nodes named ``n0``, ``n1`` ..., running but not yet joined."""
         self.seed = seed
         self.rng = Random(f"{seed}/network")
         self.now = START
@@ -131,7 +131,7 @@ class Cluster:
         self.events = 0
         self.messages = self.bytes = 0
         self.bytes_of: Callable[[Message], int] | None = None
-        """Weighs what is sent, where bytes are of interest: encoding takes longer than all else."""
+        """Measures messages, if set. It is optional because encoding dominates the run time."""
         self._heap: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
         self._sequence = 0
         self._tickets = 0
@@ -140,9 +140,9 @@ class Cluster:
         self.by_ip: dict[str, Host] = {}
         self.votes: dict[tuple[str, int], str] = {}
         self.reigns: dict[tuple[int, int], str] = {}
-        """Who owned a slot in an epoch."""
+        """The owner of a slot in each epoch."""
         self.meddled = False
-        """The operator gives slots and epochs to whom he likes: two nodes may have a slot in one epoch for a while."""
+        """Slots or epochs were assigned manually, so two nodes may briefly own a slot in the same epoch."""
         self._reigning: dict[str, tuple[int, int]] = {}
         self.writes = 0
         self.acknowledged: list[int] = []
@@ -152,7 +152,7 @@ class Cluster:
         for index in range(count):
             self.add(f"n{index}", Settings(**settings))
 
-    # Making it ------------------------------------------------------------------------------------------------------
+    # Setup ----------------------------------------------------------------------------------------------------------
 
     def add(self, name: str, settings: Settings) -> Host:
         """A new node, started."""
@@ -184,7 +184,7 @@ class Cluster:
         self.until(self.agreed, 120, "the cluster forms")
 
     def join(self, slots_for: Iterable[str] | None = None) -> None:
-        """The orders of ``form``, without waiting for what comes of them."""
+        """Send the commands of ``form`` without waiting for the result."""
         self.introduce(list(self.hosts), slots_for)
 
     def introduce(self, names: list[str], slots_for: Iterable[str] | None = None) -> None:
@@ -199,7 +199,7 @@ class Cluster:
             self.meet(names[0], name)
 
     def form_shards(self, primaries: int, replicas: int) -> None:
-        """Form a cluster of ``n0 ...`` as primaries and the rest as replicas in turns, with data that flow."""
+        """Form a cluster of ``n0 ...`` as primaries and the rest as replicas in turns, with replication running."""
         names = list(self.hosts)
         self.join(names[:primaries])
         every = 0.1 if len(names) < 100 else 1.0
@@ -211,11 +211,11 @@ class Cluster:
         self.wait(2)
 
     def flow(self) -> None:
-        """From now on replicas copy what is written to their primaries, and machines hear how far they are."""
+        """Start simulating replication and reporting ``Progress``."""
         self.flowing = True
         self._at(self.now, self._flow)
 
-    # Verbs ----------------------------------------------------------------------------------------------------------
+    # Commands and faults --------------------------------------------------------------------------------------------
 
     def order(self, name: str, order: Order) -> Any:
         """Give a node an order and return its reply, an error as a ``ReplyError`` value."""
@@ -243,7 +243,7 @@ class Cluster:
                 self._close(host, number)
 
     def settle(self, name: str) -> None:
-        """Wait at a node until what it believes is on its disk."""
+        """Persist a node's current view."""
         host = self.hosts[name]
         if host.unwritten is not None:
             host.disk, host.unwritten = host.unwritten, None
@@ -268,13 +268,13 @@ class Cluster:
             self.hosts[name].ip, self.by_ip[ip] = ip, self.hosts[name]
 
     def wipe(self, name: str) -> None:
-        """Lose a crashed node's disk: it will come back as a stranger."""
+        """Lose a crashed node's disk: it will come back as a new node."""
         self.hosts[name].disk = ClusterView.alone(
             Node(f"{self.rng.getrandbits(160):040x}", port=PORT, bus_port=BUS_PORT)
         )
 
     def wipe_table(self, name: str) -> None:
-        """Have a crashed node forget everyone else: it died before it could write them down."""
+        """Remove all peers from a crashed node's nodes.conf, as if it had died before saving them."""
         disk = self.hosts[name].disk
         self.hosts[name].disk = ClusterView.alone(disk.me)
 
@@ -325,15 +325,15 @@ class Cluster:
         self.now = end
 
     def until(self, condition: Callable[[], bool], limit: float, story: str, every: float = 0.1) -> float:
-        """Wait until it is so, looking ``every`` few seconds; returns how long it took. Fails after ``limit``
-        seconds."""
+        """Wait until the condition holds, checking at intervals of ``every``, and return the time taken. Fails after
+        ``limit`` seconds."""
         start = self.now
         while not condition():
             assert self.now - start < limit, f"not within {limit} s: {story} (seed {self.seed})"
             self.wait(every)
         return self.now - start
 
-    # What is so -----------------------------------------------------------------------------------------------------
+    # Queries --------------------------------------------------------------------------------------------------------
 
     def machine(self, name: str) -> ClusterMachine:
         """The running machine of a node."""
@@ -342,7 +342,7 @@ class Cluster:
         return machine
 
     def view(self, name: str) -> ClusterView:
-        """What a running node believes."""
+        """A running node's view."""
         return self.machine(name).view
 
     def id(self, name: str) -> str:
@@ -355,7 +355,7 @@ class Cluster:
         return [host.name for host in self.hosts.values() if host.machine is not None]
 
     def agreed(self, names: Iterable[str] | None = None) -> bool:
-        """Whether these nodes (all that run) say ok and believe the same of each other and of the slots."""
+        """Whether these nodes (default: all running) report ok and agree on members and slots."""
         names = list(names if names is not None else self.up())
         views = [self.view(name) for name in names]
         if any(view.state != "ok" or len(view.nodes) < len(views) for view in views):
@@ -364,7 +364,7 @@ class Cluster:
         first = _beliefs(views[0])
         if not ids <= set(views[0].nodes):
             return False
-        # Whoever stood apart the last time is asked first: in a large cluster a whole round takes seconds.
+        # Check the last dissenter first: a full comparison takes seconds in a large cluster.
         views.sort(key=lambda view: view.myself != self._apart)
         for view in views:
             if _beliefs(view) != first:
@@ -377,7 +377,7 @@ class Cluster:
         return bool(self.view(seen_by).nodes[self.id(name)].flags & FAIL)
 
     def check(self) -> None:
-        """Every view holds together, what was persisted is read back the same, and routing follows the view."""
+        """Assert that every view is consistent, survives a round trip through nodes.conf, and is used for routing."""
         for name in self.up():
             host, view = self.hosts[name], self.view(name)
             view.check()
@@ -439,7 +439,7 @@ class Cluster:
         elif isinstance(effect, Persist):
             if effect.awaited or self.rng.random() < 0.5:
                 host.disk, host.unwritten = effect.view, None
-            else:  # hearsay is written soon, which may be too late for a crash
+            else:  # non-urgent changes are written later, so a crash may lose them
                 host.unwritten = effect.view
                 self._at(self.now + self.rng.random() * _DISK_MAX, self._write, host, host.lives, effect.view)
         elif isinstance(effect, Route):
@@ -473,7 +473,7 @@ class Cluster:
             self.heard(host, effect)
 
     def _resolve(self, host: Host, life: int, name: str) -> None:
-        """A name server knows every node by its name, where it is now; a host name has the domain behind it."""
+        """Simulated DNS: a node's name, with or without a domain, resolves to its current address."""
         there = self.hosts.get(name.partition(".")[0])
         if there is not None:
             self._inform(host, life, Resolved(((there.ip, BUS_PORT),)))
@@ -537,7 +537,7 @@ class Cluster:
     def _deliver(self, link: Link, host: Host, number: int, peer_ip: str, message: Message) -> None:
         if link.open and host.machine is not None:
             if isinstance(message, OffsetRequest | OffsetReply):
-                self._tell_progress(host)  # it is about this very moment
+                self._tell_progress(host)  # offset messages need the current offset
             self._handle(host, Received(number, message, peer_ip, host.ip))
 
     def _inform(self, host: Host, life: int, event: Event) -> None:
@@ -577,7 +577,7 @@ class Cluster:
             return
         if host.copy_of != primary.name:
             if primary.machine.hesitates or not host.machine.primary_found:
-                return  # it feeds nobody yet
+                return  # it does not serve replicas yet
             host.copy_of, host.byte_at = primary.name, self.now
             host.data = list(primary.data)
         elif len(primary.data) > len(host.data) and primary.data[: len(host.data)] == host.data:
@@ -607,7 +607,7 @@ def _diary(effect: Effect) -> bytes:
 
 
 def _beliefs(view: ClusterView) -> dict[str, tuple[object, ...]]:
-    """What all nodes must come to agree on, free of who is speaking."""
+    """The part of a view that all nodes must agree on."""
     return {
         node.id: (
             (node.ip, node.port, node.bus_port, node.tls_port, node.hostname, node.human_nodename),

@@ -1,4 +1,4 @@
-"""A simulated cluster by the verbs of a real one: ``shardkv.simulate(seed=7, nodes=100)``."""
+"""A simulated cluster with the methods of a real one: ``shardkv.simulate(seed=7, nodes=100)``."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Simulation:
     the seed, on any machine."""
 
     def __init__(self, seed: int, nodes: int, replicas: int, node_timeout: float) -> None:
-        """See ``simulate``. Raises ValueError for a cluster that cannot be."""
+        """See ``simulate``. Raises ValueError for an impossible shape."""
         primaries = nodes // (1 + replicas)
         if replicas < 0 or primaries < 1 or primaries * (1 + replicas) != nodes:
             raise ValueError(f"{nodes} nodes do not make shards of 1 + {replicas}")
@@ -61,19 +61,19 @@ class Simulation:
         self._world.wait(seconds)
 
     def wait_until_ok(self, seconds: float = PATIENCE) -> float:
-        """Let time pass until all running nodes serve and agree; how much it was. Raises TimeoutError."""
+        """Advance time until all running nodes serve and agree, and return the time taken. Raises TimeoutError."""
         began = self.now
         while not self.is_ok:
             if self.now - began > seconds:
-                raise TimeoutError(f"the cluster is not whole after {seconds:g} s of its time")
+                raise TimeoutError(f"the cluster is not healthy after {seconds:g} s of virtual time")
             self.wait(STEP)
         return self.now - began
 
-    # ---- what is so
+    # ---- queries
 
     @property
     def is_ok(self) -> bool:
-        """Whether all running nodes serve clients and agree who has which slots, and those that have some run."""
+        """Whether all running nodes serve clients and agree on the slot owners, and those owners are running."""
         running = {self._world.id(name): name for name in self._world.up()}
         if not running or not self._world.agreed():
             return False
@@ -129,25 +129,25 @@ class Simulation:
         self._world.restart(*nodes)
 
     def partition(self, *sides: Iterable[str] | str) -> None:
-        """Let nothing pass between nodes of different sides; those that are not named are one more side."""
+        """Block traffic between the sides. Unlisted nodes form one more side."""
         groups = [[side] if isinstance(side, str) else list(side) for side in sides]
         named = {name for group in groups for name in group}
         self._world.partition(*groups, [name for name in self.nodes if name not in named])
 
     def cut(self, senders: Iterable[str], receivers: Iterable[str]) -> None:
-        """Let nothing pass from some nodes to others; the way back stays open."""
+        """Block traffic from some nodes to others, in that direction only."""
         self._world.cut(senders, receivers)
 
     def disturb(self, loss: float = 0.0, delay: float = 0.0) -> None:
-        """Lose this share of all messages, and hold the others up for as many seconds at most."""
+        """Drop this fraction of messages, and delay the rest by up to the given seconds."""
         self._world.loss, self._world.delay = loss, delay
 
     def heal(self) -> None:
-        """End partitions, losses and delays. What was killed stays so."""
+        """End partitions, losses and delays. Killed nodes stay down."""
         self._world.heal()
 
     def failover(self, replica: str) -> None:
-        """Have a replica take its primary's place in order. Raises ReplyError if it can't."""
+        """Start a manual failover on a replica. Raises ReplyError if it is refused."""
         self._order(replica, Failover())
 
     def reshard(self, key: str | bytes, target: str) -> None:
@@ -169,5 +169,5 @@ class Simulation:
 
 
 def simulate(seed: int = 0, nodes: int = 6, replicas: int = 1, node_timeout: float = 2.0) -> Simulation:
-    """A simulated cluster of so many nodes, ``replicas`` of them for each primary, formed and whole."""
+    """A healthy simulated cluster of ``nodes`` nodes, with ``replicas`` per primary."""
     return Simulation(seed, nodes, replicas, node_timeout)

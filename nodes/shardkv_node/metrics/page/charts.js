@@ -1,9 +1,9 @@
-// Lines over time. All charts share one cursor: what happened at the same moment stands beside each other.
+// Time series charts. They share one cursor, so that values of the same moment can be compared.
 "use strict";
 
 const MARGIN = { top: 8, right: 4, bottom: 16, left: 56 };
 
-// A scale is made for the lowest and highest value: where a value stands (0 to 1), and which are named beside it.
+// A scale takes the lowest and highest value, and gives each value's position (0 to 1) and the axis labels.
 
 /** From zero to a round number of which the half is round, too; base: 10, or 1024 for bytes. */
 const linear = (base) => (lowest, highest) => {
@@ -13,7 +13,7 @@ const linear = (base) => (lowest, highest) => {
   return { place: (value) => value / top, named: [0, top / 2, top] };
 };
 
-/** Powers of ten at equal distances: one long moment does not flatten all others. */
+/** A logarithmic scale, so that one spike does not flatten the rest. */
 const logarithmic = (lowest, highest) => {
   const from = Math.floor(Math.log10(Math.max(lowest, 1))), to = Math.max(from + 1, Math.ceil(Math.log10(Math.max(highest, 1))));
   const powers = Array.from({ length: to - from + 1 }, (_, step) => 10 ** (from + step));
@@ -29,7 +29,7 @@ class Chart {
     this.figure = element("figure", { tabindex: "0" }, this.caption, this.picture);
   }
 
-  /** samples: objects with a time; from, to: what is shown of it; at: the sample under the cursor, if any. */
+  /** samples: objects with a time; from, to: the visible range; at: the sample under the cursor, if any. */
   draw(samples, from, to, at, pause) {
     const width = this.picture.clientWidth || 300, height = this.picture.clientHeight || 136;
     const right = width - MARGIN.right, bottom = height - MARGIN.bottom;
@@ -52,7 +52,7 @@ class Chart {
         const value = sample[column];
         if (value === null) { last = -Infinity; continue; }
         path += `${sample.at - last > pause ? "M" : "L"}${x(sample.at).toFixed(1)} ${y(value).toFixed(1)}`;
-        if (sample.at - last > pause) path += "h0.5"; // one value alone is seen, too
+        if (sample.at - last > pause) path += "h0.5"; // makes an isolated value visible
         last = sample.at;
       }
       parts.push(drawing("path", { class: `c${number}`, d: path }));
@@ -96,7 +96,7 @@ class Charts {
     return [to - this.minutes * 60, to];
   }
 
-  /** Put the cursor to the sample nearest to a time; null takes it away. */
+  /** Put the cursor to the sample nearest to a time; null hides it. */
   point(time) {
     const near = (a, b) => (Math.abs(a.at - time) <= Math.abs(b.at - time) ? a : b);
     const within = time === null ? [] : this.samples.filter((sample) => sample.at >= this.shown[0]);
@@ -104,7 +104,7 @@ class Charts {
     this.draw();
   }
 
-  /** Arrow keys move the cursor, Escape takes it away. */
+  /** Arrow keys move the cursor, Escape hides it. */
   step(event) {
     const way = { ArrowLeft: -1, ArrowRight: 1, PageUp: -15, PageDown: 15 }[event.key];
     if (event.key === "Escape") this.point(null);

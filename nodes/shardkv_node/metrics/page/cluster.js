@@ -1,4 +1,4 @@
-// The cluster as this node sees it: who serves which slots, and what moves.
+// The cluster as this node sees it: slot owners and migrations.
 "use strict";
 
 const SLOTS = 16384, ROWS = 64, COLUMNS = SLOTS / ROWS, COLOURS = 6;
@@ -7,7 +7,7 @@ const addressOf = (node) => (node.ip ? `${node.ip.includes(":") ? `[${node.ip}]`
 const slotsIn = (ranges) => ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0);
 const rangesText = (ranges) => ranges.map(([first, last]) => (first === last ? `${first}` : `${first}-${last}`)).join(", ");
 
-/** What is wrong with a node, in a word; empty for one that is well. */
+/** What is wrong with a node, in a word; empty for a healthy one. */
 function faultOf(node) {
   for (const [flag, word] of [["fail", "failed"], ["fail?", "suspected"], ["handshake", "joining"], ["noaddr", "address unknown"]]) {
     if (node.flags.includes(flag)) return word;
@@ -68,7 +68,7 @@ class ClusterView {
       ...told.migrations.filter(isGoingOn).map((job) => drawing("path", { class: "moving", d: outline(job.slots) })),
     );
     this.mark(); // what is under the pointer stays picked
-    this.picture.setAttribute("aria-label", "Which shard serves which slots; the table below tells the same");
+    this.picture.setAttribute("aria-label", "Which shard serves which slots; the table below has the same data");
     fill(byId("shards"), [["Primary"], ["State"], ["Slots", "number"], ["Keys", "number"], ["Replicas", "breaks"], ["Ranges", "breaks minor"]],
       this.shards.map((shard) => this.row(shard, told.myself)));
     [...byId("shards").querySelectorAll("tbody tr")].forEach((row, place) => {
@@ -81,7 +81,7 @@ class ClusterView {
   summary(told) {
     const served = this.shards.reduce((sum, shard) => sum + (shard.primary.flags.includes("fail") ? 0 : slotsIn(shard.primary.slots)), 0);
     const faults = told.nodes.filter(faultOf).map((node) => `${addressOf(node)} ${faultOf(node)}`);
-    const missing = served < SLOTS ? element("span", { class: "bad" }, `${count(SLOTS - served, "slot")} served by nobody`) : "all slots served";
+    const missing = served < SLOTS ? element("span", { class: "bad" }, `${count(SLOTS - served, "slot")} not covered`) : "all slots served";
     byId("cluster-summary").replaceChildren(
       `${count(this.shards.filter((shard) => shard.primary.slots.length).length, "shard")}, ${count(told.nodes.length, "node")}, `, missing,
       ...(faults.length ? [". ", element("span", { class: "bad" }, faults.join(", "))] : []),
@@ -121,24 +121,24 @@ class ClusterView {
     [...this.picture.children].forEach((path, number) => path.classList.toggle("picked", number === this.picked));
   }
 
-  /** Say what is under the pointer. */
+  /** Describe the slot under the pointer. */
   tell(event) {
     const box = this.picture.getBoundingClientRect();
     const within = (part, cells) => Math.min(cells - 1, Math.max(0, Math.floor(part * cells)));
     const slot = within((event.clientX - box.left) / box.width, COLUMNS) * ROWS + within((event.clientY - box.top) / box.height, ROWS);
     const place = this.shards.findIndex((shard) => shard.primary.slots.some(([first, last]) => first <= slot && slot <= last));
     this.pick(place < 0 ? null : place);
-    byId("map-place").textContent = `Slot ${slot}: ${place < 0 ? "served by nobody" : addressOf(this.shards[place].primary)}`;
+    byId("map-place").textContent = `Slot ${slot}: ${place < 0 ? "not covered" : addressOf(this.shards[place].primary)}`;
   }
 }
 
 const isGoingOn = (job) => !["success", "failed", "cancelled"].includes(job.state);
 
-/** What moves from or to this node, and what has moved lately. */
+/** This node's running and recent migrations. */
 function migrations(told, names) {
   const jobs = [...told.migrations].reverse(), going = jobs.filter(isGoingOn).length;
   const open = Object.keys(told.open_slots.migrating).length + Object.keys(told.open_slots.importing).length;
-  const texts = [jobs.length ? `${going || "None"} going on from or to this node` : "None from or to this node lately"];
+  const texts = [jobs.length ? `${going || "None"} in progress from or to this node` : "No recent migrations on this node"];
   if (open) texts.push(`${count(open, "slot")} opened by hand`);
   byId("migrations-summary").textContent = texts.join("; ");
   const name = (id) => element("span", { class: "code" }, names.get(id) || id.slice(0, 8));
@@ -146,7 +146,7 @@ function migrations(told, names) {
     `${rangesText(job.slots.slice(0, 3))}${job.slots.length > 3 ? " …" : ""} (${slotsIn(job.slots)})`,
     name(job.source), name(job.target),
     element("span", { class: job.state === "failed" ? "bad" : null },
-      `${job.state}${job.message ? `: ${job.message}` : ""}${isGoingOn(job) && job.remaining ? `, ${count(job.remaining, "key")} to send again` : ""}`),
+      `${job.state}${job.message ? `: ${job.message}` : ""}${isGoingOn(job) && job.remaining ? `, ${count(job.remaining, "key")} to resend` : ""}`),
     moment(job.created),
   ]));
 }

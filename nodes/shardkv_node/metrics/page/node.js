@@ -1,7 +1,7 @@
-// The node itself: what it is, what it does, its replicas, its disk, its commands.
+// The node itself: identity, activity, replication, persistence and commands.
 "use strict";
 
-/** Commands are compared with those of so many seconds ago. */
+/** The window for command statistics, in seconds. */
 const COMMANDS_SECONDS = 30, COMMANDS_SHOWN = 12;
 
 function showFacts(told, cluster) {
@@ -24,14 +24,14 @@ function showNumbers(told, sample) {
   const asked = sample.hits + sample.misses;
   const limit = told.maxmemory ? ` of ${bytes(told.maxmemory)}` : "";
   const numbers = [
-    ["Commands a second", short(sample.commands)],
+    ["Commands per second", short(sample.commands)],
     ["Memory", `${bytes(sample.memory)}${limit}`],
     ["Keys", whole(sample.keys)],
     ["Clients", whole(sample.clients)],
     ["Hits", asked ? `${Math.round((100 * sample.hits) / asked)} %` : "–"],
-    ["Processor", `${Math.round(100 * sample.cpu)} %`],
-    ["Expired, evicted a second", `${short(sample.expired)}, ${short(sample.evicted)}`],
-    ["Errors a second", short(sample.errors)],
+    ["CPU", `${Math.round(100 * sample.cpu)} %`],
+    ["Expired, evicted per second", `${short(sample.expired)}, ${short(sample.evicted)}`],
+    ["Errors per second", short(sample.errors)],
   ];
   byId("numbers").replaceChildren(...numbers.map(([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value))));
 }
@@ -51,7 +51,7 @@ function showReplication({ info }) {
   } else {
     summary.textContent = replicas.length ? `Primary with ${count(replicas.length, "replica")}` : "Primary without replicas";
   }
-  fill(byId("replicas"), [["Replica"], ["State"], ["Behind", "number"], ["Heard", "number"]], replicas.map((replica) => [
+  fill(byId("replicas"), [["Replica"], ["State"], ["Lag", "number"], ["Last ack", "number"]], replicas.map((replica) => [
     element("span", { class: "code" }, `${replica.ip}:${replica.port}`),
     element("span", { class: replica.state === "online" ? "good" : null }, replica.state.replaceAll("_", " ")),
     bytes(Math.max(0, info.master_repl_offset - replica.offset)),
@@ -68,16 +68,16 @@ function showDisk({ info }) {
     lines.push([`Snapshot ${info.rdb_saves ? ago(info.rdb_last_save_time) : "not written since the start"}, ${count(info.rdb_changes_since_last_save, "change")} since`]);
   } else lines.push(["The last snapshot could not be written: the node's log says why", "bad"]);
   if (info.rdb_bgsave_in_progress) lines.push([`A snapshot is being written, ${info.current_fork_perc} %`]);
-  lines.push(!info.aof_enabled ? ["No log of writes (appendonly no)"]
-    : info.aof_last_write_status === "ok" ? [`Log of writes: ${bytes(info.aof_current_size)}`] : ["The log of writes cannot be written: the node's log says why", "bad"]);
-  if (info.aof_rewrite_in_progress) lines.push([`The log is being written anew, ${info.current_fork_perc} %`]);
+  lines.push(!info.aof_enabled ? ["AOF off (appendonly no)"]
+    : info.aof_last_write_status === "ok" ? [`AOF: ${bytes(info.aof_current_size)}`] : ["The AOF cannot be written: the node's log says why", "bad"]);
+  if (info.aof_rewrite_in_progress) lines.push([`AOF rewrite in progress, ${info.current_fork_perc} %`]);
   byId("disk").replaceChildren(...lines.map(([text, kind]) => element("li", { class: kind || null }, text)));
 }
 
 class Commands {
   constructor() { this.before = []; }
 
-  /** What was called lately, by the time that it took. */
+  /** Recent commands, by total time. */
   draw(told) {
     const now = told.info.server_time_usec / 1e6;
     this.before.push({ now, commands: told.commands });
@@ -90,8 +90,8 @@ class Commands {
       return { name: name.replace("|", " ").toUpperCase(), calls: anew ? calls : calls - callsBefore, took: anew ? took : took - tookBefore };
     }).filter((row) => row.calls).sort((a, b) => b.took - a.took);
     const all = rows.reduce((sum, row) => sum + row.took, 0) || 1;
-    byId("commands-summary").textContent = `By the time that they took in the last ${duration(seconds)}${rows.length ? "" : ": none"}`;
-    fill(byId("commands"), [["Command"], ["A second", "number"], ["Each", "number"], ["Of the time"]], rows.slice(0, COMMANDS_SHOWN).map((row) => [
+    byId("commands-summary").textContent = `By total time in the last ${duration(seconds)}${rows.length ? "" : ": none"}`;
+    fill(byId("commands"), [["Command"], ["Calls/s", "number"], ["Per call", "number"], ["Share of time"]], rows.slice(0, COMMANDS_SHOWN).map((row) => [
       element("span", { class: "code" }, row.name),
       short(row.calls / seconds),
       microseconds(row.took / row.calls),
@@ -104,7 +104,7 @@ function showSlow(told, entries) {
   const limit = told.slower_than_us;
   byId("slow-summary").textContent = limit < 0 ? "Off (slowlog-log-slower-than -1)"
     : `Commands that took ${microseconds(limit)} or longer${entries.length ? ", the newest first" : ": none"}`;
-  fill(byId("slow"), [["When"], ["Took", "number"], ["Command", "breaks"], ["Client", "minor"]], entries.map((entry) => [
+  fill(byId("slow"), [["When"], ["Duration", "number"], ["Command", "breaks"], ["Client", "minor"]], entries.map((entry) => [
     moment(entry.at), microseconds(entry.us), element("span", { class: "code" }, entry.command),
     element("span", { class: "code" }, entry.name ? `${entry.client} ${entry.name}` : entry.client),
   ]));

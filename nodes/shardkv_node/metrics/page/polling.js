@@ -1,13 +1,13 @@
-// Asks the node for news every two seconds, one question at a time, and never while nobody can see the page.
+// Polls the node every two seconds, one request at a time, except while the page is hidden.
 "use strict";
 
 const POLL_MS = 2000, CLUSTER_MS = 5000, PATIENCE_MS = 10000;
 
 const charts = new Charts(byId("charts"), [
-  new Chart("Commands a second", [["commands", ""]], short, linear(10)),
-  new Chart("Time a command takes", [["p50_us", "half"], ["p99_us", "99 %"]], microseconds, logarithmic),
+  new Chart("Commands per second", [["commands", ""]], short, linear(10)),
+  new Chart("Command latency", [["p50_us", "p50"], ["p99_us", "p99"]], microseconds, logarithmic),
   new Chart("Memory", [["memory", "used"], ["resident", "process"]], bytes, linear(1024)),
-  new Chart("Network a second", [["received", "in"], ["sent", "out"]], bytes, linear(1024)),
+  new Chart("Network per second", [["received", "in"], ["sent", "out"]], bytes, linear(1024)),
 ]);
 const clusterView = new ClusterView();
 const commands = new Commands();
@@ -27,7 +27,7 @@ async function ask(path) {
   return answer.json();
 }
 
-/** The samples that are new; all of them when the node has been started anew. */
+/** The samples that are new; all of them after a restart of the node. */
 async function news() {
   let told = await ask(`/node.json?after=${known.next}`);
   if (told && told.info.run_id !== known.run) {
@@ -79,7 +79,7 @@ function draw(told) {
   if (known.refused.has("/slow.json")) byId("slow-summary").textContent = "This user may not run SLOWLOG GET";
 }
 
-/** Says what is wrong, once; what is shown meanwhile is old. */
+/** Reports an error once. The data shown meanwhile is stale. */
 function trouble(text) {
   trouble.since = text ? trouble.since || clock(Date.now() / 1000) : null;
   if (byId("trouble").textContent !== text) byId("trouble").textContent = text;
