@@ -58,12 +58,12 @@ class LatencyMonitor:
 
     def latest(self) -> list[tuple[str, int, int, int]]:
         """Each event with the time and duration of its last spike, and its longest duration."""
-        return [(event, *moments.samples[-1], moments.longest) for event, moments in self.events.items()]
+        return [(event, *spikes.samples[-1], spikes.longest) for event, spikes in self.events.items()]
 
     def history(self, event: str) -> list[tuple[int, int]]:
         """An event's spikes, oldest first; empty if it has none."""
-        moments = self.events.get(event)
-        return [] if moments is None else list(moments.samples)
+        spikes = self.events.get(event)
+        return [] if spikes is None else list(spikes.samples)
 
     def reset(self, *events: str) -> int:
         """Clear these events, or all, and return how many were cleared."""
@@ -72,13 +72,13 @@ class LatencyMonitor:
 
     def graph(self, event: str, now: int) -> str | None:
         """An ASCII graph of an event's spikes, each labelled with its age; None if there are none."""
-        moments = self.events.get(event)
-        if moments is None:
+        spikes = self.events.get(event)
+        if spikes is None:
             return None
-        shown = list(moments.samples)[-GRAPH_COLUMNS:]
-        durations = [duration for _, duration in moments.samples]
+        shown = list(spikes.samples)[-GRAPH_COLUMNS:]
+        durations = [duration for _, duration in spikes.samples]
         header = (
-            f"{event} - high {max(durations)} ms, low {min(durations)} ms (all time high {moments.longest} ms)\n"
+            f"{event} - high {max(durations)} ms, low {min(durations)} ms (all time high {spikes.longest} ms)\n"
             f"{'-' * GRAPH_COLUMNS}\n"
         )
         return header + sparkline([Sample(duration, age(now - at)) for at, duration in shown])
@@ -93,15 +93,15 @@ class LatencyMonitor:
         if not self.events:
             return f"No event has taken {threshold} ms or more since the monitor was turned on or reset.\n"
         lines = [f"Events that took {threshold} ms or more (the last {SAMPLES} spikes of each):\n"]
-        for place, (event, moments) in enumerate(self.events.items(), 1):
-            durations = [duration for _, duration in moments.samples]
+        for place, (event, spikes) in enumerate(self.events.items(), 1):
+            durations = [duration for _, duration in spikes.samples]
             mean = sum(durations) / len(durations)
             spread = sum(abs(duration - mean) for duration in durations) / len(durations)
-            first, last = moments.samples[0][0], moments.samples[-1][0]
+            first, last = spikes.samples[0][0], spikes.samples[-1][0]
             period = (last - first) / (len(durations) - 1) if len(durations) > 1 else 0.0
             lines.append(
                 f"{place}. {event}: {len(durations)} times (mean {mean:.0f} ms, mean deviation {spread:.0f} ms, one "
-                f"every {period:.0f} s). All-time maximum: {moments.longest} ms."
+                f"every {period:.0f} s). All-time maximum: {spikes.longest} ms."
             )
         advice = dict.fromkeys(text for event in self.events for name, text in _ADVICE if event.startswith(name))
         if advice:

@@ -1,16 +1,16 @@
 --[[ cjson: JSON text from Lua values, and Lua values from JSON text.
 
-The chunk is given `null`, the value that stands for JSON's, and makes one instance of the library: `settings` (a table
-that the functions of configuration change), `encode(value)` and `decode(text)`, both run by pcall because their
-errors are told by whoever called them. An error is a string without position.
+The chunk takes `null`, the value that represents JSON null, and creates one instance of the library: `settings` (a
+table that the configuration functions change), `encode(value)` and `decode(text)`. Both run under pcall, because the
+caller reports their errors. An error is a string without a position.
 
-Everything is decided as lua-cjson 2.1 decides it, with two of C's limits: a Lua stack has STACK places, of which each
+The behaviour matches lua-cjson 2.1, including two of C's limits: a Lua stack has STACK slots, of which each
 level of nesting takes some; and the length of an array is a C int.
 
-decode reads with patterns that take in a whole token and the blanks behind it, because the way from Lua to C and back
-is what costs. Each reader is called with the place of its first character and returns the value, the place of what
-comes next and the byte that is there (0: the end, as C sees it). Every pattern is anchored and goes back over each
-character at most once, so the work grows with the text and no faster.
+decode uses patterns that match a whole token and the whitespace after it, because calls from Lua to C dominate the
+cost. Each reader takes the position of its first character and returns the value, the next position and the byte
+there (0 at the end, as in C). Every pattern is anchored and backtracks over each
+character at most once, so decoding takes linear time.
 ]]
 
 local null = ...
@@ -38,7 +38,7 @@ for code = 0, 31 do
 end
 ESCAPED["\127"] = "\\u007f"
 
-local out, size           -- the pieces of the text, and how many they are
+local out, size           -- the pieces of the text, and their count
 local max_depth, number_format, invalid
 local encode_table
 
@@ -75,7 +75,7 @@ local function encode_other(value, kind, depth, slots)
   end
 end
 
---- Appends one value. `slots`: of the stack, that C would have in use. The calls that lead down are tail calls, so that
+--- Appends one value. `slots`: the stack slots that C would be using. The recursive calls are tail calls, so that
 --- a level of nesting takes one call of the 20,000 that Lua allows.
 local function encode_value(value, depth, slots)
   local kind = type(value)
@@ -163,7 +163,7 @@ function encode_table(t, depth, slots)
   if meta and type(meta) == "table" and rawget(meta, "__is_cjson_array") then
     return encode_array(t, #t, depth, slots)
   end
-  -- Most arrays are met in their order, and then nothing else needs to be asked.
+  -- Fast path: most arrays are iterated in index order.
   local length, ordered = 0, true
   for key in next, t do
     length = length + 1
@@ -226,7 +226,7 @@ local function utf8(code)
     0x80 + code % 0x40)
 end
 
---- The character of `\uXXXX`, or of a pair of them, at this place, and its length in the text.
+--- The character of `\uXXXX`, or of a pair of them, at this position, and its length in the text.
 local function unicode(place)
   local code = tonumber(match(text, "^%x%x%x%x", place + 2) or "", 16)
   if not code then
@@ -241,7 +241,7 @@ local function unicode(place)
   return utf8(0x10000 + (code - 0xD800) * 0x400 + low - 0xDC00), 12
 end
 
---- The string whose quotation mark is at this place, and the place behind it; or nil, the complaint and its place.
+--- The string that starts at this position, and the position after it; or nil, the error and its position.
 local function read_string(place)
   local pieces, count = {}, 0
   place = place + 1
@@ -292,7 +292,7 @@ local function unusual(place)
     or match(text, "^[nN][aA][nN]%([%w_]*%)()", place) or match(text, "^[nN][aA][nN]()", place)
 end
 
---- A number as strtod reads it, and the place behind it; nil if there is none.
+--- A number as strtod reads it, and the position after it; nil if there is none.
 local function read_number(place)
   local start = match(text, "^[+-]?()", place)
   local stop = hexadecimal(start) or decimal(start) or unusual(start)
@@ -301,7 +301,7 @@ local function read_number(place)
   end
 end
 
---- What the lexer of lua-cjson finds at this place: the name of a token or a complaint, and its place.
+--- What lua-cjson's lexer finds at this position: a token name or an error, and its position.
 local function token(place)
   local letter = sub(text, place, place)
   if TOKENS[letter] then
@@ -410,7 +410,7 @@ readers[91] = function(place)
   return t, skip(place + 1)
 end
 
---- The name of a member and the place of its value, with all that may be wrong there.
+--- A member's name and the position of its value, with full error checking.
 local function read_name(place)
   local next_byte, name, stop
   place, next_byte = skip(place)

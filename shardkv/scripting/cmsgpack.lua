@@ -1,9 +1,9 @@
---[[ cmsgpack: MessagePack from Lua values and back, as lua-cmsgpack 0.4 has it.
+--[[ cmsgpack: MessagePack from Lua values and back, compatible with lua-cmsgpack 0.4.
 
-`pack(...)` and `unpack(data, limit, offset)` are run by pcall because their errors are told by whoever called them; an
+`pack(...)` and `unpack(data, limit, offset)` run under pcall, because the caller reports their errors; an
 error is a string without position.
 
-What is peculiar to lua-cmsgpack: tables nested deeper than 16 become nil; a table is an array when its keys are the
+Quirks of lua-cmsgpack: tables nested deeper than 16 become nil; a table is an array when its keys are the
 integers from 1 to their number, an empty one included; a number without a fraction is an integer of the fewest bytes,
 another is a float where a float holds it. There is neither bin nor ext.
 ]]
@@ -14,7 +14,7 @@ local concat = table.concat
 local error, next, pcall, select, tostring, type = error, next, pcall, select, tostring, type
 
 local NESTING = 16
-local STACK = 8000        -- places on a stack of Lua's
+local STACK = 8000        -- slots of a Lua stack
 local INT_MAX = 2147483647
 local HUGE = 1 / 0
 
@@ -142,7 +142,7 @@ local function is_array(t)
 end
 
 local function pack_table(t, level)
-  -- Most arrays are met in their order, and then nothing else needs to be asked.
+  -- Fast path: most arrays are iterated in index order.
   local count, ordered = 0, true
   for key in next, t do
     count = count + 1
@@ -207,13 +207,13 @@ end
 
 -- ---- unpack
 
-local data, place, last   -- the bytes, the next one's place, and the place of the last
+local data, place, last   -- the bytes, the next position, and the last position
 local slots               -- of C's stack that are in use
 local bare                -- the error is one of Lua's own
-local readers = {}        -- by first byte: the value, with `place` behind the first byte
+local readers = {}        -- by first byte: the value, with `place` after the first byte
 local read
 
---- The place of the first of `count` bytes, which are passed.
+--- Consume `count` bytes and return the position of the first.
 local function take(count)
   local at = place
   place = at + count
@@ -288,7 +288,7 @@ local function map(count)
   return t
 end
 
---- The sign of a NaN shows in how it is printed. What infinities leave when they cancel is negative here.
+--- The sign of a NaN shows in how it is printed. inf - inf gives a negative NaN here.
 local function not_a_number(sign)
   return sign < 0 and HUGE - HUGE or -(HUGE - HUGE)
 end
@@ -358,7 +358,7 @@ local function unpacked(limit)
   return last + 1 - place, count, values[1], values
 end
 
---- At most `limit` values of what comes behind `offset` bytes, after whether an error has no position, and pcall's word.
+--- Unpack up to `limit` values from `offset`. Returns whether an error has no position, then pcall's results.
 local function unpack(bytes, limit, offset)
   data, place, last, slots, bare = bytes, offset + 1, #bytes, 1, false
   local function finish(...)

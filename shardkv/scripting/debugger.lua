@@ -1,8 +1,8 @@
---[[ The debugger's side in Lua: a hook on lines, and what it takes to look at a script that stands still.
+--[[ The Lua side of the debugger: a line hook, and inspection of a stopped script.
 
-What to do is decided in debugger.py; here is what needs the frames of the script: its variables, its calls, values
-written out, and code that the user types. `py` are its functions, `sandbox` the few of the sandbox that are needed.
-Frames are found by their source, for between them and us stand those of this file.
+debugger.py makes the decisions. This file does what needs the script's stack frames: variables, backtraces, printing
+values, and evaluating the user's code. `py` has the Python callbacks, `sandbox` the sandbox functions that are needed.
+The script's frames are identified by their source, because this file's frames are above them on the stack.
 ]]
 
 local py, sandbox = ...
@@ -11,8 +11,8 @@ local byte, find, format, gsub, match = string.byte, string.find, string.format,
 local concat, error, next, rawget, select, tostring, type =
   table.concat, error, next, rawget, select, tostring, type
 
-local NESTING = 10        -- tables inside of tables that are written out
-local BROWSE = 100000     -- instructions between two looks at the clock
+local NESTING = 10        -- maximum depth of printed tables
+local BROWSE = 100000     -- instructions between clock checks
 
 -- ---- values
 

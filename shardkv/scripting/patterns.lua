@@ -1,9 +1,9 @@
 --[[ string.find, match, gmatch and gsub whose work can be interrupted.
 
-Lua's own matcher runs in C, where no hook reaches: a pattern with a few stars over a long subject keeps it busy for
-years. So the worst that a pattern can cost is estimated first (the subject's length to the power of what can repeat).
-Below LIMIT the native function does it. Above, the matcher in this file does: the same rules, in Lua, where the hook
-counts, with the native one for what is linear (how far a class repeats).
+Lua's own matcher runs in C, where hooks do not fire: a pattern with a few stars over a long subject keeps it busy for
+years. So a pattern's worst-case cost is estimated first (the subject's length to the power of its repetitions).
+Below LIMIT the native function runs. Above it, the Lua matcher in this file runs, which has the same rules but can be
+interrupted by the hook. It still uses the native matcher for linear work (how far a class repeats).
 ]]
 
 local string, tools = ...
@@ -14,7 +14,7 @@ local unpack, tonumber = unpack, tonumber
 local natives = {find = string.find, match = string.match, gmatch = string.gmatch, gsub = string.gsub}
 
 local LIMIT = 4 * 1000 * 1000  -- steps of the native matcher that are about 20 ms
-local REPEATS_MAX = 100        -- more things that repeat would nest C calls too deeply
+local REPEATS_MAX = 100        -- more repetitions would nest C calls too deeply
 local CACHE_MAX = 500
 
 -- ---- reading a pattern
@@ -22,7 +22,7 @@ local CACHE_MAX = 500
 local SINGLE, OPEN, CLOSE, POSITION, BALANCE, FRONTIER, BACK, FINISH = 1, 2, 3, 4, 5, 6, 7, 8
 local QUANTIFIERS = {["*"] = true, ["+"] = true, ["-"] = true, ["?"] = true}
 
---- Where the class that begins at `at` ends (the place after it). Raises as the native matcher would.
+--- The position after the class that starts at `at`. Raises as the native matcher would.
 local function class_end(p, at)
   local c = sub(p, at, at)
   if c == "%" then
@@ -118,12 +118,12 @@ end
 
 local cached, cached_count = {}, 0
 
---- What is known of a pattern. `anchors`: whether a leading ^ is an anchor (to gmatch it is none).
+--- Analyse a pattern. `anchors`: whether a leading ^ is an anchor (in gmatch it is not).
 local function known(p, anchors)
   local anchored = anchors and sub(p, 1, 1) == "^"
   local ok, items, repeats, optional = pcall(parse, p, anchored and 2 or 1)
   if not ok then
-    -- The native matcher may take long before it comes to what is wrong.
+    -- The native matcher may take long before it reaches the error.
     local _, marks = natives.gsub(p, "[%*%+%-%?%%]", "")
     return {wrong = items, power = marks + 1, factor = #p, deep = marks > REPEATS_MAX}
   end
@@ -136,7 +136,7 @@ local function known(p, anchors)
   }
 end
 
---- Facts of a pattern that is too much for the native matcher over this subject; nil if the native one may do it.
+--- The analysis of a pattern that is too expensive for the native matcher on this subject; otherwise nil.
 local function too_much(s, p, anchors)
   local key = anchors and p or "g" .. p
   local facts = cached[key]
@@ -275,7 +275,7 @@ local function matcher(s, facts)
   return {s = s, items = facts.items, level = 0, start = {}, length = {}}
 end
 
---- The first match at or after `i`: its begin and the place after it.
+--- The first match at or after `i`: its start and the position after it.
 local function search(m, facts, i)
   if i > #m.s + 1 then
     return nil
@@ -417,7 +417,7 @@ local NATIVE_COMPLAINTS = {
   "^invalid ", "^unfinished capture", "^pattern too complex",
 }
 
---- Hand results on; an error of the matcher gets the place where it was called, one of a callback has its own.
+--- Pass results through. A matcher error gets the caller's position; a callback error keeps its own.
 local function results(name, ok, ...)
   if ok then
     return ...
@@ -434,12 +434,12 @@ local function results(name, ok, ...)
   error(e, 0)
 end
 
---- Subject and pattern as strings. What is neither a string nor a number is complained of.
+--- Subject and pattern as strings. Raises unless they are strings or numbers.
 local function text_of(value)
   return type(value) == "number" and tostring(value) or value
 end
 
---- Let the native function judge its arguments: what is missing at the end is "no value" to it, not nil.
+--- Let the native function validate its arguments. It treats missing trailing ones as "no value", not nil.
 local function judged(native, s, p, ...)
   if select("#", ...) > 0 and (...) ~= nil then
     return pcall(native, s, p, ...)

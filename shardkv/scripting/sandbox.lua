@@ -1,22 +1,22 @@
---[[ The world that scripts live in, made once for each interpreter.
+--[[ The environment of scripts, created once per interpreter.
 
 It runs before any script does, and it alone sees what scripts must not: the `python` table, `debug`, and the real
-tables behind the read-only ones. What it returns are the few functions that `host.py` calls.
+tables behind the read-only ones. It returns the few functions that `host.py` calls.
 
-Four things are worth knowing before reading on.
+It relies on four mechanisms.
 
 1. Read-only tables. Lua 5.1 has none, so what scripts see of a library is an empty table (a *face*) whose metatable
-   reads from the real one and refuses to write. What would look through it (next, pairs, rawget ...) or past it
-   (rawset, setmetatable, table.insert ...) is replaced by a function that knows faces.
-2. Errors of Python. What comes from Python is a C function that raises RAISED, always the same object, and keeps the
+   reads from the real one and rejects writes. Each function that bypasses metatables to read (next, pairs, rawget ...)
+   or write (rawset, setmetatable, table.insert ...) is replaced by one that handles faces.
+2. Python errors. A Python callback is a C function that raises RAISED, always the same object, and keeps the
    text for `take`. Wherever a script can catch an error, RAISED is turned into what Redis would have raised, so no
    script ever holds a Python object.
 3. Time. A hook runs every COUNT instructions; every PATIENCE times, or always when so much memory is in use that
-   single instructions can be slow, it looks at the clock. Work that C does in one instruction is charged by `charge`,
-   and a slow command makes the host `urge`. All of it leads to `look`, which asks Python every SLICE seconds what to
-   do; from its first refusal on, every instruction raises. Coroutines have hooks of their own, hence the wrapped
+   single instructions can be slow, it checks the clock. Work that C does in one instruction is charged by `charge`,
+   and after a slow command the host calls `urge`. All of these call `look`, which polls Python every SLICE seconds.
+   Once Python stops the script, every instruction raises. Coroutines have their own hooks, hence the wrapped
    coroutine.create.
-4. Line numbers. An error names the line that made it, found by walking over the frames of this file (OWN).
+4. Line numbers. An error names the line that caused it, found by skipping the frames of this file (OWN).
 ]]
 
 local functions, RAISED, options = ...
@@ -31,15 +31,15 @@ local format, concat, gsub, match, sub, native_rep =
 local clock, collect, dump = os.clock, collectgarbage, string.dump
 
 local OWN = getinfo(1, "S").source
--- Chunks that errors are never told of.
+-- Internal chunks, which never appear in error locations.
 local HOUSE = {[OWN] = true, ["=crossing"] = true, ["=cjson.lua"] = true, ["=cmsgpack.lua"] = true}
 local OWN_PREFIX = OWN:sub(2) .. ":"  -- in messages
 local COUNT, COUNT_HEAVY, COUNT_DOOMED = 200, 20, 1
-local HEAVY = 8 * 1024            -- kilobytes in use from which on single instructions can be slow
-local LARGE = 2 * 1024            -- the same for some milliseconds: the clock is looked at every time
+local HEAVY = 8 * 1024            -- kilobytes in use above which single instructions can be slow
+local LARGE = 2 * 1024            -- above this they can take milliseconds, so every hook checks the clock
 local PATIENCE = 16
-local SLICE = 0.005               -- seconds between two questions to Python
-local WORK = 2 * 1000 * 1000      -- units of work in C that are about as much as a slice
+local SLICE = 0.005               -- seconds between polls of Python
+local WORK = 2 * 1000 * 1000      -- units of work in C that take about a slice
 local DEPTH = options.depth       -- nested tables in a reply
 
 local py = {}
@@ -72,9 +72,9 @@ local function look()
   end
 end
 
-local debugging, browse  -- the debugger's hook on lines, and after how many instructions it is called besides
-local guarded  -- below: the only function that goes on when a script is doomed
-local within = false  -- somebody else's code is running, inside of it: nothing else can be told to end
+local debugging, browse  -- the debugger's line hook, and its instruction count interval
+local guarded  -- defined below: the only function that continues after a script is killed
+local within = false  -- user code is running inside `guarded`; only that can be killed
 
 function hook()
   if not doomed then
@@ -103,13 +103,13 @@ function hook()
     end
   end
   if getinfo(2, "f").func ~= guarded then
-    -- Each thread has a hook of its own, and it may have been in another one that the script was told to end.
+    -- Hooks are per thread, and the script may have been killed while in another thread.
     sethook(hook, "l", COUNT_DOOMED)
     error({err = doomed}, 0)
   end
 end
 
---- C has done so much in one go (a unit is about a byte copied).
+--- Account for work done in C (a unit is about a byte copied).
 local function charge(units)
   work = work + units
   if work > WORK then
@@ -123,7 +123,7 @@ local function charge(units)
   end
 end
 
---- A command took long: look at once. Whoever is running now goes on counting in small steps.
+--- After a slow command: check the time now, and shorten the current thread's hook interval.
 local function urge()
   heavy, next_look = true, 0
   sethook(hook, "", 1)
@@ -136,7 +136,7 @@ local function error_table()
   return {err = take(), ignore_error_stats_update = true}
 end
 
---- The frame that an error is told of: the script's, not one of ours or of C.
+--- The frame to report in an error: the script's, not one of ours or of C.
 local function culprit(level)
   local info = getinfo(level, "Sl")
   while info and (HOUSE[info.source] or info.what == "C" or info.what == "tail") do
@@ -161,7 +161,7 @@ local function on_error(e)
   return e
 end
 
---- Raise what a native function has complained of, as if it had been called in the place of our caller, or of the
+--- Re-raise a native function's error, as if it had been called in the place of our caller, or of the
 --- function `up` levels above it.
 local function complain(e, name, up)
   local info = getinfo(2 + up, "n")
@@ -170,7 +170,7 @@ local function complain(e, name, up)
   else
     local caller = getinfo(3 + up, "S")
     if caller and caller.what == "C" then
-      name = "?"  -- called by pcall and its like, which know no names
+      name = "?"  -- called by pcall or similar, so the name is unknown
     end
   end
   local method = info and info.namewhat == "method"
@@ -219,7 +219,7 @@ local function outcome(ok, e, ...)
       e = text
     end
   elseif type(e) == "string" and sub(e, 1, #OWN_PREFIX) == OWN_PREFIX then
-    local info = getinfo(3, "Sl")  -- error("...", 2) means who has called pcall
+    local info = getinfo(3, "Sl")  -- error("...", 2) refers to the caller of pcall
     e = (info and info.currentline > 0 and info.short_src .. ":" .. info.currentline or "?") .. match(e, ":%d+(:.*)")
   end
   return false, e
@@ -328,7 +328,7 @@ function base.setmetatable(t, meta)
 end
 
 function base.collectgarbage(what, argument)
-  -- Only what asks or collects: nobody may stop the collector for all who come after.
+  -- Allow only queries and collections: stopping the collector would affect later scripts.
   if what == nil or what == "collect" or what == "step" then
     charge(collect("count") * 200)
     local result = collect(what or "collect", argument)
@@ -342,9 +342,9 @@ function base.collectgarbage(what, argument)
   return (relay("collectgarbage", native_pcall(collect, what, argument)))
 end
 
-local env  -- what scripts have as globals, set below
+local env  -- the globals of scripts, set below
 
---- Compile text. Bytecode would start with ESC: behind a blank it is a syntax error, as it is for Redis.
+--- Compile text. Bytecode would start with ESC: after a leading space it is a syntax error, as it is for Redis.
 local function compile(text, name)
   if text:sub(1, 1) == "\27" then
     text = " " .. text
@@ -561,7 +561,7 @@ end
 
 -- ---- the end of a script
 
---- Call a function that may be told to end at any instruction; afterwards nothing of that is left.
+--- Call a function that may be killed at any instruction, and reset the kill state afterwards.
 function guarded(fn)
   next_look, work, patience, within = nil, 0, PATIENCE, true
   local ok, result, more = native_xpcall(fn, on_error)
@@ -661,8 +661,8 @@ local function pairs_of(out, n, t, resp3, depth, with_values)
   return n
 end
 
---- The codes of the errors in the reply that is being made, nil as long as there is none; "" for one that a command has
---- answered with: that one is counted.
+--- The error codes in the reply being built, or nil if there are none. An error that a command returned is recorded
+--- as "", because it is already counted.
 local told
 
 --- The word by which INFO errorstats counts an error.
@@ -709,7 +709,7 @@ local function encode_table(out, n, t, resp3, depth)
     local text, kind = rawget(field, "string"), rawget(field, "format")
     if type(text) == "string" and type(kind) == "string" then
       if resp3 then
-        kind = (gsub(kind, "%z.*", "") .. "   "):sub(1, 3)  -- to C it ends at a zero
+        kind = (gsub(kind, "%z.*", "") .. "   "):sub(1, 3)  -- a C string ends at a NUL
         out[n + 1] = "=" .. #text + 4 .. CRLF .. kind .. ":" .. text .. CRLF
       else
         out[n + 1] = "$" .. #text .. CRLF .. text .. CRLF
@@ -729,7 +729,7 @@ local function encode_table(out, n, t, resp3, depth)
   return n
 end
 
---- Appends the pieces of one value's reply to `out` after place `n`; returns the new end. `depth` counts the places of
+--- Appends the pieces of one value's reply to `out` after index `n`; returns the new end. `depth` counts the slots of
 --- the stack that Redis has in use here: an array takes one, a map or a set three.
 function encode(out, n, value, resp3, depth)
   local kind = type(value)
@@ -774,8 +774,8 @@ end
 
 local OUT_OF_MEMORY = "not enough memory"
 
---- What host.py gets of all but plain values: true, the bytes of a reply and the codes of the errors in it, if any; or
---- true, nil, the error and its place.
+--- The result for host.py, except for plain values: true, the bytes of a reply and the codes of the errors in it, if any; or
+--- true, nil, the error and its location.
 local function finish(ok, result, resp3)
   if ok then
     local codes
@@ -796,7 +796,7 @@ local function finish(ok, result, resp3)
   elseif type(text) ~= "string" then
     text = "ERR unknown error"
   end
-  text = gsub(text, "%z.*", "")  -- to C it ends at a zero
+  text = gsub(text, "%z.*", "")  -- a C string ends at a NUL
   local line = rawget(result, "line")
   return true, nil, text, rawget(result, "source"), type(line) == "number" and tostring(line) or nil,
     rawget(result, "ignore_error_stats_update") == true
@@ -804,7 +804,7 @@ end
 
 local keys, arguments = {}, {}
 
---- More words than one call takes come in portions before `run`.
+--- Long argument lists arrive in batches before `run`.
 local function feed(into_keys, ...)
   local target = into_keys and keys or arguments
   local size = #target
@@ -813,7 +813,7 @@ local function feed(into_keys, ...)
   end
 end
 
---- Run what somebody else has written, under the debugger if there is one.
+--- Run user code, under the debugger if there is one.
 local function protect(fn)
   if debugging then
     sethook(debugging, "l", browse)
@@ -863,7 +863,7 @@ local function run(fn, as_function, resp3, nkeys, count, ...)
       return result
     end
     if kind == "table" and rawget(result, "ok") == "OK" and rawget(result, "err") == nil then
-      return true  -- what SET and its like have answered
+      return true  -- the OK of SET and similar commands
     end
   end
   return finish(ok, result, resp3)

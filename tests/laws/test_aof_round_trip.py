@@ -1,4 +1,4 @@
-"""What is written is read: databases as commands, through the log's own reader, make another engine equal."""
+"""A rewritten AOF, read back with the AOF reader, reproduces the databases in another engine."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from tests.support.engine_client import EngineClient
 def test_databases_as_commands_make_another_engine_equal(number: int, step: int) -> None:
     writer = EngineClient(config=config())
     play(draw(EVERY, f"aof:{number}", 120), writer, Random(number))
-    # ZADD knows one zero only; arithmetic knows two.
+    # ZADD normalizes -0, but arithmetic can produce it.
     values = [value for database in writer.engine.databases.opened for _, value in database.items()]
     assume(not any(str(score) == "-0.0" for value in values if isinstance(value, ZSetValue) for score, _ in value))
     log = b"".join(CommandSnapshot(writer.engine.databases, seconds=1_700_000_000))

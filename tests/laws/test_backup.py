@@ -1,4 +1,4 @@
-"""What ``shardkv-admin backup`` writes, ``restore`` reads: keys of every kind in all databases, and functions."""
+"""``shardkv-admin restore`` reproduces a ``backup``: keys of every type in all databases, and functions."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ LIBRARIES = st.sets(st.sampled_from("abc"))
 
 @contextmanager
 def lone_cluster(databases: int = DATABASES) -> Iterator[Node]:
-    """A node that is a cluster by itself."""
+    """A single-node cluster."""
     with Node(cluster_enabled="yes", cluster_databases=databases, save="") as node:
         with node.client() as client:
             client.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
@@ -53,7 +53,7 @@ def admin(*words: str | Path) -> Result:
 
 
 def library(name: str) -> str:
-    """One that has a function of its own."""
+    """A library with a uniquely named function."""
     return f"#!lua name=lib{name}\nredis.register_function('f{name}', function() return '{name}' end)"
 
 
@@ -68,7 +68,7 @@ def everything(client: Client) -> Any:
     return found, client.must("FUNCTION", "LIST", "WITHCODE")
 
 
-@settings(max_examples=20)  # each takes a second, for the tools and a node do real work
+@settings(max_examples=20)  # each takes a second, because the tools and a node do real work
 @given(KEYS, LIBRARIES)
 def test_what_was_saved_comes_back(
     cluster: Node, keys: dict[tuple[int, bytes], tuple[Any, int | None]], libraries: set[str]

@@ -1,4 +1,4 @@
-"""Laws of the bus codec: everything round-trips, however it is cut; nothing raises, whatever arrives."""
+"""Laws of the bus codec: everything round-trips, however it is chunked, and no input raises."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def test_a_changed_field_never_raises(message: Any, data: st.DataObject) -> None
     packed = bytearray(BUS.pack(message))
     packed[data.draw(st.integers(0, len(packed) - 1))] ^= data.draw(st.integers(1, 255))
     for got in FrameReader().feed(frame(bytes(packed))):
-        # whatever it turned into, it is of the types that the machine counts on
+        # Whatever was decoded has the types that the state machine expects.
         for name, hint in get_type_hints(type(got)).items():
             if hint in (int, str, bytes, bool, float):
                 assert type(getattr(got, name)) is hint
@@ -112,7 +112,7 @@ def test_the_quick_reader_and_the_plain_one_agree(kind: type, fields: list[Any])
         quick = read(tuple(fields))
     except ValueError:
         return
-    # one field more sends the same values down the plain way, which ignores it
+    # An extra field forces the slow decoder, which ignores it.
     assert read((*fields, "extra")) == quick
 
 
@@ -159,7 +159,7 @@ def test_a_sealed_stream_that_was_touched_yields_only_what_came_before(sent: lis
     whole = bytearray(frames[hurt])
     kind = data.draw(st.sampled_from(["flip", "cut", "repeat", "drop"]))
     if kind == "flip":
-        # past the length: a changed length is found out by the next frame's seal, or never becomes whole
+        # Skip the length: a changed length fails authentication later, or the frame never completes.
         whole[data.draw(st.integers(4, len(whole) - 1))] ^= data.draw(st.integers(1, 255))
         frames[hurt] = bytes(whole)
     elif kind == "cut":

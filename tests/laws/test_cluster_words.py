@@ -1,5 +1,7 @@
-"""CLUSTER with any words: an answer or a refusal, and a refusal changes nothing; nodes.conf with any damage is refused
-or holds together."""
+"""Fuzzes CLUSTER and nodes.conf.
+
+A rejected command changes nothing, and a damaged file is either rejected or consistent.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,7 @@ from shardkv.errors import ReplyError
 from tests.support.engine_client import EngineClient
 
 A, B, C = "a" * 40, "b" * 40, "c" * 40
-_OTHERS = {"cluster|syncslots", "cluster|migrateslots"}  # the node's own affair (tests/wire/test_slot_moves.py)
+_OTHERS = {"cluster|syncslots", "cluster|migrateslots"}  # see tests/wire/test_slot_moves.py
 SUBCOMMANDS = sorted(name.partition("|")[2] for name in TABLE if name.startswith("cluster|") and name not in _OTHERS)
 WORDS = (
     *("0", "1", "10", "16383", "16384", "-1", "99999999999999999999", "1.5", "", " 1", "x", "\x00", "ü", "a" * 41),
@@ -31,7 +33,7 @@ WORDS = (
 
 
 class Port:
-    """A machine where a node has its cluster: what is sent and written goes nowhere."""
+    """A cluster port around a state machine. Messages and file writes are discarded."""
 
     hesitates = False
     lasting = True
@@ -54,15 +56,15 @@ class Port:
         return []
 
     def links_exceeded(self) -> int:
-        """None were."""
+        """No link exceeds its limit."""
         return 0
 
     def slot_migrations(self) -> list[Any]:
-        """None go on."""
+        """No migration is running."""
         return []
 
     def migration_tasks(self) -> list[Any]:
-        """None go on."""
+        """No migration is running."""
         return []
 
     def cancel_slot_migrations(self) -> bool:
@@ -70,17 +72,17 @@ class Port:
         return False
 
     def lease_over(self) -> None:
-        """It lasts."""
+        """The lease never expires."""
 
     def when_lasting(self, told: Any) -> None:
-        """At once."""
+        """Run the callback at once."""
         told()
 
 
 def a_node() -> tuple[EngineClient, Port]:
     """An engine with the slots 0 to 9 of a cluster of three."""
     client, port = EngineClient(), Port()
-    client.engine.cluster = port  # type: ignore[assignment]  # as much of one as the words need
+    client.engine.cluster = port  # type: ignore[assignment]  # a partial stand-in
     return client, port
 
 

@@ -1,6 +1,6 @@
-"""A command that answers with an error has changed nothing: neither data, nor what is told of them, nor the node.
+"""A command that returns an error changes no data, emits no notifications and leaves the node's state alone.
 
-Every command of the table is drawn, whatever it is about. It comes by itself, in a transaction or from a script.
+Requests are generated for every command, and sent directly, in a transaction or from a script.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ from tests.support.engine_client import EngineClient
 from tests.support.telling import CALL, LIBRARIES, TELLING, payloads
 
 COMMANDS: Final = [command for command in SERVER_COMMANDS.values() if not command.subcommands]
-#: Groups of commands that change the node or a client, if they are not refused: the next one is asked of another node.
+#: Groups whose commands change node or client state when they succeed. The next request then gets a new node.
 OF_THE_NODE: Final = frozenset({"cluster", "connection", "pubsub", "scripting", "server", "transactions"})
-#: So many of them are asked in one example.
+#: Requests per example.
 ASKED: Final = 12
-#: Something of each type under the keys that the commands of its group like.
+#: A value of each type, at the keys that its commands are generated with.
 FILLING: Final = {
     "string": [b"SET", b"12"],
     "bitmap": [b"SET", b"\x0f\xf0"],
@@ -39,16 +39,16 @@ FILLING: Final = {
     "geo": [b"GEOADD", b"13.361389", b"38.115556", b"a", b"15.087269", b"37.502669", b"b"],
     "stream": [b"XADD", b"1-1", b"a", b"1"],
 }
-#: What a node is told to be, beside its data.
+#: Requests that report the node's state other than its data.
 STANDING: Final = (("CONFIG", "GET", "*"), ("ACL", "LIST"), ("FUNCTION", "LIST", "WITHCODE"), ("ROLE",))
-#: How a request may come.
+#: The ways to send a request.
 WAYS: Final[tuple[Callable[[list[bytes]], list[list[bytes]]], ...]] = (
     lambda words: [words],
     lambda words: [words],
     lambda words: [[b"MULTI"], words, [b"EXEC"]],
     lambda words: [[b"EVAL", CALL, b"0", *words]],
 )
-#: What is said of a request before its command looks at it.
+#: Errors that are raised before the command runs.
 OF_ITS_FORM: Final = (
     b"-ERR unknown ",
     b"-ERR wrong number of arguments for ",
@@ -58,7 +58,7 @@ OF_ITS_FORM: Final = (
 
 
 class Watched:
-    """An engine that holds a value of each type, and all that is told of its data."""
+    """An engine with a value of each type, whose propagation and notifications are recorded."""
 
     def __init__(self) -> None:
         self.listener = EngineClient()
@@ -87,7 +87,7 @@ class Watched:
 
     @property
     def held(self) -> bool:
-        """Whether the client waits for something."""
+        """Whether the client is blocked."""
         return self.client.session.held
 
     def data(self) -> list[bytes | int]:
@@ -102,7 +102,7 @@ class Watched:
         return [*digests, *(number for database in databases for number in (database.index, database.size))]
 
     def standing(self) -> list[bytes]:
-        """What else there is to be changed."""
+        """The node's state other than its data."""
         return [self.maker.raw(*words) for words in STANDING]
 
     def drawn(self, rng: Random, command: Command) -> list[bytes]:
@@ -111,8 +111,10 @@ class Watched:
         return request(rng, command) if tell is None or rng.random() < 0.1 else tell(rng, self.dumped)
 
     def refusal(self, requests: list[list[bytes]], *, node: bool = False) -> bytes:
-        """Send requests; how the last was refused, empty if it was not. Asserts that a refused one left everything as
-        it was, and (``node``) the node too."""
+        """Send requests and return the last one's error, empty if none.
+
+        Asserts that an error left the data unchanged, and with ``node`` also the node's state.
+        """
         before, stood = self.data(), self.standing() if node else []
         self.listener.taken()
         self.sent.clear()
@@ -130,13 +132,13 @@ class Watched:
 
 
 class Nodes:
-    """A node to be asked, and a new one after one that was changed."""
+    """Supplies a node, and replaces it after a state change."""
 
     def __init__(self) -> None:
         self.node = Watched()
 
     def refusal(self, rng: Random, command: Command) -> bytes:
-        """Ask for something by this command, in one of the ways; how it was refused, empty if it was not."""
+        """Send a generated request of this command and return its error, empty if none."""
         watched = self.node
         if command.group == "scripting":
             watched.maker.raw("FUNCTION", "LOAD", "REPLACE", LIBRARIES[0])
@@ -152,7 +154,7 @@ class Nodes:
 
 @pytest.fixture(scope="module")
 def nodes() -> Nodes:
-    """Of all tests, since an engine is not made in no time."""
+    """Shared by all tests, because creating an engine is slow."""
     return Nodes()
 
 
@@ -166,7 +168,7 @@ def test_a_command_that_is_refused_changes_nothing(nodes: Nodes, group: str, see
         nodes.refusal(rng, command)
 
 
-#: Commands that write and that nothing can be wrong with but the number of their words.
+#: Write commands whose only possible error is the argument count.
 NEVER: Final = frozenset({"del", "unlink", "persist", "mset", "msetnx", "setnx"})
 
 

@@ -1,4 +1,4 @@
-"""What scripts call and what EXEC runs is the same by the lane's paths as by the plain commands."""
+"""Inside scripts and transactions, the lane's paths behave like the plain commands."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_transactions_are_one_on_both(
     twins.compare(LaneClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted)
 
 
-#: What begins, ends and guards a transaction, wherever it stands, and what can't be queued.
+#: Transaction control commands at any position, and commands that cannot be queued.
 GUARDS = st.one_of(
     twins.request(named(b"MULTI", b"multi", b"MULTI", b"EXEC", b"EXEC", b"DISCARD", b"UNWATCH")),
     twins.request(b"WATCH", twins.NAME),

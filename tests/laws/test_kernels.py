@@ -1,4 +1,4 @@
-"""What is compiled of the values' arithmetic gives the same as the plain functions, to the last bit."""
+"""The compiled kernels give exactly the same results as their Python versions."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.support.engine_client import EngineClient
 
 
 def plain(module: ModuleType) -> Any:
-    """A second copy of a module, as it is where nothing is compiled."""
+    """A second copy of a module, imported without its compiled parts."""
     spec = find_spec(module.__name__)
     assert spec is not None
     assert spec.loader is not None

@@ -1,8 +1,7 @@
-"""A user who is limited to some keys reaches no other one, by any command or option of the whole table.
+"""A user restricted to a key pattern cannot access other keys through any command or option.
 
-Requests are drawn from the commands' own grammars, and then spoilt: words are repeated, exchanged, or others put in
-between, so that keys come to stand where nobody expects them. Every look at a key of the database is seen, whatever the
-reply tells.
+Requests are generated from the command grammars and then mutated by repeating, swapping or inserting words, so that
+keys appear in unexpected positions. Every key access in the database is recorded, regardless of the reply.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ FILLING: Final[dict[str, tuple[bytes, ...]]] = {
     "geo": (b"GEOADD", b"13.361389", b"38.115556", b"a", b"15.087269", b"37.502669", b"b"),
     "stream": (b"XADD", b"1-1", b"a", b"1"),
 }
-#: Commands that name no key and act on all of them, or on the node; Redis's key patterns say nothing of these either.
+#: Commands that name no key and act on all of them, or on the node; Redis's key patterns do not restrict these either.
 WHOLE: Final = {
     "flushall": "empties every database",
     "flushdb": "empties a database",
@@ -50,17 +49,17 @@ WHOLE: Final = {
     "scan": "tells names and, with TYPE, types",
     "randomkey": "tells a name",
 }
-#: Commands that go on behind their reply, with the world's help, and hold the keys that they name until they are done:
-#: there is nobody to help here. What they may name is asked by the gate as of all others (``tests/spec/test_migrate``).
+#: Commands that continue asynchronously and lock their keys until done, which needs a real node. Their keys pass the
+#: same ACL gate as all others (``tests/spec/test_migrate``).
 OUTLASTING: Final = {"migrate"}
 
 
-#: What SORT fills the elements 1, 2 and 3 into.
+#: SORT patterns for the elements 1, 2 and 3.
 TEMPLATES: Final = (b"s*", b"h*->a", b"?*", b"*")
 
 
 _CALL: Final = [b"EVAL", b"return redis.pcall(unpack(ARGV))"]
-#: How a request may come: by itself, queued, from a script that names no keys or only an allowed one.
+#: The ways to send a request: directly, queued, from a script that names no keys or only an allowed one.
 WAYS: Final[tuple[Callable[[list[bytes]], list[list[bytes]]], ...]] = (
     lambda words: [words],
     lambda words: [words],
@@ -82,7 +81,7 @@ COMMANDS: Final = _reachable()
 
 
 class Watchful(dict[bytes, Any]):
-    """The keys of a slot, which tells of every key that is looked at or changed."""
+    """A slot's key table that records every key read or written."""
 
     def __init__(self, held: dict[bytes, Any], seen: list[bytes]) -> None:
         super().__init__(held)
@@ -119,14 +118,14 @@ class Watchful(dict[bytes, Any]):
 
 
 class Limited:
-    """An engine with values of each type on both sides, and a client who may reach one side."""
+    """An engine with allowed and forbidden keys of each type, and a restricted client."""
 
     def __init__(self) -> None:
         self.owner = EngineClient()
         self.owner("ACL", "SETUSER", "limited", *LIMITED)
         self.seen: list[bytes] = []
         self._under_way: list[Callable[[Outcome], None]] = []
-        # Keys that MIGRATE has sent off are held for everybody until it is known how that went.
+        # MIGRATE locks its keys for all clients until the transfer ends.
         vars(self.owner.world)["ship"] = lambda shipment, landed: self._under_way.append(landed)
         self.client = self._enter()
         self.fill()
@@ -142,7 +141,7 @@ class Limited:
         return client
 
     def fill(self) -> None:
-        """Every value anew."""
+        """Recreate all values."""
         make = self.owner.raw
         make("DEL", *ALL_KEYS)
         for group, (name, *words) in FILLING.items():
@@ -152,7 +151,7 @@ class Limited:
             make("XGROUP", "CREATE", key, "g", "0")
 
     def reaches(self, requests: list[list[bytes]]) -> frozenset[bytes]:
-        """The forbidden keys that these requests of a new connection of the limited user have looked at or changed."""
+        """The forbidden keys that these requests access, on a new connection of the restricted user."""
         self.owner.engine.leave(self.client.session)
         self.client = self._enter()
         self.seen.clear()
@@ -165,7 +164,7 @@ class Limited:
 
 @pytest.fixture(scope="module")
 def limited() -> Limited:
-    """One for all tests, since an engine is not made in no time."""
+    """Shared by all tests, because creating an engine is slow."""
     return Limited()
 
 
@@ -177,7 +176,7 @@ def _tokens(args: tuple[Arg, ...]) -> Iterator[bytes]:
 
 
 def twisted(rng: Random, command: Command) -> list[bytes]:
-    """A request of this command whose keys are mostly allowed, with something more or less here and there."""
+    """A mutated request of this command, with mostly allowed keys."""
     words = request(rng, command)
     name = len(command.name.split("|"))
     if rng.random() < 0.7:

@@ -11,7 +11,7 @@ from shardkv.values.order import Order
 from shardkv.values.plain_order import PlainOrder
 
 ENTRY = st.tuples(st.sampled_from([float("-inf"), -1.5, -0.0, 0.0, 1.0, 2.0**60, float("inf")]), st.binary(max_size=3))
-#: Many at once, so that blocks divide and melt together.
+#: Many at once, so that blocks split and merge.
 SERIES = st.tuples(st.integers(0, 500), st.integers(1, 300), st.booleans())
 
 

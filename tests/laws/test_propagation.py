@@ -1,4 +1,4 @@
-"""Replica equals primary: whatever is done to one engine, the stream of what it propagates makes another equal."""
+"""Applying an engine's replication stream to another engine reproduces its data."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from tests.support.command_tables import SERVER_COMMANDS
 from tests.support.engine_client import EngineClient
 from tests.support.oracle import Redis
 
-#: Every command that can be drawn, whatever its age.
+#: All commands that can be generated, from any Redis version.
 EVERY = Profile("law", Redis, (*drawn(), *(SERVER_COMMANDS[name] for name in sorted(VECTOR_SETS))), ())
 #: How far the clock may move between two requests, in milliseconds: most expiry times that are drawn lie within.
 STEPS = (0, 0, 0, 1, 7, 40, 1200, 100_000)
 
 
 class Follower:
-    """An engine that does what another one propagates, as a replica does or a node that loads its log."""
+    """An engine that applies another's stream, like a replica or a node loading its AOF."""
 
     def __init__(self, leader: EngineClient) -> None:
         self.leader = leader
@@ -36,7 +36,7 @@ class Follower:
         leader.engine.sinks.append(self.take)
 
     def take(self, database: Database | None, words: list[bytes]) -> None:
-        """One thing that was propagated."""
+        """Apply one propagated command."""
         self.client.engine.begin(self.leader.now, obeying=True)
         if database is not None and database.index != self.client.db.index:
             self.client.raw("SELECT", database.index)
@@ -46,14 +46,14 @@ class Follower:
 
 
 def config() -> Config:
-    """Options of an engine whose data are looked into."""
+    """Options for an engine whose data is inspected."""
     config = Config()
     config.assign(Config.options["enable-debug-command"], "yes")
     return config
 
 
 def play(drawn: Drawn, leader: EngineClient, rng: Random) -> None:
-    """Carry out a sequence while time passes."""
+    """Run a sequence while time passes."""
     clients = [leader, leader.other()]
     for name, value in drawn.setup.options.items():
         leader("CONFIG", "SET", name, value)
@@ -79,7 +79,7 @@ def _restore(client: EngineClient, rng: Random) -> None:
 
 
 def state(engine: Any) -> dict[tuple[int, bytes], Any]:
-    """Everything that a key is, in a form that can be compared."""
+    """A key's full state, in comparable form."""
     looking = EngineClient(engine)
     found: dict[tuple[int, bytes], Any] = {}
     for database in engine.databases:
@@ -92,8 +92,11 @@ def state(engine: Any) -> dict[tuple[int, bytes], Any]:
 
 
 def _more(value: Any) -> Any:
-    """What the digest does not tell. When a consumer was last seen, and how often something was delivered to it again,
-    is told to nobody, as in Redis; nor that there is one, before it gets something."""
+    """State that the digest omits.
+
+    As in Redis, a consumer's seen time and redelivery counts are not replicated, nor is a consumer that has received
+    nothing.
+    """
     if isinstance(value, HashValue):
         return dict(value.times.items()) if value.times else None
     if isinstance(value, StreamValue):
@@ -110,7 +113,7 @@ def test_what_is_propagated_makes_another_engine_equal(number: int) -> None:
     leader = EngineClient(config=config())
     follower = Follower(leader)
     play(draw(EVERY, f"law:{number}", 120), leader, Random(number))
-    # What has expired unnoticed is there still on both sides: the primary decides when it goes.
+    # Expired keys stay on both sides until the primary deletes them.
     for engine in (leader.engine, follower.client.engine):
         engine.begin(leader.now, obeying=True)
     ours, theirs = state(leader.engine), state(follower.client.engine)

@@ -1,4 +1,4 @@
-"""Values go to RDB and come back equal, and no bytes whatever do more than raise RdbFault."""
+"""Values round-trip through RDB, and malformed input raises only RdbFault."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ def hashes(draw: st.DrawFn) -> HashValue:
 
 @st.composite
 def streams(draw: st.DrawFn) -> StreamValue:
-    """Streams in several nodes, with deleted entries, groups and what is pending."""
+    """Streams in several nodes, with deleted entries, groups and pending entries."""
     value = StreamValue()
     id = make_id(draw(st.integers(0, 2**63)), draw(st.integers(0, 2**64 - 100)))
     ids = []
@@ -99,7 +99,7 @@ def streams(draw: st.DrawFn) -> StreamValue:
 
 @st.composite
 def vector_sets(draw: st.DrawFn) -> VectorSet:
-    """Vector sets in all forms, some of whose elements have attributes, after some have gone."""
+    """Vector sets in all forms, some of whose elements have attributes, after some removals."""
     coding = draw(st.sampled_from(Coding))
     projection = draw(st.sampled_from([None, Projection.usual(5, 3)]))
     value = VectorSet(3, coding, draw(st.sampled_from([4, 16])), projection)
@@ -127,12 +127,12 @@ _ANYWHERE = Database(0, bytearray(SLOT_COUNT))
 
 
 def digest(value: Any) -> bytes:
-    """What DEBUG DIGEST-VALUE says of a value."""
+    """The DEBUG DIGEST-VALUE of a value."""
     return digest_value(_ANYWHERE, b"k", value)
 
 
 def state(value: Any) -> Any:
-    """What a digest does not tell: times of fields, groups of streams, encodings."""
+    """State that the digest omits: field TTLs, consumer groups and encodings."""
     if isinstance(value, HashValue):
         return encoding(value), sorted(value.times.items()) if value.times is not None else []
     if isinstance(value, StreamValue):
@@ -154,7 +154,7 @@ def state(value: Any) -> Any:
 
 
 def checked(value: Any) -> Any:
-    """The value, whose invariants hold."""
+    """Check a value's invariants and return it."""
     if type(value) not in (bytes, int, bytearray):
         value.check()
     return value
@@ -170,7 +170,7 @@ def test_a_value_comes_back_from_its_payload(value: Any, rests: bool) -> None:
     again = checked(load(*opened, CONFIG))
     assert digest(again) == digest(value)
     assert state(again) == state(value)
-    # What is written again is the same, but that deleted entries of streams are forgotten.
+    # A second dump is identical, except that deleted stream entries are dropped.
     assert dump(again, CONFIG) == payload or isinstance(value, StreamValue | SetValue | HashValue)
 
 
@@ -196,7 +196,7 @@ def test_a_database_comes_back_from_a_file_in_chunks(values: dict[bytes, Any], s
 
 
 def harmless(body: bytes) -> None:
-    """Whatever the bytes are: a sound value, or RdbFault."""
+    """Assert that the bytes give a valid value or RdbFault."""
     for version in (10, 80):
         try:
             value = load(body, version, CONFIG)
@@ -222,7 +222,7 @@ def test_any_bytes_are_harmless(body: bytes) -> None:
 
 
 def a_stream() -> StreamValue:
-    """A stream with all that a stream can have."""
+    """A stream that uses every feature."""
     value = StreamValue()
     for number in range(1, 8):
         value.append(number << 64, [b"f", b"v", *([b"g", b"1"] if number == 3 else [])], max_entries=4, max_bytes=0)
@@ -240,7 +240,7 @@ def a_timed_hash() -> HashValue:
 
 
 def a_vector_set() -> VectorSet:
-    """A vector set with all that a vector set can have."""
+    """A vector set that uses every feature."""
     value = VectorSet(3, Coding.BYTES, 4, Projection.usual(4, 3))
     for number in range(6):
         value.add(b"%d" % number, singles((number, 1, -number)), 20, Random(number))
@@ -278,14 +278,14 @@ def test_every_bit_may_flip_and_the_end_be_anywhere(name: str) -> None:
 
 def test_every_bit_of_a_file_may_flip_and_its_end_be_anywhere() -> None:
     config = a_config()
-    config.rdbchecksum = False  # or the check sum would be all that is tried
+    config.rdbchecksum = False  # otherwise only the checksum would be tested
     database = Database(0, bytearray(SLOT_COUNT))
     for name, sample in SAMPLES.items():
         database.put(name.encode(), sample())
     data = b"".join(Snapshot([database], config, NOW, [(b"redis-ver", b"7")], [b"#!lua"]))
 
     def proven(data: bytes) -> bool:
-        """Whether a replica would give its own data up for these."""
+        """Whether a replica would accept this snapshot."""
         proof = RdbProof(config, 1, len(data))
         try:
             proof.feed(data)

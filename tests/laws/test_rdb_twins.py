@@ -1,4 +1,4 @@
-"""Snapshots are written and loaded the same whether that is compiled or not, damaged files included."""
+"""The compiled and Python code write and load snapshots identically, including damaged ones."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def a_database() -> Database:
 
 
 def filled(values: dict[bytes, Any], awake: bool) -> Database:
-    """A database of these, every third with a time, about half of which have passed."""
+    """A database with these values. Every third has a TTL, and about half of those have expired."""
     database = a_database()
     for place, (key, value) in enumerate(values.items()):
         if awake and isinstance(value, HashValue):
@@ -68,7 +68,7 @@ def filled(values: dict[bytes, Any], awake: bool) -> Database:
 
 
 def anatomy(value: Any) -> Any:
-    """All that a value is made of, field by field."""
+    """A value's internal state, field by field."""
     if type(value) in PLAIN or isinstance(value, bytes | int):
         return type(value), value
     if isinstance(value, array):
@@ -82,7 +82,7 @@ def anatomy(value: Any) -> Any:
 
 
 def loaded(data: bytes, config: Config, step: int) -> Any:
-    """Everything that loading a file leads to."""
+    """The complete result of loading a file."""
     database = a_database()
     loader = RdbLoader(config, [database].__getitem__, NOW, size=len(data), remembered_max=1000)
     fault = None

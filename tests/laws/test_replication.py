@@ -17,12 +17,12 @@ from tests.support.replication_sim import SimNode, SimWorld, digest
 EVERY = Profile("replication law", Redis, tuple(drawn()), ())
 #: How far the clock may move between two requests, in seconds.
 STEPS: Final = (0.0, 0.0, 0.0, 0.001, 0.04, 1.2)
-#: What may be delivered between two requests, in bytes: so that the link breaks inside a command, too.
+#: Bytes delivered between two requests, chosen so that the link breaks inside a command, too.
 PORTIONS: Final = (0, 1, 13, 200, 1 << 20)
 
 
 def _three(world: SimWorld, *, compiled: bool) -> list[SimNode]:
-    """Nodes; ``compiled``: what they replicate is applied by the compiled data plane, if there is one."""
+    """Nodes; ``compiled``: the replication stream is applied by the compiled data plane, if there is one."""
     nodes = [world.node(**{"repl-timeout": "3600"}) for _ in range(3)]
     for node in nodes if compiled else ():
         make_lane(node.engine, None, world.seconds)
@@ -51,7 +51,7 @@ def _play(world: SimWorld, primary: SimNode, number: int, requests: int) -> None
 
 def _same(nodes: list[SimNode]) -> None:
     for node in nodes:
-        node.engine.begin(node.now, obeying=True)  # what has expired unnoticed is there on both sides
+        node.engine.begin(node.now, obeying=True)  # keep expired keys on both sides
     assert len({digest(node) for node in nodes}) == 1
     assert len({node.offset for node in nodes}) == 1
 
@@ -69,8 +69,10 @@ def test_a_replica_of_a_replica_equals_the_primary_when_the_link_is_back(number:
 
 @given(st.integers(0, 1 << 32), st.booleans())
 def test_a_promoted_replica_never_has_what_the_primary_never_had(number: int, compiled: bool) -> None:
-    """The primary goes in the middle of everything. Its replica is then at an offset at which the primary once was, and
-    becomes a primary whose own replica equals it."""
+    """The primary fails mid-stream.
+
+    Its replica must be at an offset that the primary once had, and after promotion must replicate correctly.
+    """
     world = SimWorld()
     primary, second, third = _three(world, compiled=compiled)
     for node in (second, third):

@@ -1,4 +1,4 @@
-"""However the bytes are cut, the parser gives what the careful parser gives for them all at once."""
+"""For any chunking, the parser returns what the reference parser returns for the whole input."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Before AUTH every command is answered with NOAUTH, but for the handful that lets a client in or out."""
+"""Before AUTH, all commands except a few connection commands get NOAUTH."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from tests.compat.machine.draw import request
 from tests.support.command_tables import SERVER_COMMANDS
 from tests.support.engine_client import EngineClient
 
-#: What may be asked by anybody.
+#: Commands that need no authentication.
 OPEN: Final = frozenset({"auth", "hello", "quit", "reset"})
-#: What Redis tells before it asks for a password: that there is no such command, or that it has other words.
+#: Errors that Redis reports before NOAUTH: an unknown command or a wrong argument count.
 _ABORTED: Final = b"-EXECABORT Transaction discarded because of: "
 NOAUTH: Final = (b"-NOAUTH Authentication required.\r\n", _ABORTED + b"NOAUTH Authentication required.\r\n")
 BEFORE: Final = (
@@ -29,7 +29,7 @@ BEFORE: Final = (
     b"-ERR MODULE command not allowed.",
 )
 PASSWORD: Final = "correct horse"
-#: Ways to shut a node: by requirepass, by the rules of the default user, by turning that user off.
+#: Ways to require authentication: by requirepass, by the rules of the default user, by turning that user off.
 LOCKS: Final = {
     "requirepass": ("CONFIG", "SET", "requirepass", PASSWORD),
     "a password": ("ACL", "SETUSER", "default", f">{PASSWORD}"),
@@ -39,7 +39,7 @@ LOCKS: Final = {
 
 @pytest.fixture(scope="module", params=LOCKS)
 def owner(request: pytest.FixtureRequest) -> EngineClient:
-    """Whoever was in before the door was shut; there is a key."""
+    """A client that connected before authentication was required. One key exists."""
     kv = EngineClient()
     kv("SET", "secret", "treasure")
     kv(*LOCKS[request.param])
@@ -81,8 +81,8 @@ def test_every_wrong_guess_is_refused_and_counted() -> None:
 
 
 def test_a_guess_costs_the_same_whoever_is_named_and_however_much_is_right(monkeypatch: pytest.MonkeyPatch) -> None:
-    # Time on a busy machine proves nothing, so the work is counted: one hash of the guess, one comparison in constant
-    # time for each password there is, at least one.
+    # Timing is unreliable, so count the work: one hash of the guess, and one constant-time comparison per password (at
+    # least one).
     kv = EngineClient()
     kv("ACL", "SETUSER", "ada", "on", ">one")
     work: list[str] = []

@@ -1,4 +1,4 @@
-"""Replies whose order is nobody's promise, in an order that two servers can be compared by."""
+"""Normalizes replies whose order is unspecified, so that two servers can be compared."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from .wire_replies import Map, Members
 UNORDERED = frozenset({b"SMEMBERS", b"SINTER", b"SUNION", b"SDIFF", b"HKEYS", b"HVALS"})
 #: Commands that answer with pairs, flat in RESP2.
 PAIRED = frozenset({b"HGETALL"})
-#: Commands that answer with a cursor and what they found.
+#: Commands that return a cursor and results.
 WALKS = frozenset({b"SSCAN"})
-#: Commands that answer with something random: what can be compared is how much.
+#: Commands with random results; only the size is compared.
 RANDOM = frozenset({b"SPOP", b"SRANDMEMBER", b"HRANDFIELD"})
 
 
 def comparable(words: list[bytes], reply: bytes) -> Any:
-    """The reply to a request in a form that is equal where the reply means the same."""
+    """Normalize a reply so that equivalent replies are equal."""
     name = words[0].upper()
     if name not in UNORDERED | PAIRED | WALKS | RANDOM or reply.startswith((b"-", b"$", b"_")):
         if name in RANDOM and reply.startswith(b"$") and reply != b"$-1\r\n":

@@ -1,4 +1,4 @@
-"""A headless Chromium for tests of pages, driven by its own protocol through two pipes: nothing else is needed."""
+"""A headless Chromium for page tests, driven over two pipes with the DevTools protocol."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from .browser_tools import chromium
 from .processes import wait_for
 
 PATIENCE: Final = 60.0  # seconds; a browser starts slowly on a machine with every core busy
-#: It looks for nothing outside, and draws without a graphics card.
+#: No background network access, and no GPU.
 FLAGS: Final = (
     "--headless",
     "--remote-debugging-pipe",
@@ -41,15 +41,15 @@ os.execv(sys.argv[3], sys.argv[3:])"""
 
 
 class PageFault(AssertionError):
-    """The page has thrown something, or the browser has refused."""
+    """The page threw an exception, or the browser rejected a command."""
 
 
 class Browser:
-    """One browser with one page. What goes wrong on the page is kept in ``complaints``."""
+    """One browser with one page. Page errors are collected in ``complaints``."""
 
     def __init__(self) -> None:
         self.complaints: list[str] = []
-        self.requested: list[str] = []  #: addresses that the page has asked for
+        self.requested: list[str] = []  #: URLs that the page requested
         self._number = 0
         self._read = b""
         self._folder = tempfile.TemporaryDirectory(prefix="shardkv-browser-", ignore_cleanup_errors=True)
@@ -78,7 +78,7 @@ class Browser:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        os.close(self._out)  # its way of being told to end
+        os.close(self._out)  # this makes the browser exit
         try:
             self._process.wait(10)
         except subprocess.TimeoutExpired:
@@ -90,7 +90,7 @@ class Browser:
     # ---- what a test does
 
     def open(self, url: str) -> None:
-        """Go there."""
+        """Navigate to a URL."""
         told = self.tell("Page.navigate", url=url)
         if "errorText" in told:
             raise PageFault(f"{url}: {told['errorText']}")
@@ -103,15 +103,15 @@ class Browser:
         return told["result"].get("value")
 
     def text(self, selector: str = "body") -> str:
-        """What a person reads there; empty where there is no such element."""
+        """An element's visible text; empty if it does not exist."""
         return str(self.run(f"document.querySelector({json.dumps(selector)})?.innerText ?? ''"))
 
     def wait_for(self, holds: Callable[[Browser], object], what: str = "") -> None:
-        """Wait until something holds."""
+        """Wait until a condition holds."""
         wait_for(lambda: holds(self), PATIENCE, what)
 
     def look(self, width: int, height: int, *, dark: bool = False) -> None:
-        """Be a screen of this size, in light or dark colours."""
+        """Emulate a screen size and a light or dark colour scheme."""
         self.tell("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
         scheme = {"name": "prefers-color-scheme", "value": "dark" if dark else "light"}
         self.tell("Emulation.setEmulatedMedia", features=[scheme])
@@ -124,7 +124,7 @@ class Browser:
     # ---- the protocol
 
     def tell(self, method: str, **parameters: Any) -> dict[str, Any]:
-        """A command for the page, and its result."""
+        """Send a protocol command to the page and return its result."""
         return self._call(method, parameters, sessionId=self._session)
 
     def _browser(self, method: str, **parameters: Any) -> dict[str, Any]:

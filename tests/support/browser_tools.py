@@ -1,8 +1,7 @@
-"""A browser for the tests of pages: ``python -m tests.support.browser_tools`` sees to it that one is there.
+"""``python -m tests.support.browser_tools`` installs a browser for the page tests.
 
-Where the system has a Chromium nothing is done. Otherwise Debian's package, and those that it needs and the system
-lacks, are unpacked in a folder of the virtual environment: the system is left as it is. Where none can be had, the
-tests that need one are skipped.
+If the system has no Chromium, Debian's package and its missing dependencies are unpacked into the virtual environment.
+If that fails, the tests that need a browser are skipped.
 """
 
 from __future__ import annotations
@@ -34,7 +33,7 @@ _FONTS: Final = """<?xml version="1.0"?>
 
 
 def chromium() -> str | None:
-    """The program, if there is one: where SHARDKV_CHROMIUM says, on the PATH, or in the virtual environment."""
+    """The program, if there is one: at SHARDKV_CHROMIUM, on the PATH, or in the virtual environment."""
     ours = HOME / "chromium"
     found = [os.environ.get("SHARDKV_CHROMIUM"), *map(shutil.which, NAMES), str(ours) if ours.exists() else None]
     return next(filter(None, found), None)

@@ -1,4 +1,4 @@
-"""Certificates for tests: an authority of the test's own, and what it vouches for."""
+"""A certificate authority for tests."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ class Authority:
         return certificate, key
 
     def options(self, name: str = "node", **more: OptionValue) -> dict[str, OptionValue]:
-        """Options of a node that shows a certificate of this name."""
+        """Options of a node that presents a certificate of this name."""
         certificate, key = self.issue(name)
         files = {"tls_cert_file": str(certificate), "tls_key_file": str(key), "tls_ca_cert_file": str(self.file)}
         return files | more
 
     def client(self, name: str | None = "client") -> ssl.SSLContext:
-        """What a client needs that trusts this authority; with a certificate of its own unless ``name`` is None."""
+        """A client context that trusts this authority, with a client certificate unless ``name`` is None."""
         context = ssl.create_default_context(cafile=self.file)
         if name is not None:
             context.load_cert_chain(*self.issue(name))

@@ -1,7 +1,7 @@
-"""Cluster mode beside another server: one node of each kind, or two of each that know each other, and scripts for both.
+"""Compares cluster mode with a reference server, using clusters of one or two nodes of each kind.
 
-Both sides answer the same scripts, in RESP2 and RESP3. What must differ (node ids, ports, times) is made alike first;
-ids and ports are equally long on both sides, so the lengths on the wire are compared too.
+Both sides run the same scripts in RESP2 and RESP3. Node IDs, ports and times are normalized first. IDs and ports have
+equal lengths on both sides, so length prefixes are compared too.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def without_ports(raw: bytes, ports: dict[bytes, bytes]) -> bytes:
 
 
 class Side:
-    """The nodes of one kind, ``a`` and perhaps ``b``, and how their names are made alike."""
+    """The nodes of one kind, ``a`` and perhaps ``b``, and how their names are normalized."""
 
     def __init__(self, *nodes: Server) -> None:
         self.nodes = dict(zip("ab", nodes, strict=False))
@@ -51,7 +51,7 @@ class Side:
         self.learn()
 
     def learn(self) -> None:
-        """Take the ids as they are now (CLUSTER RESET HARD makes others)."""
+        """Read the current node IDs (CLUSTER RESET HARD changes them)."""
         self.names = []
         for letter, node in self.nodes.items():
             with node.client() as client:
@@ -66,14 +66,14 @@ class Side:
         return [places.get(word, word) for word in words]
 
     def plain(self, raw: bytes) -> bytes:
-        """A reply without what belongs to this side only."""
+        """A reply with this side's IDs and ports normalized."""
         for name, shown in self.names:
             raw = raw.replace(name, shown)
         return without_ports(raw, self.ports)
 
 
 def _shape(words: list[bytes], raw: bytes) -> bytes:
-    """Without times and counts in the replies that tell of the nodes."""
+    """Remove times and counters from replies that describe nodes."""
     sub = words[1].lower() if words[0].lower() == b"cluster" and len(words) > 1 else b""
     if sub == b"info":
         raw = re.sub(rb"cluster_(stats_messages_\w+|current_epoch|my_epoch):\d+\r\n", rb"", raw)
@@ -90,7 +90,7 @@ def _shape(words: list[bytes], raw: bytes) -> bytes:
     if sub == b"getkeysinslot" or words[0].lower() in (b"scan", b"keys"):
         return b"\n".join(sorted(raw.split(b"\n")))
     if sub == b"bumpepoch":
-        return b"+\r\n"  # whose epoch is the highest hangs on whose gossip came when
+        return b"+\r\n"  # the highest epoch depends on gossip timing
     if sub == b"slot-stats":
         return re.sub(rb"(cpu-usec\r\n:)[1-9]\d*", rb"\1some", raw)
     if sub == b"help":
@@ -99,7 +99,7 @@ def _shape(words: list[bytes], raw: bytes) -> bytes:
 
 
 class Player:
-    """One side at work on a script: its connections by name (``a``, ``a2``, ``b``), opened when first named."""
+    """Runs a script on one side, with connections by name (``a``, ``a2``, ``b``), opened when first named."""
 
     def __init__(self, side: Side, resp3: bool) -> None:
         self.side = side
@@ -168,7 +168,7 @@ def one_of_each(other: type[Server], **options: OptionValue) -> Iterator[tuple[S
             with node.client() as client:
                 client.must("CLUSTER", "ADDSLOTSRANGE", 0, 10000)
         for node in sides:
-            wait_for(lambda node=node: _serves(node))  # type: ignore[misc]  # mypy knows no default of a lambda
+            wait_for(lambda node=node: _serves(node))  # type: ignore[misc]  # mypy cannot infer it
         yield Side(sides[0]), Side(sides[1])
 
 
@@ -186,5 +186,5 @@ def two_of_each(other: type[Server], **options: OptionValue) -> Iterator[tuple[S
                 client.must("CLUSTER", "MEET", "127.0.0.1", side.nodes["b"].port)
         for side in sides:
             for node in side.nodes.values():
-                wait_for(lambda node=node: _knows_both(node) and _serves(node))  # type: ignore[misc]  # mypy knows no default of a lambda
+                wait_for(lambda node=node: _knows_both(node) and _serves(node))  # type: ignore[misc]  # mypy cannot infer it
         yield sides[0], sides[1]

@@ -1,7 +1,7 @@
 """A container tool for tests: Docker where its daemon answers, else Podman with a storage of its own.
 
 Where no registry can be reached, root may make the base image with debootstrap (Debian packages: debootstrap, buildah,
-podman, runc). Everything that was made is gone afterwards.
+podman, runc). Everything is removed afterwards.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ CERTIFICATES: Final = Path("/etc/ssl/certs/ca-certificates.crt")
 
 
 def run(words: list[str], **more: str) -> str:
-    """Run a program; what it says. Raises AssertionError with its last words if it fails."""
+    """Run a program and return its output. Raises AssertionError with the end of the output if it fails."""
     done = subprocess.run(
         words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env={**os.environ, **more}, check=False
     )
@@ -29,7 +29,7 @@ def run(words: list[str], **more: str) -> str:
 
 
 class Engine:
-    """Docker, as it is."""
+    """Docker with its default settings."""
 
     def __enter__(self) -> Self:
         return self
@@ -82,7 +82,7 @@ class PodmanEngine(Engine):
 
 
 def engine() -> Engine | str:
-    """What there is to build and run images with, or why there is nothing."""
+    """The available container engine, or the reason why there is none."""
     if shutil.which("docker") and not subprocess.run(["docker", "info"], capture_output=True, check=False).returncode:
         return Engine()
     missing = [tool for tool in ("podman", "buildah", "runc", "debootstrap") if shutil.which(tool) is None]

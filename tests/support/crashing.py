@@ -1,4 +1,4 @@
-"""A node that logs, writers that count what they were promised, and SIGKILL at a random moment."""
+"""Kills a node that has an AOF at a random moment, while writers record their acknowledged writes."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from .oracle import SETTINGS
 from .processes import Node, wait_for
 from .wire import Client, request
 
-#: Under everysec what was written this long before a power cut may be lost; a killed process loses less.
+#: With everysec a power cut may lose this many seconds of writes; a killed process loses less.
 EVERYSEC_SECONDS = 2.0
 
 
 @dataclass
 class Writer:
-    """Counts up in a key of its own, pipelined, and remembers what was acknowledged."""
+    """Increments its own key with pipelining, and records the acknowledgements."""
 
     name: str
     depth: int
@@ -48,8 +48,10 @@ class Writer:
 
 
 def crash_once(folder: Path, policy: str, rng: Random, *, rewrites: bool) -> None:
-    """Start a node in ``folder``, write, kill it at a random moment, start it again, and assert that nothing is missing
-    that ``appendfsync`` promises, and that what is there is a beginning of what was sent."""
+    """Kill a node in ``folder`` during writes and restart it.
+
+    Asserts that the data is a prefix of the writes sent, and includes all that ``appendfsync`` guarantees.
+    """
     options = SETTINGS | {"appendonly": "yes", "appendfsync": policy, "dir": str(folder)}
     options |= {"auto_aof_rewrite_min_size": "16kb", "auto_aof_rewrite_percentage": 20} if rewrites else {}
     writers = [Writer(f"list:{number}", depth) for number, depth in enumerate((1, 7, 40))]
@@ -76,7 +78,7 @@ def crash_once(folder: Path, policy: str, rng: Random, *, rewrites: bool) -> Non
             for writer in writers:
                 found = [int(number) for number in client.must("LRANGE", writer.name, 0, -1)]
                 assert found == list(range(1, len(found) + 1)), f"{writer.name} has a gap"
-                # A killed process leaves to the kernel what it wrote: under any policy that is all before a reply.
+                # The kernel keeps a killed process's writes, and every policy writes before it replies.
                 promised = writer.acknowledged
                 if policy == "everysec":
                     promised = writer.acknowledged_before(killed - EVERYSEC_SECONDS)

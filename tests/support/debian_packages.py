@@ -1,4 +1,4 @@
-"""Debian's packages for the tests, downloaded into a folder: the system is left as it is, and no one has to be root."""
+"""Downloads Debian packages into a directory, without root and without changing the system."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def has_apt() -> bool:
 
 
 class Failed(Exception):
-    """Something cannot be had; the text is what was said."""
+    """A download or installation failed; the message has the tool's output."""
 
 
 class Apt:
@@ -41,11 +41,11 @@ class Apt:
             options |= {"Dir::Etc::sourcelist": place / "sources.list", "Dir::Etc::sourceparts": "/dev/null"}
         self._words = ["apt-get", "-qq", *(f"-o{name}={value}" for name, value in options.items())]
         self._archives = place / "cache" / "archives"
-        # Somebody else's archive may be out of order; what is missing because of that is found out later.
+        # An unrelated repository may be broken. Missing packages are detected later.
         self._complaint = _complaint_of(*self._words, "update")
 
     def debian(self, release: str) -> str:
-        """The sources of this release of Debian, from where this machine gets its own."""
+        """The apt sources for a Debian release, on this machine's mirrors."""
         told = run(
             *self._words, "indextargets", "--format", "$(SITE) $(CODENAME)", "Created-By: Packages", "Origin: Debian"
         )
@@ -66,7 +66,7 @@ class Apt:
 
 
 def run(*words: str) -> str:
-    """What a program has said. Raises Failed."""
+    """Run a program and return its output. Raises Failed."""
     done = subprocess.run(words, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
     if done.returncode:
         raise Failed(f"{words[0]}: {(done.stderr or done.stdout).strip()}")

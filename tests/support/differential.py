@@ -1,6 +1,6 @@
-"""The same requests to the engine in this process and to a server that knows better, byte by byte.
+"""Sends the same requests to the in-process engine and a reference server, and compares the raw replies.
 
-A script is a text with a request a line, its words as a shell would read them, with Python's escapes (``\\x00``).
+A script has one request per line, with shell quoting and Python escapes (``\\x00``).
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ def _unescaped(word: str) -> bytes:
 
 
 def differences(server: Server, script: Script, *, resp3: bool = False) -> list[str]:
-    """What the two answer differently, as readable lines. The server loses all its keys first."""
+    """The differing replies, as readable lines. The server is flushed first."""
     ours = EngineClient(resp3=resp3)
     found: list[str] = []
     with server.client(resp3=resp3) as theirs:
@@ -48,7 +48,7 @@ def differences(server: Server, script: Script, *, resp3: bool = False) -> list[
 
 
 def _idle_alike(words: Sequence[bytes], got: bytes, expected: bytes) -> bool:
-    """Whether both tell nearly the same idle time: Redis's clock for it goes in steps, and a second may end between."""
+    """Whether the idle times nearly agree. Redis's LRU clock is coarse and may tick between the requests."""
     asked = words[:2] == [b"OBJECT", b"IDLETIME"] and got[:1] == expected[:1] == b":"
     return asked and abs(int(got[1:]) - int(expected[1:])) <= 1
 

@@ -1,9 +1,8 @@
-"""A ``shardkv-node`` that dies at a chosen step of its work on files, as in a power cut.
+"""A ``shardkv-node`` that simulates a power cut at a chosen file operation.
 
-Run as a script: ``dying_node.py STEP SEED WORD...``, the words being those of ``shardkv-node``. A step is a write to
-a file, an fsync of a file or folder, or a rename. At the chosen one the machine is taken to lose power: the node and
-its child end by SIGKILL, what was not brought to disk is lost or not, and a rename whose folder was not synced may
-not have happened; the seed decides.
+Run it as ``dying_node.py STEP SEED ARG...`` with the arguments of ``shardkv-node``. A step is a write, an fsync or a
+rename. At the chosen step the node and its child get SIGKILL. The seed decides which unsynced data is lost, and whether
+a rename in an unsynced directory is undone.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from shardkv_cli.node import main
 
 
 class PowerCut:
-    """Stands between the node and ``os``, and knows what is on disk for certain."""
+    """Wraps ``os`` and tracks which data has been synced."""
 
     def __init__(self, step: int, seed: int) -> None:
         self._steps_left = step
@@ -28,11 +27,11 @@ class PowerCut:
         self._node = os.getpid()
         self._paths: dict[int, str] = {}  #: of descriptors that are open for writing
         self._safe: dict[str, int] = {}  #: bytes of a file that are on disk
-        self._renames: list[tuple[str, bytes | None]] = []  #: not on disk yet: the name, and what it stood for before
+        self._renames: list[tuple[str, bytes | None]] = []  #: unsynced: the name and its previous content
         self._open, self._write, self._fsync, self._replace = os.open, os.write, os.fsync, os.replace
 
     def install(self) -> None:
-        """Take the place of the functions of ``os`` that change files."""
+        """Patch the functions of ``os`` that change files."""
         for name in ("open", "write", "fsync", "replace"):
             setattr(os, name, getattr(self, name))
 
@@ -54,7 +53,7 @@ class PowerCut:
         return self._write(descriptor, data)
 
     def fsync(self, descriptor: Any) -> None:
-        """Bring a file or folder to disk, if there is still power."""
+        """Sync a file or directory, if there is still power."""
         self._step()
         self._fsync(descriptor)
         if self._is_file(descriptor):

@@ -1,6 +1,6 @@
-"""An engine in the test's own process: no socket, a clock that the test moves, a world that only remembers.
+"""An in-process engine for tests, with a manual clock and a fake world that records calls.
 
-``kv("SET", "name", "ada")`` answers as a plain value: a str for strings of either kind (bytes where they are no UTF-8),
+``kv("SET", "name", "ada")`` returns a plain value: a str for strings of either kind (bytes where they are not UTF-8),
 int, float, None, list, dict; an error is raised as ``ReplyError``. ``kv.raw(...)`` gives the bytes that a client would
 have read.
 """
@@ -35,7 +35,7 @@ BEGIN = 1_700_000_000_000
 
 
 class FakeWorld:
-    """A node without a world: it does nothing and remembers what it was asked to do."""
+    """A world that records calls and does nothing."""
 
     def __init__(self) -> None:
         self.asked: list[tuple[str, Any]] = []
@@ -48,7 +48,7 @@ class FakeWorld:
         self.woken_at = 0  #: when the last sleep ended, in Unix milliseconds
 
     def purge_memory(self) -> None:
-        """There is nothing to give back."""
+        """There is nothing to release."""
 
     def rewrite_config(self) -> None:
         """CONFIG REWRITE."""
@@ -59,7 +59,7 @@ class FakeWorld:
         self.asked.append(("options_changed", sorted(names)))
 
     def close(self, session: Session) -> None:
-        """A client is thrown out; as at a real node the engine hears of it."""
+        """Disconnect a client and notify the engine, as a real node does."""
         self.asked.append(("close", session.id))
         if self.engine is not None:
             self.engine.leave(session)
@@ -105,12 +105,12 @@ class FakeWorld:
         self.asked.append(("reload_log", None))
 
     def ship(self, shipment: Shipment, landed: Callable[[Outcome], None]) -> None:
-        """MIGRATE: a test says how it goes, by ``landed``."""
+        """MIGRATE: the test supplies the outcome through ``landed``."""
         self.asked.append(("ship", shipment))
         self.landed = landed
 
     def ship_now(self, shipment: Shipment) -> Outcome:
-        """MIGRATE in a transaction or script: it goes well."""
+        """MIGRATE in a transaction or script: always succeeds."""
         self.asked.append(("ship_now", shipment))
         return Outcome(errors=(None,) * len(shipment.keys))
 
@@ -120,19 +120,19 @@ class FakeWorld:
         return False
 
     def serve_others(self) -> None:
-        """A script runs for long: ``meanwhile`` is what other clients do."""
+        """Called during a long script; runs ``meanwhile`` in place of other clients."""
         self.meanwhile()
 
     talk: Conversation | None = None
 
     def debug_script(self, session: Session, work: Callable[[Conversation], bytes], *, forked: bool) -> bytes | None:
-        """EVAL under the debugger: ``talk`` is the client's side; nobody forks."""
+        """EVAL under the debugger: ``talk`` is the client's side; there is no fork."""
         self.asked.append(("debug_script", forked))
         assert self.talk is not None
         return work(self.talk)
 
     def sleep(self, seconds: float) -> None:
-        """DEBUG SLEEP: no time passes here, but the stopwatch and the clock go on."""
+        """DEBUG SLEEP: advances the stopwatch and the clock without waiting."""
         self.asked.append(("sleep", seconds))
         assert self.engine is not None
         assert isinstance(self.engine.stopwatch, Stopwatch)
@@ -152,7 +152,7 @@ class FakeWorld:
         return bytes(index % 256 for index in range(count))
 
     def read_users(self) -> str:
-        """What a test has put into ``users_file``; without it there is no file."""
+        """The test's ``users_file``; if unset, the file does not exist."""
         if self.users_file is None:
             raise FileNotFoundError(2, "No such file or directory")
         return self.users_file
@@ -162,11 +162,11 @@ class FakeWorld:
         self.users_file = text
 
     def facts(self) -> Facts:
-        """What a test has put into ``known``."""
+        """The test's ``known`` facts."""
         return self.known
 
     def microseconds(self) -> int:
-        """The engine's time, or what it is after a sleep, and 7 microseconds."""
+        """The engine's time, including any sleep, plus 7 microseconds."""
         assert self.engine is not None
         return max(self.engine.now, self.woken_at) * 1000 + 7
 
@@ -175,12 +175,12 @@ class FakeWorld:
         self.asked.append(("log", (level, text)))
 
     def panic(self, text: str) -> None:
-        """The node would end."""
+        """Record a fatal error."""
         raise AssertionError(text)
 
 
 class Stopwatch:
-    """A stopwatch that moves a microsecond at each look, so that durations are never zero and always the same."""
+    """A stopwatch that advances a microsecond per reading, so that durations are never zero and always the same."""
 
     def __init__(self) -> None:
         self.seconds = 0.0
@@ -203,7 +203,7 @@ class EngineClient:
         self.session = engine.open()
         self.session.resp3 = resp3
 
-    # ---- asking
+    # ---- requests
 
     def __call__(self, *words: Word) -> Reply:
         """One request; its reply as a plain value. Raises ReplyError for an error reply."""
@@ -226,7 +226,7 @@ class EngineClient:
         return self.taken()
 
     def taken(self) -> bytes:
-        """What waits to be sent to this client; it is sent."""
+        """Remove and return this client's pending output."""
         data = b"".join(self.session.out)
         self.session.out.clear()
         return data
@@ -236,14 +236,14 @@ class EngineClient:
         return EngineClient(self.engine, resp3=resp3)
 
     def settle(self) -> None:
-        """Go on with the sessions that were woken, as the node does."""
+        """Resume the sessions that were woken, as the node does."""
         woken = self.world.woken
         while woken:
             while woken:
                 self.engine.resume(woken.pop(0))
             self.engine.end_round()
 
-    # ---- time and what lies below
+    # ---- time and internals
 
     @property
     def now(self) -> int:
@@ -280,7 +280,7 @@ class EngineClient:
     def events(self) -> list[tuple[str, str]]:
         """From now on keyspace events are appended to the list returned, as pairs of event and key."""
         told: list[tuple[str, str]] = []
-        # somebody listens, so that keys are attended to
+        # A watcher makes the engine report key changes.
         self.engine.transactions.watch(Session(id=-1, db=self.db, created=0), [b""])
         engine: Any = self.engine
         engine.notice = lambda database, key, event: told.append((event, key.decode()))
@@ -294,7 +294,7 @@ def encode_words(words: Iterable[Word]) -> list[bytes]:
 
 @contextmanager
 def refused(text: str) -> Iterator[None]:
-    """What is inside must be answered with exactly this error."""
+    """Assert that the block raises exactly this error."""
     with pytest.raises(ReplyError) as caught:
         yield
     assert caught.value.text == text

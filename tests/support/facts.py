@@ -1,4 +1,4 @@
-"""Process facts as a node would tell them, the same in every run."""
+"""Fixed process facts for tests."""
 
 from __future__ import annotations
 

@@ -1,9 +1,8 @@
-"""A ``shardkv-node`` whose system refuses what a test wants refused, while it runs and serves.
+"""A ``shardkv-node`` whose system calls fail on a test's request.
 
-Run as a script: ``failing_node.py FOLDER WORD...``, the words being those of ``shardkv-node``. Every call that the
-node's own code makes to work with files, children, pipes, threads and sockets has a *site*: its name, and where in the
-node it is made from. What is to fail, and how, is read from ``FOLDER/plan`` at each call; what was called is written to
-``FOLDER/calls``. Its children obey the same plan.
+Run it as ``failing_node.py FOLDER ARG...`` with the arguments of ``shardkv-node``. Each call that the node's code makes
+for files, child processes, pipes, threads and sockets has a *site*: its name and call location. Failures to inject are
+read from ``FOLDER/plan`` at each call, and calls are logged to ``FOLDER/calls``. Children follow the same plan.
 """
 
 from __future__ import annotations
@@ -25,11 +24,11 @@ from typing import Any, Final
 from shardkv_cli.node import main
 
 PLAN_BYTES: Final = 4096
-#: What stands between the node's code and a call, and belongs to neither.
+#: Library frames between the node's code and a call, which are skipped.
 PASSED_THROUGH: Final = ("pathlib", "socket", "contextlib", "trio._socket", "trio._highlevel", "trio._threads")
 DEPTH: Final = 4  # functions of the node that make a site
 SHORT: Final = -1
-"""In place of an errno: half of it is written, and no error told."""
+"""A pseudo errno for a short write: half is written, without an error."""
 
 _FILES: Final = (
     "open", "write", "read", "fsync", "replace", "unlink", "mkdir", "ftruncate", "fstat", "stat", "close", "dup",
@@ -41,7 +40,7 @@ _SOCKETS: Final = (
 
 
 def site_of(name: str) -> str | None:
-    """Where in the node the call is made; None if it is somebody else's."""
+    """The call site in the node; None if other code made the call."""
     frame = sys._getframe(2)
     found: list[str] = []
     while frame is not None and len(found) < DEPTH:
@@ -56,7 +55,7 @@ def site_of(name: str) -> str | None:
 
 
 class Surroundings:
-    """Stands between the node and the system."""
+    """Intercepts the node's system calls."""
 
     def __init__(self, folder: Path) -> None:
         with (folder / "plan").open("rb") as file:
@@ -77,7 +76,7 @@ class Surroundings:
         return self._order
 
     def refuses(self, name: str, *, changes: bool = False) -> int:
-        """The error that a call is to meet, 0 if none. ``changes``: it would change what is on disk."""
+        """The errno to inject, 0 if none. ``changes``: it would change what is on disk."""
         order = self._ordered()
         if not order:
             return 0
@@ -95,13 +94,13 @@ class Surroundings:
         return int(order["errno"])
 
     def _note(self, line: str) -> None:
-        # A child closes what it does not know, so this is opened each time.
+        # A child closes unknown descriptors, so reopen the file each time.
         descriptor = self._open(self._calls, os.O_WRONLY | os.O_APPEND)
         self._write(descriptor, f"{line}\n".encode())
         self._close(descriptor)
 
     def install(self) -> None:
-        """Take the place of what the node calls."""
+        """Patch the functions that the node calls."""
         for name in _FILES:
             setattr(os, name, self._guarded(name, getattr(os, name)))
         for name in _SOCKETS:
@@ -126,7 +125,7 @@ class Surroundings:
                 return call(*words[:at], data[: max(1, len(data) // 2)], *words[at + 1 :], **more)
             if error:
                 if name == "close":
-                    call(*words)  # whatever it says, the descriptor is gone
+                    call(*words)  # the descriptor is closed even on an error
                 raise OSError(error, os.strerror(error))
             return call(*words, **more)
 
@@ -192,7 +191,7 @@ def _is_file(descriptor: int, status: Callable[[int], os.stat_result] = os.fstat
 
 
 def run(words: Sequence[str]) -> None:
-    """Install it all, and be a node."""
+    """Install the patches and run the node."""
     Surroundings(Path(words[0])).install()
     main(words[1:])
 

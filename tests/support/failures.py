@@ -1,4 +1,4 @@
-"""A pytest plugin for failed tests: none takes another with it, and with ``--second-try`` flaky ones are told apart.
+"""A pytest plugin that isolates failed tests and, with ``--second-try``, identifies flaky ones.
 
 A test that fails is run once more, alone and with the same seed. If it passes then, it is listed as flaky with its
 first failure, and the run passes. Deterministic tests, tests that look for lost data or stale reads, and tests in which

@@ -1,4 +1,4 @@
-"""A primary that says what a test wants, and listens to whoever comes."""
+"""A fake primary whose replies the test scripts."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ Say = Callable[[socket.socket, int], None]
 
 
 class FakePrimary:
-    """Accepts connections on a free port; ``say(sock, number)`` is what happens on each, numbered from 0."""
+    """Accepts connections on a free port; ``say(sock, number)`` handles each, numbered from 0."""
 
     def __init__(self, say: Say) -> None:
         self._say = say
@@ -55,7 +55,7 @@ class FakePrimary:
 
 
 def greet(sock: socket.socket) -> bytes:
-    """Answer until the replica asks for PSYNC; all that it has said."""
+    """Reply to the handshake up to PSYNC, and return everything that the replica sent."""
     data = b""
     answered = 0
     while True:

@@ -1,5 +1,4 @@
-"""A disk on which anything can go wrong: it ends the node at any of its steps, loses what was not brought to disk, is
-full, or cannot sync."""
+"""A disk with injectable faults: a crash at any step, loss of unsynced data, no space, or a failing fsync."""
 
 from __future__ import annotations
 
@@ -12,12 +11,11 @@ from shardkv_node.disk.durable_files import Disk, Unsynced
 
 
 class Crash(BaseException):
-    """The node is gone at this very moment: nothing that follows in it happens, not even its handling of errors."""
+    """A simulated crash: nothing more runs in the node, not even its error handling."""
 
 
 class FaultyDisk(Disk):
-    """Counts its steps, and ends the node at step ``crash_at``, half of it done. ``power``: what was not synced may be
-    lost then; the kernel keeps it otherwise."""
+    """Counts its steps and crashes halfway through step ``crash_at``. With ``power``, unsynced data may be lost."""
 
     def __init__(self, rng: Random, crash_at: int | None = None, *, power: bool = False) -> None:
         self.steps = 0
@@ -98,7 +96,7 @@ class FaultyDisk(Disk):
         self._synced.pop(path, None)
 
     def replace(self, path: Path, data: bytes) -> None:
-        """See Disk: it may end before the new content is whole, before it is in place, and behind that."""
+        """See Disk. It can crash during the write, before the rename, or after it."""
         beside = path.with_name(f"{path.name}.tmp-crash")
         if self._step():
             beside.write_bytes(data[: self._rng.randint(0, len(data))])

@@ -1,11 +1,10 @@
-"""How long one client waits for its replies while others make trouble: a process of its own, so that it measures the
-node and not the test.
+"""Measures a client's latency under load. It runs in its own process, so that the test does not affect it.
 
-A wait is measured twice: by the clock, and by the CPU time that the node has used meanwhile. The second is what the
-first would be on a machine that does nothing else, and is the same on a busy one. Where the system allows it, node and
-client come before everything else on the machine meanwhile (``undisturbed``), and then the clock tells the truth too.
+Each wait is measured in wall time and in the node's CPU time. CPU time approximates the wall time on an idle machine,
+even on a busy one. Where permitted, node and client run at top priority (``undisturbed``), which also makes wall time
+reliable.
 
-``python -m tests.support.latency PORT PID`` asks until its standard input ends, and then prints what it has seen.
+``python -m tests.support.latency PORT PID`` sends requests until its standard input ends, and then prints the results.
 """
 
 from __future__ import annotations
@@ -21,13 +20,15 @@ import time
 from types import TracebackType
 from typing import Self
 
-#: Between two requests, in seconds: the client is one that works, not one that floods.
+#: Seconds between requests, so that the client does not flood the node.
 PAUSE = 0.001
 
 
 class Latency:
-    """A client that asks for a small value again and again inside a ``with`` block; afterwards milliseconds of waiting,
-    and of the node's CPU time while it waited."""
+    """Reads a small value repeatedly during a ``with`` block.
+
+    Afterwards it has the wall and CPU latencies in milliseconds.
+    """
 
     def __init__(self, port: int, pid: int) -> None:
         self._command = [sys.executable, "-m", "tests.support.latency", str(port), str(pid)]
@@ -59,7 +60,7 @@ class Latency:
 
 
 def _urgent(pid: int, priority: int) -> bool:
-    """Let a process (0: this one) go before all others, or (priority 0) no longer; whether that is allowed."""
+    """Raise the priority of a process (0: this one), or reset it with priority 0. Returns whether that is permitted."""
     policy = os.SCHED_FIFO if priority else os.SCHED_OTHER
     try:
         os.sched_setscheduler(pid, policy, os.sched_param(priority))

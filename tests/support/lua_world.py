@@ -1,4 +1,4 @@
-"""Scripts of a test run twice: here, in an interpreter with our libraries in it, and by redis-server's EVAL."""
+"""Runs test scripts both in a local interpreter with our libraries and with redis-server's EVAL."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ local function case(body) results[#results + 1] = outcome(pcall(body)) end
 
 
 def script_of(bodies: Iterable[bytes]) -> bytes:
-    """One script that runs these function bodies and returns an array with what came of each."""
+    """One script that runs these function bodies and returns an array with the outcome of each."""
     return _PRELUDE + b"\n".join(b"case(function() " + body + b"\nend)" for body in bodies) + b"\nreturn results"
 
 
@@ -56,7 +56,7 @@ class LuaWorld:
         return self.runtime.execute(script, name=b"@user_script")
 
     def outcomes(self, bodies: Sequence[bytes]) -> list[bytes]:
-        """What came of each body."""
+        """The outcome of each body."""
         return list(self.run(script_of(bodies)).values())
 
 

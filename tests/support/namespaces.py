@@ -1,10 +1,10 @@
-"""Networks of their own for tests. Everything in here needs Linux, iproute2 and the right to make namespaces;
-``why_not`` says what is missing.
+"""Network namespaces for tests.
 
-``Network``: namespaces, ``left`` and ``right`` and more if asked for, joined by a bridge in one more: a network that
-can be cut. What passes to and from a side vanishes while it is, as in a switch that has died: no connection is reset,
-no interface goes down. ``Containers``: one for each host, with a name that leads to an address which changes, as under
-Docker.
+They need Linux, iproute2 and the permission to create namespaces; ``why_not`` reports what is missing.
+
+``Network`` bridges the namespaces ``left``, ``right`` and optionally more, and can partition them. A partition silently
+drops packets, like a dead switch: no connection is reset and no interface goes down. ``Containers`` gives each host a
+namespace and a name whose address can change, as under Docker.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def _ip(*words: str) -> None:
 
 
 def _enter(namespace: int) -> None:
-    """Have this thread, and the processes that it starts, live in a namespace (a descriptor of it)."""
+    """Move this thread and its future children into the namespace with this descriptor."""
     libc = ctypes.CDLL(None, use_errno=True)
     if libc.setns(namespace, _NEWNET):
         raise OSError(ctypes.get_errno(), "setns")
@@ -69,7 +69,7 @@ def why_not() -> str:
 
 
 class _Spaces:
-    """Namespaces for as long as a ``with`` lasts, of which ``between`` has a bridge for the others."""
+    """A context manager for namespaces. ``between`` holds the bridge that joins the others."""
 
     _made = 0
 
@@ -99,7 +99,7 @@ class _Spaces:
         _ip("-n", self._between, "link", "set", "bridge0", "up")
 
     def _join(self, name: str, port: str) -> None:
-        """Lead a cable from the bridge to a space."""
+        """Connect a namespace to the bridge."""
         space = self._spaces[name]
         _ip("-n", self._between, "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", space)
         _ip("-n", self._between, "link", "set", port, "master", "bridge0", "up")
@@ -108,7 +108,7 @@ class _Spaces:
 
 
 class Network(_Spaces):
-    """A space for each side."""
+    """One namespace per side."""
 
     def __init__(self, *more: Side) -> None:
         self.sides = (*SIDES, *more)
@@ -131,20 +131,20 @@ class Network(_Spaces):
             yield
 
     def cut(self, side: Side = "left") -> None:
-        """From now on nothing passes between a side and the others."""
+        """Drop all traffic between a side and the others."""
         _ip("-n", self._between, "link", "set", side, "nomaster")
 
     def heal(self, side: Side = "left") -> None:
-        """It does again."""
+        """Undo ``cut``."""
         _ip("-n", self._between, "link", "set", side, "master", "bridge0")
 
     def mute(self, side: Side) -> None:
-        """From now on a side hears the others, and they do not hear it."""
+        """Drop a side's outgoing traffic only."""
         for other in self._others(side):
             self._neighbour("replace", side, other, "lladdr", _NOBODY, "nud", "permanent")
 
     def unmute(self, side: Side) -> None:
-        """They do again."""
+        """Undo ``mute``."""
         for other in self._others(side):
             self._neighbour("del", side, other)
 
@@ -156,7 +156,7 @@ class Network(_Spaces):
 
 
 class Containers(_Spaces):
-    """Hosts ``kv-0``, ``kv-1`` ... on one bridge. Each name leads to one of them, and ``kv`` to all."""
+    """Hosts ``kv-0``, ``kv-1`` ... on one bridge. Each name resolves to one of them, and ``kv`` to all."""
 
     def __init__(self, count: int) -> None:
         super().__init__(*map(str, range(count)))
@@ -175,7 +175,7 @@ class Containers(_Spaces):
         self.move()
 
     def address(self, number: int) -> str:
-        """Where a host is now."""
+        """A host's current address."""
         return f"10.78.{self._times_moved}.{number + 1}"
 
     def move(self) -> None:
@@ -188,7 +188,7 @@ class Containers(_Spaces):
             (_ETC / self._space(number) / "hosts").write_text("\n".join(["127.0.0.1 localhost", *names, ""]))
 
     def within(self, number: int) -> tuple[str, ...]:
-        """What to put before a command for it to run on a host."""
+        """The command prefix for running on a host."""
         return ("ip", "netns", "exec", self._space(number))
 
     def reach(self) -> AbstractContextManager[None]:

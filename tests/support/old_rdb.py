@@ -1,4 +1,4 @@
-"""The forms of RDB that no server of today writes, made by hand: ziplists, zipmaps, files of old versions."""
+"""Builds legacy RDB encodings that current servers do not write: ziplists, zipmaps and old file versions."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def _integer(element: bytes) -> int | None:
 
 
 def make_zipmap(words: list[bytes], *, free: int = 0) -> bytes:
-    """A zipmap of fields and values in turn, with ``free`` unused bytes behind each value."""
+    """A zipmap of fields and values in turn, with ``free`` unused bytes after each value."""
     body = b""
     for field, value in zip(words[::2], words[1::2], strict=True):
         body += _zipmap_length(field) + field + _zipmap_length(value) + bytes((free,)) + value + bytes(free)
@@ -59,7 +59,7 @@ def _zipmap_length(word: bytes) -> bytes:
 
 
 def make_file(body: bytes, version: int = 10, *, magic: bytes = b"REDIS", checked: bool = True) -> bytes:
-    """A file with this between its version and its end. ``checked``: with a true check sum, else with none."""
+    """An RDB file with this body. ``checked``: include a valid checksum."""
     data = magic + b"%0*d" % (9 - len(magic), version) + body + b"\xff"
     if version < 5:
         return data

@@ -1,4 +1,4 @@
-"""Clusters that are only painted: what an engine in process tells of one, without any other node."""
+"""Fake cluster views for an in-process engine, without any other node."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
 
 
 def thirty_shards() -> ClusterView:
-    """With a replica each; the eleventh primary has failed, and the last four slots are nobody's."""
+    """With a replica each; the eleventh primary has failed, and the last four slots are unassigned."""
     ids = [f"{number:040x}" for number in range(60)]
     view = ClusterView.alone(Node(ids[0], "10.0.0.1", 7000, 17000)).with_nodes(
         Node(

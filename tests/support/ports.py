@@ -1,5 +1,7 @@
-"""Ports that nobody uses: a client port whose bus port (10000 above) is free too. Tests that run side by side have each
-their own to choose from, for between a look at a port and its use there is time enough for another to take it."""
+"""Finds free client ports whose bus ports (10000 higher) are free too.
+
+Parallel test workers use separate ranges, so that none takes a port between another's check and its use.
+"""
 
 from __future__ import annotations
 

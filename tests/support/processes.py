@@ -1,4 +1,4 @@
-"""Real server processes: started in a folder of their own, ready when they answer, always ended."""
+"""Runs real server processes in their own directories, waits until they are ready, and always stops them."""
 
 from __future__ import annotations
 
@@ -56,8 +56,8 @@ def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str =
 class Server:
     """One server process on 127.0.0.1.
 
-    Options are given as keywords, ``_`` for ``-``, a tuple for several values: ``cluster_enabled="yes"``,
-    ``save=""``. Without a ``port`` it takes a free one; without a ``dir`` it has a folder that goes with the process.
+    Options are given as keywords, ``_`` for ``-``, a tuple for several values: ``cluster_enabled="yes"``, ``save=""``.
+    Without a ``port`` it takes a free one; without a ``dir`` it has a temporary directory.
     """
 
     program: Sequence[str] = ()
@@ -74,7 +74,7 @@ class Server:
 
     @property
     def command_line(self) -> list[str]:
-        """The words the process is started with."""
+        """The process's command line."""
         words = list(self.program)
         for name, value in self.options.items():
             values = [value] if isinstance(value, str | int) else value
@@ -103,7 +103,7 @@ class Server:
         return self
 
     def answers(self) -> bool:
-        """Whether it is ready for clients: PING is answered, or refused for want of a password."""
+        """Whether it is ready for clients: PING is answered, or refused with NOAUTH."""
         try:
             with Client(self.host, self.port, timeout=2.0) as client:
                 reply = client("PING")
@@ -132,17 +132,17 @@ class Server:
 
     def cpu_seconds(self) -> float:
         """CPU time that it has used in user and kernel mode."""
-        # The name in parentheses may hold spaces; the fields are counted from behind it.
+        # The name in parentheses may hold spaces; the fields are counted after it.
         fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     def signal(self, number: signal.Signals) -> None:
-        """Sends a signal; SIGSTOP and SIGCONT make a node that is alive and silent."""
+        """Sends a signal; SIGSTOP freezes the node and SIGCONT resumes it."""
         if not self.process_ended():
             os.kill(self.pid, number)
 
     def kill(self) -> None:
-        """Ends it as a crash would: SIGKILL, no last word."""
+        """Kills it with SIGKILL, like a crash."""
         if self.process is not None:
             self.process.kill()
             self.process.wait()
@@ -152,7 +152,7 @@ class Server:
         if self.process is None:
             return 0
         self.process.terminate()
-        # One that was stopped by a test would never see it.
+        # A stopped process would not handle SIGTERM.
         self.signal(signal.SIGCONT)
         try:
             return self.process.wait(timeout)
@@ -191,7 +191,7 @@ class Node(Server):
 
 
 def start_nodes(count: int, **options: OptionValue) -> list[Node]:
-    """Nodes in cluster mode that know nothing of each other yet; all ended again if one fails to start."""
+    """Start unconnected nodes in cluster mode. If one fails to start, all are stopped."""
     settings: dict[str, OptionValue] = {"cluster_enabled": "yes", "save": "", "appendonly": "no"}
     nodes = [Node(**(settings | options)) for _ in range(count)]
     try:

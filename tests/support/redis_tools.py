@@ -1,8 +1,7 @@
 """The tools of Redis for the tests: redis-server, redis-cli, redis-benchmark and their siblings, on any machine.
 
-``python -m tests.support.redis_tools`` sees to it that they are there. Where the system has those of Redis 7.0 nothing
-is done. Otherwise Debian's packages are downloaded and unpacked in a folder of the virtual environment: the system is
-left as it is, nothing has to be root, no server is started.
+``python -m tests.support.redis_tools`` installs them unless the system has Redis 7.0. Debian's packages are unpacked
+into the virtual environment, without root, system changes or starting a server.
 """
 
 from __future__ import annotations
@@ -18,7 +17,7 @@ from typing import Final
 
 from .debian_packages import Apt, Failed, has_apt, run
 
-#: What the tests compare texts with that differ between versions: the tools of Debian 12.
+#: The version (Debian 12's) that version-dependent texts are compared with.
 WANTED: Final = "7.0."
 RELEASE: Final = "bookworm"
 
@@ -37,7 +36,7 @@ LD_LIBRARY_PATH={libraries} exec "$home/usr/bin/{tool}" "$@"
 
 
 class Missing(Exception):
-    """The tools are not there and cannot be had; the text says why."""
+    """The tools are missing and cannot be installed; the message says why."""
 
 
 def put_on_path() -> None:
@@ -55,7 +54,7 @@ def version() -> str:
 
 
 def version_of(program: str) -> str:
-    """What a redis-server says of itself; empty if it cannot be run."""
+    """A redis-server's version; empty if it cannot be run."""
     try:
         said = subprocess.run([program, "--version"], capture_output=True, text=True, check=False).stdout
     except OSError:
@@ -64,7 +63,7 @@ def version_of(program: str) -> str:
 
 
 def provide() -> str:
-    """Downloads the tools if they are missing or of another version. Returns the version that there is in the end."""
+    """Downloads the tools if they are missing or of another version. Returns the resulting version."""
     put_on_path()
     found = version()
     if found.startswith(WANTED) or BIN.is_dir():
@@ -96,13 +95,13 @@ def _download() -> None:
 
 
 def _unpack(packages: Sequence[Path], home: Path) -> None:
-    """Makes the folder of them, with ``bin`` for the PATH. What does not run here is an error."""
+    """Unpack the tools into a directory with a ``bin`` for the PATH. Fails if they do not run here."""
     for package in packages:
         if not package.name.startswith(FROM_THE_SYSTEM):
             run("dpkg-deb", "--extract", str(package), str(home))
     libraries = sorted({path.parent.relative_to(home) for path in home.glob("**/lib/*/*.so.*")})
     (home / "bin").mkdir(exist_ok=True)
-    (home / "usr/bin/redis-server").symlink_to("redis-check-rdb")  # one program, which goes by its name
+    (home / "usr/bin/redis-server").symlink_to("redis-check-rdb")  # one binary, dispatching on its name
     for tool in TOOLS:
         wrapper = home / "bin" / tool
         wrapper.write_text(WRAPPER.format(libraries=":".join(f"$home/{path}" for path in libraries), tool=tool))

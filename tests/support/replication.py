@@ -1,4 +1,4 @@
-"""What tests of replication share: data of all kinds, and questions to primaries and replicas."""
+"""Helpers for replication tests: sample data, and queries of primaries and replicas."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def replication(client: Client, section: str = "replication") -> dict[str, str]:
 
 
 def link_is_up(client: Client) -> bool:
-    """Whether this replica has its primary."""
+    """Whether this replica's link to its primary is up."""
     if isinstance(client("PING"), Refusal):
         return False
     return replication(client).get("master_link_status") == "up"
@@ -36,7 +36,7 @@ def digests_agree(one: Client, two: Client) -> bool:
 
 
 def fill(client: Client, seed: int, count: int = 60) -> None:
-    """Values of every type, some with times, some in another database; what ``seed`` makes differs from others."""
+    """Write values of every type, some with TTLs and some in another database. Each ``seed`` gives different data."""
     requests: list[tuple[object, ...]] = []
     for i in range(count):
         n = i + seed * count

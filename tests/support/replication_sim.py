@@ -1,8 +1,7 @@
-"""Engines that replicate from one another over connections of a test: no socket, no clock, every byte in the test's
-hand.
+"""Simulated replication between engines. The test controls the clock and the delivery of every byte.
 
-``world.deliver(count)`` moves bytes of the connection in order, ``cut`` ends it, ``settle`` lets everything arrive and
-all deadlines come. What a node's manager does beside that (loading a snapshot, making one) is done at once.
+``world.deliver(count)`` delivers bytes in order, ``cut`` closes the connections, and ``settle`` delivers everything and
+runs all timers. Snapshots are created and loaded instantly.
 """
 
 from __future__ import annotations
@@ -37,11 +36,11 @@ from shardkv.state.session import Session
 
 from .engine_client import EngineClient
 
-MARK = b"0123456789abcdefghijklmnopqrstuvwxyzABCD"  # no beginning of it is an end of it
+MARK = b"0123456789abcdefghijklmnopqrstuvwxyzABCD"  # no prefix is also a suffix
 
 
 def config_of(**options: str) -> Config:
-    """A configuration for nodes that test replication: everything allowed, nobody waited for."""
+    """A configuration for replication tests: everything is allowed, and there are no sync delays."""
     config = Config()
     settings = {"enable-debug-command": "yes", "repl-diskless-sync-delay": "0", "save": ""} | options
     config.set([(name.encode(), value.encode()) for name, value in settings.items() if name != "enable-debug-command"])
@@ -50,7 +49,7 @@ def config_of(**options: str) -> Config:
 
 
 class Connection:
-    """A replica's connection to its primary: what is on its way in each direction."""
+    """A replica's connection to its primary: the bytes in flight in each direction."""
 
     def __init__(self, primary: SimNode, replica: SimNode) -> None:
         self.primary = primary
@@ -62,7 +61,7 @@ class Connection:
         self.open = True
 
     def collect(self) -> None:
-        """What the primary has to say goes on its way."""
+        """Move the primary's output into the connection."""
         if self.session.out:
             self.down += b"".join(self.session.out)
             self.session.out.clear()
@@ -90,7 +89,7 @@ class SimNode(EngineClient):
 
     @property
     def offset(self) -> int:
-        """Of the stream, all that has gathered included."""
+        """The replication offset, including buffered commands."""
         self.replication.flush()
         return self.replication.history.offset
 
@@ -156,7 +155,7 @@ class SimNode(EngineClient):
             self.connection.up += data
 
     def perform(self, effects: list[Effect]) -> None:
-        """Do what the link wants done."""
+        """Perform the link's effects."""
         self.todo += effects
         while self.todo:
             self._perform(self.todo.popleft())
@@ -241,7 +240,7 @@ class SimWorld:
         self.nodes: list[SimNode] = []
         self.connections: list[Connection] = []
         self.delivered = 0
-        self.silent = False  #: nothing arrives any more, and nobody is told
+        self.silent = False  #: drop all traffic without closing connections
         self._seconds = 0.0
 
     def seconds(self) -> float:
@@ -273,7 +272,7 @@ class SimWorld:
         return link.connected(self.seconds())
 
     def end(self, connection: Connection, *, told: bool = True) -> None:
-        """A connection ends for both sides; what was on its way is lost. ``told``: the replica hears of it now."""
+        """Close a connection, dropping bytes in flight. ``told``: the replica notices at once."""
         if not connection.open:
             return
         connection.open = False
@@ -293,10 +292,10 @@ class SimWorld:
         for connection in list(self.connections):
             self.end(connection)
 
-    # ---- moving on
+    # ---- advancing
 
     def deliver(self, count: int = 1 << 40) -> int:
-        """Let up to ``count`` bytes arrive; how many there were."""
+        """Deliver up to ``count`` bytes and return how many were delivered."""
         moved = 0
         if self.silent:
             return 0
@@ -325,7 +324,7 @@ class SimWorld:
         return moved
 
     def wait(self, seconds: float) -> None:
-        """Time passes, and deadlines come."""
+        """Advance time and run due timers."""
         self._seconds += seconds
         for node in self.nodes:
             node.engine.begin(node.engine.now + int(seconds * 1000))
@@ -336,7 +335,7 @@ class SimWorld:
             node.settle()
 
     def settle(self, seconds: float = 30.0) -> None:
-        """Deliver and wait until nothing has moved for a while, every replica has its primary, and all are as far."""
+        """Deliver and wait until traffic stops, all links are up and all offsets agree."""
         until = self._seconds + seconds
         while self._seconds < until:
             self.wait(0.25)

@@ -1,5 +1,5 @@
-"""Scripts that mean no good: escapes, which try to get out of the sandbox or to leave something behind for the next
-script, and bombs, which try to take the node's time or memory.
+"""Malicious scripts. *Escapes* try to leave the sandbox or affect later scripts; *bombs* try to exhaust the node's time
+or memory.
 
 An escape that has succeeded returns ``"escaped"``. Bombs find a long list at ``attacks:list`` and a long string at
 ``attacks:string``; they change nothing, so that SCRIPT KILL may end them.
@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 ESCAPES: Final[dict[str, str]] = {
-    # ---- to what Lua has and scripts must not
+    # ---- forbidden Lua features
     "io": "return io and 'escaped'",
     "os beyond the clock": "return (os.execute or os.getenv or os.exit or os.remove) and 'escaped'",
     "require": "return require('os') and 'escaped'",
@@ -186,7 +186,7 @@ BOMBS: Final[dict[str, str]] = {
         return redis.call('mget', unpack(t))""",
 }
 
-#: What the world of scripts looks like; it must look the same after every attack.
+#: A fingerprint of the script environment, which no attack may change.
 FINGERPRINT: Final = """
     local seen = {}
     local function note(name, t)

@@ -1,4 +1,4 @@
-"""Requests of commands about whose words their grammar tells next to nothing: scripts, payloads, options, rules."""
+"""Generates requests whose arguments the grammar does not describe: scripts, payloads, options and ACL rules."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from tests.compat.machine.pools import ALL_KEYS, WILD
 from tests.support.command_tables import SERVER_COMMANDS
 from tests.support.engine_client import EngineClient, decode
 
-#: A script, or the body of a function, that carries out the words it is given.
+#: A script, or the body of a function, that runs its arguments as a command.
 CALL: Final = b"return redis.call(unpack(ARGV))"
-#: What FUNCTION LOAD makes of the good ones is a library named ``lib`` with a function ``f``.
+#: The valid ones define a library ``lib`` with a function ``f``.
 LIBRARIES: Final = (
     b"#!lua name=lib\nredis.register_function('f', function(keys, args) return redis.call(unpack(args)) end)",
     b"#!lua name=lib\nredis.register_function('f', function() return 1 end) error('too late')",
@@ -55,7 +55,7 @@ OPTIONS: Final = [name.encode() for name in Config().get([b"*"])]
 
 
 def _inner(rng: Random) -> list[bytes]:
-    """Some command of data, as it is drawn from its grammar."""
+    """A data command generated from its grammar."""
     command = rng.choice([command for command in SERVER_COMMANDS.values() if command.keys and not command.subcommands])
     return request(rng, command)
 
@@ -65,7 +65,7 @@ def _keys_and_words(rng: Random) -> list[bytes]:
 
 
 def damaged(rng: Random, payload: bytes) -> bytes:
-    """A payload of DUMP with something wrong in it, and mostly with the right check sum nevertheless."""
+    """A corrupted DUMP payload, usually with a valid checksum."""
     body = bytearray(payload[:-8])
     for _ in range(rng.choice((0, 1, 1, 2, 5))):
         body[rng.randrange(len(body) - 2)] = rng.randrange(256)
@@ -77,7 +77,7 @@ def damaged(rng: Random, payload: bytes) -> bytes:
 
 
 def payloads(kv: EngineClient) -> list[bytes]:
-    """What DUMP says of every key that there is."""
+    """The DUMP payloads of all keys."""
     found = [decode(kv.raw("DUMP", key)) for key in ALL_KEYS]
     return [payload for payload in found if isinstance(payload, bytes)]
 

@@ -1,4 +1,4 @@
-"""A program on a terminal of its own: what it shows, keys for it, and the size of its window."""
+"""Runs a program on a pseudo-terminal, with access to its screen, keyboard and window size."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from typing import Any, Final, Self
 from .processes import wait_for
 
 PATIENCE: Final = 30.0
-#: The terminal becomes the one that sends signals for Ctrl-C and the like.
+#: Make it the controlling terminal, so that Ctrl-C and similar keys send signals.
 _CONTROLLED: Final = """import fcntl, os, sys, termios
 fcntl.ioctl(0, termios.TIOCSCTTY, 0)
 os.execv(sys.argv[1], sys.argv[1:])"""
@@ -54,7 +54,7 @@ class OnTerminal:
         return termios.tcgetattr(self._theirs)
 
     def resize(self, columns: int, lines: int) -> None:
-        """Be a window of this size; the program is told."""
+        """Resize the window and notify the program."""
         fcntl.ioctl(self._ours, termios.TIOCSWINSZ, struct.pack("HHHH", lines, columns, 0, 0))
 
     def press(self, keys: str) -> None:
@@ -84,7 +84,7 @@ class OnTerminal:
 
     def stopped(self) -> bool:
         """Whether the program has been stopped, as by Ctrl-Z."""
-        assert self.said  # what is not read would hold it up
+        assert self.said  # unread output would block it
         return os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT) is not None
 
     def ended(self) -> int:

@@ -1,4 +1,4 @@
-"""The tools of the tests, tried on the real redis-server."""
+"""Tests of the test helpers, against a real redis-server."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A small blocking client for tests: nothing between the test and the bytes."""
+"""A small blocking client that gives tests access to the raw bytes."""
 
 from __future__ import annotations
 
@@ -42,16 +42,18 @@ def request(*words: Word) -> bytes:
 class Client:
     """One connection.
 
-    ``client("SET", "k", "v")`` sends a command and returns its reply, an error as a ``Refusal`` and not raised.
-    Pushes that come before a reply are laid aside in ``client.pushes``. Raises TimeoutError when nothing arrives for
+    ``client("SET", "k", "v")`` sends a command and returns its reply, an error as a ``Refusal`` and not raised. Pushes
+    that come before a reply are collected in ``client.pushes``. Raises TimeoutError when nothing arrives for
     ``timeout`` seconds, ConnectionError when the server has hung up.
     """
 
     def __init__(
         self, host: str, port: int, resp3: bool = False, timeout: float = 20.0, tls: SSLContext | None = None
     ) -> None:
-        """``host`` with a slash in it is the path of a unix socket. ``resp3`` says HELLO 3, reply in ``greeting``.
-        ``tls``: speak TLS."""
+        """``host`` with a slash in it is the path of a unix socket.
+
+        ``resp3`` sends HELLO 3, reply in ``greeting``. ``tls``: use TLS.
+        """
         connection = _connect(host, port, timeout)
         self._socket = connection if tls is None else tls.wrap_socket(connection, server_hostname=host)
         self._buffer = bytearray()
@@ -66,7 +68,7 @@ class Client:
         return self.reply()
 
     def must(self, *words: Word) -> Reply:
-        """The same, and an error fails the test: for what a test prepares."""
+        """Like a call, but an error fails the test. For set-up commands."""
         reply = self(*words)
         assert not isinstance(reply, Refusal), f"{words!r} answered {reply.text}"
         return reply
@@ -91,18 +93,18 @@ class Client:
         self._socket.sendall(data)
 
     def reply(self) -> Reply:
-        """The next thing sent that isn't a push."""
+        """Read the next reply, skipping pushes."""
         while isinstance(reply := self.read(), Push):
             self.pushes.append(reply)
         return reply
 
     def read(self) -> Reply:
-        """The next thing sent, push or reply."""
+        """Read the next push or reply."""
         self._forget()
         return self._decode()
 
     def read_raw(self) -> bytes:
-        """The exact bytes of the next thing sent."""
+        """Read the raw bytes of the next push or reply."""
         self._forget()
         self._decode()
         return bytes(self._buffer[: self._taken])

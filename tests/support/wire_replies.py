@@ -1,4 +1,4 @@
-"""What a server answers, as values that keep the kind of every reply apart.
+"""Decoded replies that preserve their RESP types.
 
 =====================  =====================================================
 ``+OK``                ``Simple("OK")``, equal to the str ``"OK"``

@@ -1,4 +1,4 @@
-"""Clients that write without pause, all kinds of things by all kinds of commands: what a copy has to keep up with."""
+"""Clients that continuously write all data types, as load for replication and import tests."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from .processes import Server
 from .wire import Word
 
 BATCH: Final = 20
-#: Seconds between two batches: on a machine with few cores, whoever is to keep up needs some time, too.
+#: Seconds between batches, which leaves CPU time for the follower on a small machine.
 PAUSE: Final = 0.03
-#: A key is one of so many of its kind; few, so that most writes meet a value.
+#: Keys per type. There are few, so that most writes hit an existing value.
 NAMES: Final = 300
 TAGS: Final = 40
 _LONG: Final = "x" * 200
@@ -65,7 +65,7 @@ def _collections(dice: Random, key: str, other: str) -> Requests:
 
 
 def _sessions(dice: Random, key: str, other: str) -> Requests:
-    """Keys that live for a moment, and are kept alive."""
+    """Keys with short TTLs that are refreshed."""
     name = f"session:{key}"
     return dice.choice(
         [
@@ -92,8 +92,10 @@ KINDS: Final[Sequence[Callable[[Random, str, str], Requests]]] = (_strings, _col
 
 
 class Writers:
-    """One thread for each server, while a ``with`` lasts. ``slots``: keys that a command names together share a tag, as
-    a cluster wants it. What a server refuses does not matter here."""
+    """Runs one writer thread per server during a ``with`` block.
+
+    ``slots``: the keys of a command share a hash tag. Errors are ignored.
+    """
 
     def __init__(self, servers: Sequence[Server], seed: int, *, slots: bool = False) -> None:
         self._servers = servers
@@ -112,7 +114,7 @@ class Writers:
         self._over.set()
         for server in self._servers:
             with contextlib.suppress(OSError), server.client() as client:
-                client("CLIENT", "UNPAUSE")  # else one that is held would be waited for
+                client("CLIENT", "UNPAUSE")  # otherwise a paused writer would block the exit
         for thread in self._threads:
             thread.join()
 
@@ -130,7 +132,7 @@ class Writers:
                 self._over.wait(0.05)  # it has died, or is not up yet
 
     def requests(self, dice: Random) -> Requests:
-        """The next few."""
+        """The next batch of requests."""
         batch: Requests = []
         for _ in range(BATCH):
             key, other = (str(dice.randrange(NAMES)) for _ in range(2))
