@@ -6,7 +6,7 @@ first met, up to a bound that keeps a hostile client from filling it.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import Final
 
 from ..declaration.spec import Command
@@ -22,13 +22,11 @@ TOLD_MAX: Final = 128
 class Names:
     """All names under which this node's commands go, ``rename-command`` included."""
 
-    __slots__ = ("_learned", "_renames", "_told", "commands")
+    __slots__ = ("_learned", "_renames", "commands")
 
-    def __init__(self, renames: Iterable[tuple[str, str]], told: Callable[[bytes, Command], None]) -> None:
-        """``renames``: pairs of old and new name, an empty one takes the command away. ``told`` hears of every
-        unusual spelling."""
+    def __init__(self, renames: Iterable[tuple[str, str]]) -> None:
+        """``renames``: pairs of old and new name, an empty one takes the command away."""
         self.commands: dict[bytes, Command] = {}
-        self._told = told
         self._learned = 0
         self._renames = {old.lower().encode(): new.lower().encode() for old, new in renames}
 
@@ -44,10 +42,6 @@ class Names:
             if new:
                 commands[new] = commands[new.upper()] = table.spellings[old]
 
-    def _learn(self, spelling: bytes, command: Command) -> None:
-        self.commands[spelling] = command
-        self._told(spelling, command)
-
     def look_up(self, words: list[bytes]) -> Command | None:
         """The command of a request, its subcommand if it is a container; None if there is none."""
         name = words[0]
@@ -58,7 +52,7 @@ class Names:
                 return None
             if self._learned < SPELLINGS_MAX:
                 self._learned += 1
-                self._learn(name, command)
+                self.commands[name] = command
         if command.subcommands and len(words) > 1:
             return command.subcommands.get(words[1].lower())
         return command

@@ -4,8 +4,8 @@
 does I/O or reads a clock; the node calls ``begin(now)`` once a batch, and ``tick(now)`` when a deadline of the engine
 has come. A batch sees one time, but for a command in it that takes long: what follows sees what the world says then.
 
-There are two ways through. A *plain* session on a *calm* node (nothing that a gate could object to) goes to a tuned
-twin or straight to the command (``fast_path``); anybody else meets the gates in Redis's order. ``calm`` and ``plain``
+There are two ways through. A *plain* session on a *calm* node (nothing that a gate could object to) goes straight to
+the command (``ungated.py``); any other session meets the gates in Redis's order. ``calm`` and ``plain``
 are set anew whenever one of the things that they summarise changes.
 """
 
@@ -40,8 +40,6 @@ from .cluster.routing import Routes, waiting_refusal
 from .cluster.slot_counts import SlotCounts
 from .command_lookup import Names
 from .databases import Databases
-from .fast_path.fast_path import ShortWay
-from .fast_path.replica_reads import ReplicaReads
 from .gates import gates_of
 from .http_guard import HttpGuard
 from .info import info, memory
@@ -56,10 +54,12 @@ from .modules.steps import SteppedCommand, is_sharded
 from .observed_slots import ObservedSlots
 from .push_messages import Messages
 from .replication.propagation import Propagation, Sink
+from .replication.replica_reads import ReplicaReads
 from .replication.replication import Replication
 from .replication.shutdown import Stopping
 from .scripting.scripts import Scripts
 from .transactions import Transactions
+from .ungated import run_ungated
 from .watch import Watches
 
 if TYPE_CHECKING:
@@ -75,7 +75,7 @@ REDIRECTIONS: Final = frozenset({"MOVED", "ASK", "CROSSSLOT", "CLUSTERDOWN", "TR
 class Engine:
     """Sessions, databases and commands. ``stopwatch`` returns seconds that only ever grow, for durations."""
 
-    #: For a subclass that must be cheap to create, and never gets a lane: sparse databases, no fast path set up.
+    #: For a subclass that must be cheap to create: its databases are sparse.
     short_lived = False
 
     def __init__(self, config: Config, world: World, rng: Random, stopwatch: Callable[[], float]) -> None:
@@ -141,15 +141,11 @@ class Engine:
             b"large-reply": self.observer.large_replies,
         }
         self.latency = self.observer.latency
-        self.short_way: ShortWay = ShortWay(self, stopwatch)
-        self._short_way = self.short_way.run
         self.replica_reads = ReplicaReads(self)
-        self._names = Names(config.rename_command, self.short_way.learn)
+        self._names = Names(config.rename_command)
         self.commands = self._names.commands
         self.look_up = self._names.look_up
         self._names.use(self.table)
-        if not self.short_lived:
-            self.short_way.learn_all(self.commands)
         self.replication = Replication(self)
         self.memory = MemoryLimit(self)
         self.stopping = Stopping(self)
@@ -245,20 +241,14 @@ class Engine:
         self.begin(max(self.now, self.world.microseconds() // 1000), obeying=not self.horizon)
         self.messages.running = running
 
-    def run(self, session: Session, requests: list[list[bytes]]) -> list[list[bytes]] | None:
+    def run(self, session: Session, requests: list[list[bytes]]) -> None:
         """Carry out requests in order; replies are appended to ``session.out``. What has to wait stays in
-        ``session.waiting``. Gives the requests if each has its reply and none was weighed (see Observer.weigh)."""
+        ``session.waiting``."""
         session.last_seen = self.now
         if session.waiting:
             self.hold_back(session, requests)
-            return None
-        at = self._short_way(session, requests, 0) if session.plain and self.calm else 0
-        if at < len(requests) or not session.plain:
-            if at:
-                self._weigh(session, requests[:at], 0)
-            self._carry_out(session, requests, at)
-            return None
-        return requests
+        else:
+            self._carry_out(session, requests, 0)
 
     def _carry_out(self, session: Session, requests: list[list[bytes]], at: int) -> None:
         """Go on from ``at`` by whichever way is open; what has to wait stays in the session."""
@@ -275,16 +265,8 @@ class Engine:
             if at == end:
                 return
             if session.plain and self.calm:
-                start, before = at, len(session.out)
-                at = self._short_way(session, requests, at)
-                self._weigh(session, requests[start:at], before)
+                at = run_ungated(self, session, requests, at)
                 continue
-            if self.replica_reads.open:
-                start, before = at, len(session.out)
-                at = self.replica_reads.run(session, requests, at)
-                self._weigh(session, requests[start:at], before)
-                if at == end:
-                    return
             if session.queue is not None and self.calm:
                 at = self.transactions.enqueue(session, requests, at)
                 if at == end:
@@ -295,12 +277,6 @@ class Engine:
                 self.perform(session, words)
             else:
                 self.slot_counts.perform(session, words)
-
-    def _weigh(self, session: Session, requests: list[list[bytes]], before: int) -> None:
-        """Look for large replies among those that the short way has put behind the first ``before`` pieces."""
-        pieces = session.out[before:]
-        if sum(map(len, pieces)) >= self.observer.large_reply:
-            self.observer.weigh(session, requests, pieces)
 
     @staticmethod
     def _keep(session: Session, requests: list[list[bytes]]) -> None:
@@ -688,11 +664,6 @@ class Engine:
         """Where the node's memory goes (MEMORY STATS)."""
         return memory.stats(self, self.world.facts())
 
-    def hits_and_misses(self) -> tuple[int, int]:
-        """INFO keyspace_hits and keyspace_misses."""
-        misses = sum(database.misses for database in self.databases.opened)
-        return self.stats.hits - misses, self.stats.misses + misses
-
     def reset_stats(self) -> None:
         """CONFIG RESETSTAT."""
         self.stats.reset()
@@ -702,7 +673,6 @@ class Engine:
             self.slot_counts.stats.reset()
         self.memory.reset_stats()
         for database in self.databases.opened:
-            database.misses = 0
             database.freeing.freed = 0
 
 

@@ -5,8 +5,7 @@ threshold below ``EXACT_SECONDS`` asks about commands that are not told apart th
 request: ``wants_each`` then keeps the engine off the short way.
 
 Sizes cost it nothing either. A request that is large comes in several reads: whoever sends one is kept off the short
-way until it is whole (``expect``). What is sent to a client is counted by the node anyway, which asks for a closer look
-at a batch whose replies together are ``large_reply`` or more (``weigh``).
+way until it is whole (``expect``). A reply is compared with ``large_reply`` when it is encoded.
 """
 
 from __future__ import annotations
@@ -15,7 +14,6 @@ from collections.abc import Sequence
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from ..commands import TABLE
 from ..commands.server.hot_key_tracker import HotKeyTracker
 from ..declaration.flags import Flags
 from ..declaration.redaction import redacted
@@ -25,7 +23,7 @@ from ..observation.latency import LatencyMonitor
 from ..observation.monitor_line import line
 from ..resp.encoder import encode
 from ..resp.replies import Reply
-from ..resp.sizes import reply_sizes, request_size
+from ..resp.sizes import request_size
 from ..state.session import Blocked, Session
 
 if TYPE_CHECKING:
@@ -144,10 +142,6 @@ class Observer:
             self._engine.stats.slow_command(command.name, microseconds / 1000)
             self._note(self.slow_log, session, command, words, microseconds, self._engine.config.slowlog_max_len)
 
-    def took_by_name(self, session: Session, name: str, words: Sequence[bytes], seconds: float) -> None:
-        """The same where only the command's name is known."""
-        self.took(session, TABLE[name], words, seconds)
-
     def held_up(self, event: str, seconds: float) -> None:
         """Something went on for so long; noted if that is long for the latency monitor."""
         milliseconds = int(seconds * 1e3)
@@ -204,21 +198,6 @@ class Observer:
         command = self._engine.look_up(list(words[:2]))
         if command is not None:
             self._note_reply(session, command, words, size)
-
-    def weigh(self, session: Session, requests: Sequence[list[bytes]], pieces: Sequence[bytes]) -> None:
-        """Find the large replies among those of a batch, for a short way has carried it out as a whole: each request
-        has its reply, in order. What stands before them is no part of it."""
-        if len(requests) == 1:
-            sizes = [sum(map(len, pieces))]
-        elif len(requests) == len(pieces):
-            sizes = list(map(len, pieces))
-        else:
-            sizes = reply_sizes(pieces)[-len(requests) :]
-        for words, size in zip(requests, sizes, strict=False):
-            if size >= self.large_reply:
-                command = self._engine.look_up(words)
-                if command is not None and command.fewest <= len(words) <= command.most:
-                    self._note_reply(session, command, words, size)
 
     def _note_reply(self, session: Session, command: Command, words: Sequence[bytes], size: int) -> None:
         if self.hot_keys.active:

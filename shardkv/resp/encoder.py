@@ -35,8 +35,6 @@ LARGE: Final = 256 * 1024
 """Longer strings are sent without copying; a copy of 512 MB takes a quarter of a second."""
 
 CRLF: Final = b"\r\n"
-OK_BYTES: Final = b"+OK\r\n"
-PONG_BYTES: Final = b"+PONG\r\n"
 QUEUED_BYTES: Final = b"+QUEUED\r\n"
 NULL2: Final = b"$-1\r\n"
 NULL3: Final = b"_\r\n"

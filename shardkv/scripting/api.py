@@ -16,7 +16,7 @@ from ..errors import ReplyError
 from ..resp.numbers import format_double
 from .bytecode import keep_frames
 from .convert import Converter, MakeTable, error_bytes, number_word, weight
-from .port import Answered, ScriptPort
+from .port import ScriptPort
 
 CONSTANTS: Final[dict[bytes, int]] = {
     b"LOG_DEBUG": 0,
@@ -134,17 +134,11 @@ class Api:
     def _perform(self, words: tuple[Any, ...]) -> Any:
         for word in words:
             if type(word) is not bytes:
-                if type(word) is Answered:
-                    return self.port.answer(word)
                 fixed = self._words(words)
                 return fixed if isinstance(fixed, ReplyError) else self._call(fixed)
         if not words:
             return _NO_WORDS
         return self._call(list(words))
-
-    def _can_hold(self, size: int) -> bool:
-        """Whether a string fits in Lua's memory without further checks."""
-        return size <= _SMALL and self._used() <= self.ceiling
 
     def _words(self, words: tuple[Any, ...]) -> list[bytes] | ReplyError:
         """The words of a command, with numbers written out."""
@@ -278,13 +272,9 @@ class Api:
         """Patch compiled code to keep the stack frames that error messages need (see ``bytecode``)."""
         return keep_frames(dump, GUARDED)
 
-    def functions(self, *, quickened: bool) -> dict[bytes, Callable[..., Any]]:
-        """All callbacks for the sandbox, by name. ``quickened``: put a Python fast path in front of redis.call."""
-        made = {name: getattr(self, name.decode()) for name in (*NAMES, *_OWN)}
-        if quickened:
-            for name in (b"call", b"pcall"):
-                made[name] = self.port.quickened(made[name], self._can_hold)
-        return made
+    def functions(self) -> dict[bytes, Callable[..., Any]]:
+        """All callbacks for the sandbox, by name."""
+        return {name: getattr(self, name.decode()) for name in (*NAMES, *_OWN)}
 
 
 def _is_text(value: Any) -> bool:

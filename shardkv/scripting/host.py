@@ -84,7 +84,7 @@ class Sandbox:
                 b"quicken": quicken,
             }
         )
-        own = self._lua.table_from(self.api.functions(quickened=quicken is None))
+        own = self._lua.table_from(self.api.functions())
         parts = self._load("sandbox.lua")(own, self.api.raised, options)
         self._compile, self._run, self._feed, self._load_library, self._urge, self._attach = parts
         self._prepare_references()

@@ -2,16 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any, Protocol
 
 from ..errors import ReplyError
-
-
-class Answered(bytes):
-    """Holds the encoded reply of a command that has already run; ``ScriptPort.answer`` decodes it."""
-
-    __slots__ = ()
 
 
 class ShortWay(Protocol):
@@ -33,14 +26,8 @@ class ScriptPort(Protocol):
     def mind_the_time(self) -> None:
         """Check the time limit after the script has received a lot of data."""
 
-    def quickened(self, slow: Callable[..., Any], can_hold: Callable[[int], bool]) -> Callable[..., Any]:
-        """Wrap ``slow`` (redis.call or redis.pcall) with a fast path. ``can_hold`` checks that a string fits in Lua."""
-
     def speak(self, resp3: bool) -> None:
         """Set the script's protocol. The fast path supports only RESP2."""
-
-    def answer(self, reply: bytes) -> Any:
-        """Decode a reply that the fast path could not convert."""
 
     def call(self, words: list[bytes]) -> Any:
         """Run a command; its reply as a plain value, a ReplyError instance for an error."""
@@ -72,16 +59,8 @@ class NoPort:
     def mind_the_time(self) -> None:
         """There is no time limit."""
 
-    def quickened(self, slow: Callable[..., Any], can_hold: Callable[[int], bool]) -> Callable[..., Any]:
-        """There is no fast path."""
-        return slow
-
     def speak(self, resp3: bool) -> None:
         """The protocol is ignored."""
-
-    def answer(self, reply: bytes) -> Any:
-        """There is no time limit."""
-        raise AssertionError(reply)
 
     def call(self, words: list[bytes]) -> Any:
         """No command is known."""

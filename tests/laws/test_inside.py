@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from . import test_twins as twins
+from . import lane_comparison as common
 from .test_lane import REQUEST, STEP, LaneClient, named
 
 #: The second gives a script's words in the forms that Lua has for them.
@@ -25,7 +25,7 @@ Steps = list[list[list[bytes]] | int]
 
 @given(
     steps=st.lists(st.tuples(SCRIPTS, STEP), min_size=4, max_size=20),
-    limits=twins.LIMITS,
+    limits=common.LIMITS,
     resp3=st.booleans(),
     watched=st.booleans(),
     heard=st.booleans(),
@@ -42,12 +42,12 @@ def test_scripts_are_one_on_both(
     wrapped: Steps = [
         step if isinstance(step, int) else [[b"EVAL", script, b"0", *words] for words in step] for script, step in steps
     ]
-    twins.compare(LaneClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted)
+    common.compare(LaneClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted)
 
 
 @given(
     steps=st.lists(STEP, min_size=4, max_size=20),
-    limits=twins.LIMITS,
+    limits=common.LIMITS,
     resp3=st.booleans(),
     watched=st.booleans(),
     heard=st.booleans(),
@@ -57,25 +57,25 @@ def test_transactions_are_one_on_both(
     steps: Steps, limits: list[bytes], resp3: bool, watched: bool, heard: bool, accounted: bool
 ) -> None:
     wrapped: Steps = [step if isinstance(step, int) else [[b"MULTI"], *step, [b"EXEC"]] for step in steps]
-    twins.compare(LaneClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted)
+    common.compare(LaneClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted)
 
 
 #: Transaction control commands at any position, and commands that cannot be queued.
 GUARDS = st.one_of(
-    twins.request(named(b"MULTI", b"multi", b"MULTI", b"EXEC", b"EXEC", b"DISCARD", b"UNWATCH")),
-    twins.request(b"WATCH", twins.NAME),
-    twins.request(b"HELLO", named(b"2", b"3")),
-    twins.request(named(b"NOTHING", b"GET", b"EXEC", b"CLIENT", b"SUBSCRIBE"), twins.NAME),
+    common.request(named(b"MULTI", b"multi", b"MULTI", b"EXEC", b"EXEC", b"DISCARD", b"UNWATCH")),
+    common.request(b"WATCH", common.NAME),
+    common.request(b"HELLO", named(b"2", b"3")),
+    common.request(named(b"NOTHING", b"GET", b"EXEC", b"CLIENT", b"SUBSCRIBE"), common.NAME),
 )
 
 
 @given(
     steps=st.lists(
-        st.lists(st.one_of(REQUEST, twins.REQUEST, GUARDS, GUARDS), max_size=40) | st.sampled_from([1, 2000]),
+        st.lists(st.one_of(REQUEST, common.REQUEST, GUARDS, GUARDS), max_size=40) | st.sampled_from([1, 2000]),
         min_size=4,
         max_size=12,
     ),
-    limits=twins.LIMITS,
+    limits=common.LIMITS,
     resp3=st.booleans(),
     watched=st.booleans(),
     heard=st.booleans(),
@@ -84,4 +84,4 @@ GUARDS = st.one_of(
 def test_what_is_queued_is_one_on_both(
     steps: Steps, limits: list[bytes], resp3: bool, watched: bool, heard: bool, accounted: bool
 ) -> None:
-    twins.compare(LaneClient(resp3=resp3), steps, limits, resp3, watched=watched, heard=heard, accounted=accounted)
+    common.compare(LaneClient(resp3=resp3), steps, limits, resp3, watched=watched, heard=heard, accounted=accounted)

@@ -1,4 +1,4 @@
-"""The compiled lane answers and changes what the plain commands do: the law of the twins, with requests as bytes."""
+"""The compiled lane answers and changes what the plain commands do."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from shardkv.resp.parser import RequestParser
 from shardkv.resp.request_bytes import pack_request
 from tests.support.engine_client import EngineClient, Word, encode_words
 
-from . import test_twins as twins
+from . import lane_comparison as common
 
 ANY = st.sampled_from([b"a", b"{a}1", b"{", b"l", b"h", b"s", b"z"])
 NUMBER = st.sampled_from(
     [b"0", b"1", b"-1", b"7", b"3000", b"9223372036854775807", b"-9223372036854775808", b"01", b"x"]
 )
-request, NAME, TEXT, ELEMENT, FEW = twins.request, twins.NAME, twins.TEXT, twins.ELEMENT, twins.FEW
-LIST, HASH, SET, ZSET = twins.LIST, twins.HASH, twins.SET, twins.ZSET
+request, NAME, TEXT, ELEMENT, FEW = common.request, common.NAME, common.TEXT, common.ELEMENT, common.FEW
+LIST, HASH, SET, ZSET = common.LIST, common.HASH, common.SET, common.ZSET
 
 STREAM = st.sampled_from([b"x"] * 6 + [b"a", b"z"])
 PLACE = st.sampled_from([b"0", b"-0", b"13.361389", b"-85.0511", b"90", b"-180", b"181", b"nan", b"1e1", b"x"])
@@ -29,8 +29,8 @@ ID = st.sampled_from(
     [b"0", b"0-0", b"1-1", b"1-2", b"2", b"3-1", b"-", b"+", b"$", b">", b"(1-1", b"1-", b"01-1", b"%d" % (2**64 - 1)]
 )
 
-SCORE = st.one_of(twins.SCORE, st.sampled_from([b"0.5", b"-2.25", b"3.", b".5", b"12345678901234.5", b"0.1", b"1e3"]))
-BOUND = st.one_of(twins.FEW, st.sampled_from([b"(1", b"(0.5", b"inf", b"+INF", b"-inf", b"(-inf", b"(inf", b"-0"]))
+SCORE = st.one_of(common.SCORE, st.sampled_from([b"0.5", b"-2.25", b"3.", b".5", b"12345678901234.5", b"0.1", b"1e3"]))
+BOUND = st.one_of(common.FEW, st.sampled_from([b"(1", b"(0.5", b"inf", b"+INF", b"-inf", b"(-inf", b"(inf", b"-0"]))
 
 
 def named(*names: bytes) -> st.SearchStrategy[bytes]:
@@ -86,7 +86,7 @@ STREAM_REQUEST = st.one_of(
 SMALL = st.sampled_from([b"0", b"1", b"2", b"9", b"30", b"-1", b"-2", b"-30", b"01", b"x", b"9223372036854775807"])
 WIDTH = st.sampled_from([b"u8", b"u1", b"i5", b"i64", b"u63", b"u64", b"i0", b"i65", b"U8", b"x"])
 SKETCH = st.sampled_from([b"p"] * 6 + [b"a", b"l"])
-#: What the lane has paths for beside the commands of the twins, right and wrong.
+#: What the lane has paths for beside the most common requests, right and wrong.
 REQUEST = st.one_of(
     request(named(b"EXISTS", b"TOUCH", b"TYPE", b"TTL", b"PTTL", b"DEL", b"UNLINK", b"PERSIST"), ANY),
     request(named(b"EXISTS", b"TOUCH", b"DEL", b"UNLINK"), ANY, ANY),
@@ -156,7 +156,7 @@ REQUEST = st.one_of(
     request(named(b"ZRANGEBYSCORE", b"ZREVRANGEBYSCORE"), ZSET, BOUND, BOUND, b"LIMIT", FEW, FEW, b"withscores"),
     STREAM_REQUEST,
 )
-STEP = st.one_of(twins.STEP, REQUEST.map(lambda one: [one]), st.lists(st.one_of(REQUEST, twins.REQUEST), max_size=40))
+STEP = st.one_of(common.STEP, REQUEST.map(lambda one: [one]), st.lists(st.one_of(REQUEST, common.REQUEST), max_size=40))
 
 
 class LaneClient(EngineClient):
@@ -184,7 +184,7 @@ class LaneClient(EngineClient):
 
 @given(
     steps=st.lists(STEP, min_size=4, max_size=20),
-    limits=twins.LIMITS,
+    limits=common.LIMITS,
     resp3=st.booleans(),
     watched=st.booleans(),
     heard=st.booleans(),
@@ -203,14 +203,14 @@ def test_lane_and_plain_commands_are_one(
     crowded: bool,
 ) -> None:
     conditions = {"watched": watched, "heard": heard, "accounted": accounted, "awaited": awaited, "crowded": crowded}
-    twins.compare(LaneClient(resp3=resp3), steps, limits, resp3, **conditions)
+    common.compare(LaneClient(resp3=resp3), steps, limits, resp3, **conditions)
 
 
-@given(steps=st.lists(STEP, min_size=4, max_size=20), limits=twins.LIMITS, resp3=st.booleans(), crowded=st.booleans())
+@given(steps=st.lists(STEP, min_size=4, max_size=20), limits=common.LIMITS, resp3=st.booleans(), crowded=st.booleans())
 def test_lane_and_plain_commands_are_one_where_nothing_shuts_it(
     steps: list[list[list[bytes]] | int], limits: list[bytes], resp3: bool, crowded: bool
 ) -> None:
-    twins.compare(LaneClient(resp3=resp3), steps, limits, resp3, crowded=crowded)
+    common.compare(LaneClient(resp3=resp3), steps, limits, resp3, crowded=crowded)
 
 
 @given(
@@ -225,7 +225,7 @@ def test_lane_and_plain_commands_are_one_for_streams(
 ) -> None:
     limits = [b"CONFIG", b"SET", b"stream-node-max-entries", b"%d" % node]
     groups = [[b"XGROUP", b"CREATE", b"x", b"g", b"0", b"MKSTREAM"], [b"XGROUP", b"CREATECONSUMER", b"x", b"g", b"c"]]
-    twins.compare(LaneClient(resp3=resp3), [groups, *steps], limits, resp3, heard=heard, accounted=accounted)
+    common.compare(LaneClient(resp3=resp3), [groups, *steps], limits, resp3, heard=heard, accounted=accounted)
 
 
 #: What gives all keys of a database up, or to another.
@@ -242,7 +242,7 @@ EMPTYING = st.sampled_from(
 @given(steps=st.lists(st.lists(st.one_of(REQUEST, REQUEST, EMPTYING), min_size=4, max_size=30), max_size=8))
 def test_lane_and_plain_commands_are_one_where_databases_are_emptied(steps: list[list[list[bytes]]]) -> None:
     full = [[b"MSET", *(word for name in range(20) for word in (b"{a}%d" % name, b"1"))]]
-    twins.compare(LaneClient(), [word for step in steps for word in (full, step)], [b"PING"], False)
+    common.compare(LaneClient(), [word for step in steps for word in (full, step)], [b"PING"], False)
 
 
 CHANNEL = st.sampled_from([b"a", b"a", b"b", b"c"])
@@ -266,7 +266,7 @@ def test_lane_and_plain_commands_send_the_same_messages(
 ) -> None:
     told = []
     for publisher in (LaneClient(resp3=resp3), EngineClient(resp3=resp3)):
-        twins.no_twins(publisher)
+        common.gate_transactions(publisher)
         sent: list[list[bytes]] = []
         if replicated:
             sent = publisher.propagated()
@@ -298,14 +298,14 @@ def test_inline_requests_are_read_alike(lines: list[tuple[bytes, bytes]]) -> Non
     answered = tuned.feed(data)
     untuned.engine.run(untuned.session, parser.feed(data))
     assert answered == untuned.taken()
-    assert twins.state(tuned) == twins.state(untuned)
+    assert common.state(tuned) == common.state(untuned)
 
 
 @given(accounted=st.booleans(), before=st.integers(1010, 1024), names=st.lists(st.integers(1000, 1040), min_size=20))
 def test_mset_goes_on_where_the_slot_becomes_crowded(accounted: bool, before: int, names: list[int]) -> None:
     told = [[b"MSET", *(word for name in range(before) for word in (b"{a}%d" % name, b"1"))]]
     again = [[b"MSET", *(word for name in names for word in (b"{a}%d" % name, b"%d" % (name * 10**20)))]]
-    twins.compare(LaneClient(), [told, again, [[b"DBSIZE"]]], [b"PING"], False, accounted=accounted)
+    common.compare(LaneClient(), [told, again, [[b"DBSIZE"]]], [b"PING"], False, accounted=accounted)
 
 
 @given(size=st.integers(1000, 2500), left=st.integers(1, 30), counts=st.lists(st.integers(-3, 900), min_size=8))
@@ -317,7 +317,7 @@ def test_lane_draws_the_same_elements(size: int, left: int, counts: list[int]) -
         [name, key, b"%d" % count] for count in counts for name, key in ((b"SRANDMEMBER", b"s"), (b"HRANDFIELD", b"h"))
     ]
     few = [[b"SREM", b"s", *names[left:]], [b"HDEL", b"h", *names[left:]]]
-    twins.compare(LaneClient(), [full, draws, few, draws], [b"PING"], False)
+    common.compare(LaneClient(), [full, draws, few, draws], [b"PING"], False)
 
 
 MEMBERS = st.lists(
@@ -333,7 +333,7 @@ MEMBERS = st.lists(
 SCORES = st.one_of(SCORE, st.integers(-(2**33), 2**33).map(lambda number: b"%d" % number))
 
 
-@given(members=MEMBERS, scores=st.lists(SCORES, min_size=40, max_size=40), limits=twins.LIMITS)
+@given(members=MEMBERS, scores=st.lists(SCORES, min_size=40, max_size=40), limits=common.LIMITS)
 def test_what_is_made_at_once_rests_alike(members: list[bytes], scores: list[bytes], limits: list[bytes]) -> None:
     requests = [
         [b"SADD", b"set", *members],
@@ -364,7 +364,7 @@ def test_new_keys_count_as_used_alike() -> None:
         client("CONFIG", "SET", "maxmemory", 2**40, "maxmemory-policy", "allkeys-lfu")
         client.engine.memory.tick()
         client.pipeline(*creations, [b"HSET", b"h", *pair])
-    assert twins.uses(clients[0].db) == twins.uses(clients[1].db)
+    assert common.uses(clients[0].db) == common.uses(clients[1].db)
 
 
 def _parts(value: Any) -> dict[str, Any]:

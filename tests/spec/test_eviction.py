@@ -11,6 +11,7 @@ from shardkv.config import Config
 from shardkv.engine.memory import maxmemory
 from shardkv.engine.memory.packing import NewCollections
 from shardkv.persist.loading import LoadProgress
+from tests.laws.test_lane import LaneClient
 from tests.support.engine_client import EngineClient, decode_all, refused
 
 OUT = "OOM command not allowed when used memory > 'maxmemory'."
@@ -226,7 +227,8 @@ def test_a_pipeline_ends_where_its_requests_would_have_been_refused_one_by_one(p
         assert replies.endswith(b"-" + OUT.encode() + b"\r\n")
 
 
-def test_room_is_made_before_a_pipeline_of_writes(kv: EngineClient) -> None:
+def test_room_is_made_before_a_pipeline_of_writes() -> None:
+    kv = LaneClient()
     limited(kv, "allkeys-lru")
     fill(kv, 8000)
     accounting = kv.engine.memory.accounting

@@ -15,7 +15,6 @@ class SlowClock:
         self.each = 0.0
         engine = engine_client.engine
         engine.stopwatch = self
-        engine.short_way._stopwatch = self
 
     def __call__(self) -> float:
         self.seconds += self.each

@@ -1,9 +1,10 @@
-"""Reads of a replica take the short way, and answer what the gates would have let through."""
+"""Reads of a replica are served by the lane, and answer what the gates would have let through."""
 
 from __future__ import annotations
 
 import pytest
 
+from tests.laws.test_lane import LaneClient
 from tests.support.engine_client import EngineClient, decode_all
 
 
@@ -17,7 +18,7 @@ def replica() -> EngineClient:
     kv("RPUSH", "list", "a", "b")
     kv.engine.replication.follow("127.0.0.1", 1)
     kv.taken()
-    return EngineClient(kv.engine)
+    return LaneClient(engine=kv.engine)
 
 
 def test_reads_and_writes_are_answered_in_their_order(replica: EngineClient) -> None:
@@ -42,13 +43,13 @@ def test_reads_need_no_gates(replica: EngineClient, monkeypatch: pytest.MonkeyPa
         raise AssertionError("a gate was met")
 
     monkeypatch.setattr(replica.engine, "perform", met)
-    assert replica("GET", "text") == "words"
+    assert decode_all(replica.pipeline(("GET", "text"))) == [b"words"]
     assert decode_all(replica.pipeline(*[("GET", "text")] * 5)) == [b"words"] * 5
 
 
 def test_what_has_expired_is_missing_and_stays(replica: EngineClient) -> None:
     replica.wait(10)
-    assert replica("GET", "gone") is None
+    assert decode_all(replica.pipeline(("GET", "gone"))) == [None]
     assert replica("DBSIZE") == 4
 
 
@@ -68,7 +69,7 @@ def test_stale_data_are_shown_only_where_they_may_be(replica: EngineClient) -> N
     assert replica("GET", "text") == "words"
 
 
-def test_a_primary_again_takes_the_whole_short_way(replica: EngineClient) -> None:
+def test_a_primary_again_accepts_writes(replica: EngineClient) -> None:
     replica("REPLICAOF", "NO", "ONE")
     assert not replica.engine.replica_reads.open
     assert replica("SET", "text", "new") == "OK"

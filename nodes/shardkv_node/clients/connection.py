@@ -26,7 +26,6 @@ class Connection:
     """One client socket: its parser, its session, and the replies that it has not taken yet."""
 
     __slots__ = (
-        "asked",
         "follow",
         "held",
         "interest",
@@ -52,7 +51,6 @@ class Connection:
         self.interest = READ
         self.follow: Callable[[int, int], None]  #: how the poller is told what this client is watched for
         self.kept = b""  #: half a request that the compiled rounds have read
-        self.asked: list[list[bytes]] | None = None  #: what the short way has carried out last, if a reply may be large
 
     def keep(self, size: int) -> None:
         """Put what has gathered in the session, ``size`` bytes, behind what is to be sent."""

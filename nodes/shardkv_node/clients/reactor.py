@@ -392,7 +392,15 @@ class Reactor:
         if connection.kept:
             data = connection.kept + data
             connection.kept = b""
-        self._take_in(connection, data)
+        session, lane = connection.session, self._engine.lane
+        # The lane is not reentrant, and a busy script serves other clients from inside it.
+        if lane and lane.accepts(session) and connection.parser.settled and self._engine.scripts.running is None:
+            session.query_pending = 0
+            connection.kept = lane.feed(session, data, connection)
+            session.query_pending += len(connection.kept)
+            self.answered(connection)
+        else:
+            self._take_in(connection, data)
 
     def _take_in(self, connection: Connection, data: bytes) -> None:
         """Carry out what a client has sent."""
@@ -408,11 +416,7 @@ class Reactor:
                 return
         elif requests:
             try:
-                asked = self._engine.run(session, requests)
-                out = session.out
-                size = len(out[0]) if len(out) == 1 else sum(map(len, out))
-                if size >= self._observer.large_reply:
-                    connection.asked = asked  # kept only then: what is freed at once is freed while it is in the cache
+                self._engine.run(session, requests)
             except Exception as error:
                 self._bug(session, error)
             if not parser.authenticated:
@@ -571,7 +575,7 @@ class Reactor:
         else:
             self._keep(connection)
             return
-        if len(data) >= self._observer.long_output and not self._admit(connection, len(data)):
+        if len(data) >= self._observer.long_output and not self._engine.limits.admits(connection.session, len(data)):
             return
         out.clear()
         try:
@@ -597,18 +601,9 @@ class Reactor:
     def _keep(self, connection: Connection) -> None:
         """Put what has gathered in the session behind what is to be sent, and send more of that."""
         size = sum(map(len, connection.session.out))
-        if size < self._observer.long_output or self._admit(connection, size):
+        if size < self._observer.long_output or self._engine.limits.admits(connection.session, size):
             connection.keep(size)
             self._flush(connection)
-
-    def _admit(self, connection: Connection, size: int) -> bool:
-        """Look closer at ``size`` bytes that are about to be sent: at the large replies among them, and whether they
-        are more than the client may have. False if it was closed for that."""
-        session = connection.session
-        if connection.asked is not None and size >= self._observer.large_reply:
-            self._observer.weigh(session, connection.asked, session.out)
-            connection.asked = None
-        return self._engine.limits.admits(session, size)
 
     def _flush(self, connection: Connection) -> None:
         """Send more of what was kept, as much as it is this client's turn for."""
@@ -731,7 +726,6 @@ class Reactor:
         now = unix_ms()
         for connection in self._next_swept():
             session = connection.session
-            connection.asked = None
             if session.closed:
                 continue
             connection.parser.max_bulk = self._config.proto_max_bulk_len

@@ -217,10 +217,9 @@ cdef class Rounds:
                 client == NULL
                 or client.session == NULL
                 or events[i].events != EPOLLIN
-                or (slot_get(client.session, PLAIN) != Py_True and not self.lane.queueing(client.session))
+                or not self.lane.accepts(<object>client.session)
                 or slot_get(client.parser, SETTLED) != Py_True
                 or Py_SIZE(slot_get(client.connection, UNSENT))
-                or not self.lane.calm
             ):
                 if count:
                     self.carry_out(turns, fds, count)

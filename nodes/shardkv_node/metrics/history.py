@@ -54,7 +54,8 @@ class History:
     def sample(self, engine: Engine, now: float) -> None:
         """Record the activity since the last call, at monotonic time ``now``. The first call only sets the baseline."""
         facts = engine.world.facts()
-        stats, (hits, misses) = engine.stats, engine.hits_and_misses()
+        stats = engine.stats
+        hits, misses = stats.hits, stats.misses
         counters: Numbers = [
             stats.commands,
             stats.bytes_in,

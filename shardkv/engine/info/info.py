@@ -91,7 +91,7 @@ _REASONS: Final = {
 
 def _stats(engine: Engine, facts: Facts) -> Fields:
     stats = engine.stats
-    hits, misses = engine.hits_and_misses()
+    hits, misses = engine.stats.hits, engine.stats.misses
     yield "total_connections_received", stats.connections
     yield "total_commands_processed", stats.commands
     yield "instantaneous_ops_per_sec", round(stats.commands_rate.per_second)

@@ -21,6 +21,7 @@ cdef class Known:
     cdef object run, name, stats, fine
     cdef long fewest, most
     cdef bint writes
+    cdef bint reads  #: it only reads keys, so a replica may answer it
     cdef bint scripted
     cdef bint keyed  #: the first word is a key
     cdef bint single  #: and the only one
@@ -42,6 +43,7 @@ cdef class Lane(Keyspace):
     # ---- the engine
     cdef Ahead ahead
     cdef public bint calm
+    cdef object readable_slots  #: ``ReplicaReads.slots_for`` while this is a replica that may serve reads, else None
     cdef public long long begun  #: the time that the engine's batch has, 0 where it obeys another's
     cdef public bint routing
     cdef public double slow
@@ -55,9 +57,10 @@ cdef class Lane(Keyspace):
     cdef Names names
     # ---- the client whose turn it is
     cdef PyObject *session
+    cdef bint reads_only  #: its other requests go through the gates
     cdef public bint clustered  #: all keys of a request have one slot
     cdef object rest, engine_now
-    cdef object restore  #: the tuned twin of RESTORE-ASKING
+    cdef object restore  #: see ``cluster/restore_asking.py``
     # ---- a transaction
     cdef QueueUp queue_up
     cdef Py_ssize_t queued  #: bytes that the session does not know of yet
@@ -87,6 +90,7 @@ cdef class Lane(Keyspace):
     cdef int add_path(self, str name, Path path) except -1
     cdef int run(self, Turn *turns, int count) except -1
     cdef bint cut(self, Turn *turn, Request *request, int room) noexcept
+    cpdef bint accepts(self, object session) noexcept
     cdef bint enter(self, Turn *turn) except -1
     cdef bint queueing(self, PyObject *session) noexcept
     cdef int execute(self, Turn *turn, Request *request) except -1

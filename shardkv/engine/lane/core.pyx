@@ -32,6 +32,7 @@ from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...state.context import Context
 from ...state.upgrades import outdated_replica
 from ...state.session import Session
+from ...declaration.flags import Flags
 from ...declaration.spec import CommandStats
 from ...errors import ReplyError
 from ...observation.durations import FINE, FINE_SCALE
@@ -64,7 +65,7 @@ cdef enum:
 # ---- fields of objects with __slots__
 
 cdef struct SessionSlots:
-    Py_ssize_t db, plain, resp3, waiting, out, last_seen, last_command, commands, written, ends
+    Py_ssize_t db, plain, reader, resp3, waiting, out, last_seen, last_command, commands, written, ends
     Py_ssize_t plain_but_for_queue, queue, queue_broken, watch_broken, queue_bytes
 cdef struct ContextSlots:
     Py_ssize_t session, db, dirty, effects, inside, command, words
@@ -83,6 +84,7 @@ cdef CommandStatsSlots CALLS
 
 SESSION.db = slot_offset(Session, b"db")
 SESSION.plain = slot_offset(Session, b"plain")
+SESSION.reader = slot_offset(Session, b"reader")
 SESSION.resp3 = slot_offset(Session, b"resp3")
 SESSION.waiting = slot_offset(Session, b"waiting")
 SESSION.out = slot_offset(Session, b"out")
@@ -170,6 +172,7 @@ cdef class Known:
         self.keyless = not command.keys
         self.keyed = command.simple_range and command.first == 1
         self.single = self.keyed and command.last == 1
+        self.reads = self.keyed and command.flags & (Flags.READONLY | Flags.MAY_REPLICATE) == Flags.READONLY
         self.path = NULL
 
 
@@ -257,6 +260,7 @@ cdef class Lane(Keyspace):
         """Obey the engine's state as it is now."""
         engine = self.engine
         self.calm = engine.calm
+        self.readable_slots = engine.replica_reads.slots_for if engine.replica_reads.open else None
         self.routing = engine.routing
         self.clustered = engine.cluster is not None
         self.slow = engine.observer.slow
@@ -419,16 +423,28 @@ cdef class Lane(Keyspace):
                 return False
         return True
 
+    cpdef bint accepts(self, object session) noexcept:
+        """Whether the lane can run any of this session's requests now."""
+        if slot_get(<PyObject *>session, SESSION.reader) == Py_True:
+            return self.calm or self.readable_slots is not None
+        return self.queueing(<PyObject *>session)
+
     cdef bint enter(self, Turn *turn) except -1:
         """Have the session's database at hand; False if the gates have to look at what comes."""
         cdef PyObject *session
         if not self.stale:
             return True
         session = self.session = turn.session
-        if not self.obeying and (
-            not self.calm or slot_get(session, SESSION.plain) != Py_True or Py_SIZE(slot_get(session, SESSION.waiting))
-        ):
-            return False
+        slots = None
+        if not self.obeying:
+            if slot_get(session, SESSION.reader) != Py_True or Py_SIZE(slot_get(session, SESSION.waiting)):
+                return False
+            self.reads_only = not self.calm or slot_get(session, SESSION.plain) != Py_True
+            if not self.calm:
+                if self.readable_slots is not None:
+                    slots = self.readable_slots(<object>session)
+                if slots is None:
+                    return False
         if PyList_GET_SIZE(slot_get(session, SESSION.out)):
             turn.spilled = True
         self.resp3 = slot_get(session, SESSION.resp3) == Py_True
@@ -436,6 +452,8 @@ cdef class Lane(Keyspace):
         if not self.open(slot_get(session, SESSION.db)):
             self.stale = True
             return False
+        if slots is not None:
+            self.served = PyByteArray_AS_STRING(<PyObject *>slots)
         return True
 
     cdef bint queueing(self, PyObject *session) noexcept:
@@ -454,6 +472,10 @@ cdef class Lane(Keyspace):
         cdef size_t before = self.size
         if self.obeying:
             return self.follow(turn, request)
+        if self.reads_only:
+            if (<Known>request.known).reads and self.take(request):
+                return self.book(turn, request, before)
+            return self.perform(turn, self.words_of(request))
         if self.take(request):
             return self.book(turn, request, before)
         return self.call(turn, request)
@@ -839,20 +861,26 @@ cdef class Lane(Keyspace):
 
     # ---- without a socket
 
-    def feed(self, session, bytes data):
-        """Carry out what the lane can; replies are appended to ``session.out``. What is left for Python."""
+    def feed(self, session, bytes data, owner=None):
+        """Run the requests in ``data`` and append their replies to ``session.out``. Returns the bytes that are left.
+
+        With an ``owner`` the host takes what the lane cannot run, so only an incomplete last request is left.
+        """
         cdef Turn turn
         turn.session = <PyObject *>session
-        turn.owner = Py_None
-        turn.keeps = False
+        turn.owner = <PyObject *>owner
+        turn.keeps = owner is not None
         turn.at = PyBytes_AS_STRING(<PyObject *>data)
         turn.end = turn.at + PyBytes_GET_SIZE(<PyObject *>data)
         self.rest = b""
-        self.run(&turn, 1)
+        try:
+            self.run(&turn, 1)
+        finally:
+            self.turns = NULL
         if self.size:
             turn.first = 0
             self.spill(&turn)
-        return self.rest
+        return self.rest if turn.rest == NULL else turn.rest[:turn.end - turn.rest]
 
     def obey(self, session, bytes data, Py_ssize_t begin, disagree):
         """Carry out the writes that a primary has sent, from ``begin`` on: how far that was, and where the request ends

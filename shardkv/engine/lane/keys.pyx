@@ -7,7 +7,7 @@ from libc.string cimport memchr
 
 from ...keyspace.database import Database
 from ...values.stored import type_name
-from ..fast_path.restore_asking import restore_asking as make_twin
+from ..cluster.restore_asking import restore_asking as make_restore
 from .borrowed cimport (
     Py_None, Py_XDECREF, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE,
     PyDict_CheckExact, PyDict_GET_SIZE, PyDict_Next, PyList_GET_ITEM, slot_get, slot_offset,
@@ -129,8 +129,8 @@ cdef int persist(Lane lane, Request *request) except -1:
 
 
 cdef int restore_asking(Lane lane, Request *request) except -1:
-    """Keys arrive by the dozen, each in a slot that is being imported, of which the twin knows."""
-    if lane.restore(<object>lane.db, lane.words_of(request), b"") is None:
+    """Keys arrive by the dozen, each in a slot that is being imported."""
+    if not lane.restore(<object>lane.db, lane.words_of(request)):
         return LEFT
     lane.stale = True
     lane.propagate(request.start, request.end - request.start)
@@ -210,5 +210,5 @@ def install(Lane lane):
     lane.add_path("pexpire", pexpire)
     lane.add_path("persist", persist)
     lane.add_path("restore-asking", restore_asking)
-    lane.restore = make_twin(lane.engine)
+    lane.restore = make_restore(lane.engine)
     lane.add_path("scan", scan)

@@ -3,7 +3,7 @@
 While the limit is on, the memory of all keys is accounted (``keyspace/memory_accounting``), and under LRU and LFU
 policies of when keys are used (``keyspace/key_usage``). A change that brings the sum above the limit sounds an alarm,
 which is that the engine is not *calm* any more: so requests meet the gates, where ``relieve`` gives up keys before the
-next command. Nothing on the short way asks about memory but the twins that keep the accounting.
+next command.
 
 What counts against the limit is what ``footprint`` adds up, but for buffers for replicas and the log, as in Redis:
 giving up keys fills them further.
@@ -92,7 +92,6 @@ class MemoryLimit:
             self.accounting = MemoryAccounting(engine.databases.opened, self._alarm)
         for database in engine.databases.opened:
             database.accounting = self.accounting
-        engine.short_way.keep_accounting(on=keeps)
         if self.accounting is not None:
             self.accounting.count(self._spent_in(FIRST_COUNT))
 

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 
 from ...declaration.spec import Command
 from ...errors import ReplyError
-from ...resp.encoder import NULL2
 from ...state.session import Session
 
 if TYPE_CHECKING:
@@ -37,7 +36,6 @@ class Replay:
         self._session = Session(id=0, db=engine.databases.open(0), created=engine.now, is_primary=True)
         self._session.refresh()
         self._queue: list[list[bytes]] | None = None
-        self._shortcuts = engine.short_way.shortcuts
         self.commands = 0  #: carried out
         self.refused: list[tuple[list[bytes], str]] = []  #: the first few that were answered with an error
         self.refusals = 0
@@ -100,9 +98,6 @@ class Replay:
     def _carry_out(self, words: list[bytes]) -> None:
         self.commands += 1
         session = self._session
-        shortcut = self._shortcuts.get(words[0])
-        if shortcut is not None and shortcut.twin(session.db, words, NULL2) is not None:
-            return
         command = self._command(words)
         ctx = self._engine.context
         ctx.session, ctx.db = session, session.db

@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Final
 from ...errors import ReplyError
 from ...keyspace.slots import SLOT_COUNT
 from ...replication.stream import GETACK, packed_size
-from ...resp.encoder import NULL2
 from ...resp.parser import RequestParser
 
 if TYPE_CHECKING:
@@ -200,22 +199,7 @@ class PrimaryFeed:
     def _run(self, requests: list[list[bytes]], end: int) -> None:
         engine = self._engine
         session = self.session
-        shortcuts = {} if engine.observer.onlookers else engine.short_way.shortcuts
-        sinks = engine.sinks
-        db = session.db
-        dirty = db.dirty
-        stats = engine.stats
         for at, words in enumerate(requests):
-            shortcut = shortcuts.get(words[0]) if session.queue is None else None
-            if shortcut is not None:
-                reply = shortcut.twin(db, words, NULL2)
-                if reply is not None:
-                    shortcut.stats.calls += 1
-                    stats.commands += 1
-                    if sinks and db.dirty != dirty:
-                        engine.propagation.send(db, words)
-                    dirty = db.dirty
-                    continue
             answer = engine.answer(session, words)
             if isinstance(answer, ReplyError):
                 self._disagree(words, answer)
@@ -226,10 +210,7 @@ class PrimaryFeed:
             if self._ack_wanted:
                 self._ack_wanted = False
                 engine.replication.acknowledge(end - sum(map(packed_size, requests[at:])))
-            db = session.db
-            dirty = db.dirty
-            if db.served is not _ALL_SERVED:  # used for the first time
-                db.served = _ALL_SERVED
+            session.db.served = _ALL_SERVED  # SELECT may have opened a new database
         session.commands += len(requests)
         session.last_seen = engine.now
 

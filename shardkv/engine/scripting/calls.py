@@ -2,7 +2,7 @@
 
 ``ScriptCalls`` is the engine's side of the ``redis`` table. Redis's order of checks (scriptCall) is a tuple of small
 functions, as for requests; a script of a plain session on a calm node, whose flags forbid nothing, goes past them
-(``free``), and the hottest commands to their twins.
+(``free``).
 """
 
 from __future__ import annotations
@@ -14,25 +14,15 @@ from ...declaration.flags import Flags
 from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
-from ...resp.encoder import INTEGER, NULL2
-from ...resp.replies import Simple
-from ...scripting.convert import decoded
 from ...scripting.functions import Library
-from ...scripting.port import Answered
 from ...scripting.shebang import ScriptFlags
 from ...state.session import Session
-from ...values.corruption import DamagedValue
 from ..client_pause import POSTPONED
 from ..gates import IN_SCRIPTS, OUT_OF_MEMORY
 
 if TYPE_CHECKING:
     from ...state.context import Context
     from ..engine import Engine
-    from ..fast_path.fast_path import Shortcut
-
-_BULK, _INTEGER, _STATUS = b"$:+"
-_INTEGERS: Final = {reply: value for value, reply in enumerate(INTEGER)}
-_NONE: Final[dict[bytes, Any]] = {}
 
 
 class Urged(Protocol):
@@ -180,10 +170,6 @@ class ScriptCalls:
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         self._context: Context = engine.context
-        self._propagation = engine.propagation
-        self._last: Shortcut | None = None
-        self._count = 0
-        self._usable: dict[bytes, Shortcut] = {}
         self.running: Running | None = None
         self.urged: Urged | None = None  #: the interpreter that is running
         self.last_refusal: ReplyError | None = None  #: what was not run, and why
@@ -195,83 +181,19 @@ class ScriptCalls:
         self._engine.context.script_resp3 = False
         if urged.short_way is not None:
             urged.short_way.begin(run, run.direct, run.read_only)
-        elif run.free and not run.read_only:
-            self._usable = self._engine.short_way.shortcuts
 
     def speak(self, resp3: bool) -> None:
-        """The protocol in which the script is answered; twins speak RESP2."""
+        """The protocol in which the script is answered; the lane answers scripts in RESP2 only."""
         self._engine.context.script_resp3 = resp3
         run = self.running
         if run is not None and self.urged is not None and self.urged.short_way is not None:
             self.urged.short_way.speak(run.direct and not resp3)
-            return
-        usable = run is not None and run.free and not run.read_only and not resp3
-        self._usable = self._engine.short_way.shortcuts if usable else _NONE
 
     def end(self) -> None:
         """It is over."""
         self.running = self._engine.context.script_resp3 = None
         if self.urged is not None and self.urged.short_way is not None:
             self.urged.short_way.end()
-        self._usable = _NONE
-        if self._last is not None:
-            self._book(None)
-
-    def quickened(self, slow: Callable[..., Any], can_hold: Callable[[int], bool]) -> Callable[..., Any]:
-        """``slow`` with a short way before it: a command by its tuned twin, where no check could object.
-
-        The short way knows bytes, integers and null; what else a twin answers is an ``OK``, or an array of bytes, and
-        is handed to ``slow`` in the form of ``Answered``. It takes half a microsecond, of which each line is a part.
-        """
-        context = self._context
-        sinks, propagation = self._propagation.sinks, self._propagation
-
-        def quick(*words: Any) -> Any:
-            try:
-                shortcut = self._usable[words[0]]
-            except LookupError:
-                return slow(*words)
-            if len(words) > 2:
-                for word in words:
-                    if type(word) is not bytes:
-                        return slow(*words)
-            db = context.db
-            dirty = db.dirty
-            try:
-                request = list(words)
-                reply = shortcut.twin(db, request, NULL2)
-            except (TypeError, DamagedValue):
-                return slow(*words)  # it has the words for a key that is no string, or a value that is none
-            if reply is None:
-                return slow(*words)
-            if shortcut is self._last:
-                self._count += 1
-            else:
-                self._book(shortcut)
-            if db.dirty != dirty:
-                self.running.wrote = True  # type: ignore[union-attr]  # it runs, else nothing would be usable
-                if sinks:
-                    propagation.add(db, request)
-            sign = reply[0]
-            if sign == _INTEGER:
-                small = _INTEGERS.get(reply)
-                return int(reply[1:-2]) if small is None else small
-            if sign == _BULK and reply is not NULL2 and can_hold(len(reply)):
-                return reply[reply.index(b"\n") + 1 : -2]
-            return slow(Answered(reply))
-
-        return quick
-
-    def _book(self, shortcut: Shortcut | None) -> None:
-        """Count the calls of the last twin; another one is next."""
-        last, engine = self._last, self._engine
-        if last is not None:
-            last.stats.calls += self._count
-            engine.stats.commands += self._count
-            if last.reads:
-                engine.stats.hits += self._count
-        self._last = shortcut
-        self._count = 1
 
     def stray(self) -> None:
         """Others were served while the script waited."""
@@ -285,16 +207,6 @@ class ScriptCalls:
         if run is not None and threshold and (engine.stopwatch() - run.started) * 1000 > threshold:
             assert self.urged is not None
             self.urged.urge()
-
-    def answer(self, reply: bytes) -> Any:
-        """The reply of a twin as a plain value."""
-        sign = reply[0]
-        if sign == _BULK:
-            return None if reply == NULL2 else reply[reply.index(b"\n") + 1 : -2]
-        if sign == _STATUS:
-            return Simple(reply[1:-2].decode())
-        self.mind_the_time()
-        return decoded(reply)
 
     def call(self, words: list[bytes]) -> Any:
         """Run a command for the running script; its reply, a ReplyError instance for an error."""

@@ -77,7 +77,6 @@ class _DebuggedPort:
     def __init__(self, port: ScriptPort, calls: ScriptCalls, debugger: Debugger) -> None:
         self._port, self._calls, self._debugger = port, calls, debugger
         self._resp3 = False
-        self.answer = port.answer
         self.may_call = port.may_call
         self.log = port.log
         self.set_audience = port.set_audience
@@ -86,10 +85,6 @@ class _DebuggedPort:
 
     def short_way(self) -> None:
         """There is none past the debugger."""
-
-    def quickened(self, slow: Callable[..., Any], can_hold: Callable[[int], bool]) -> Callable[..., Any]:
-        """There is no short way past the debugger."""
-        return slow
 
     def speak(self, resp3: bool) -> None:
         """The script has chosen a protocol."""

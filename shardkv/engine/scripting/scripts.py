@@ -52,9 +52,7 @@ class Scripts:
         self._calls = ScriptCalls(engine)
         self.overtime = Overtime(engine, self._calls)
         self.call = self._calls.call
-        self.quickened = self._calls.quickened
         self.mind_the_time = self._calls.mind_the_time
-        self.answer = self._calls.answer
         self.speak = self._calls.speak
         self.may_call = self._calls.may_call
         self.look = self.overtime.look

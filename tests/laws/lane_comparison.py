@@ -1,10 +1,9 @@
-"""The tuned twins of hot commands, of one request or a whole run, answer and change what the plain commands do."""
+"""Compares an engine that has a lane with one that has none; strategies for the most common requests."""
 
 from __future__ import annotations
 
 from typing import Any, TypeAlias
 
-from hypothesis import given
 from hypothesis import strategies as st
 
 from shardkv.config import Config
@@ -133,22 +132,6 @@ STEP = st.one_of(
 )
 
 
-@given(
-    steps=st.lists(STEP, min_size=4, max_size=20),
-    limits=LIMITS,
-    resp3=st.booleans(),
-    watched=st.booleans(),
-    heard=st.booleans(),
-    accounted=st.booleans(),
-)
-def test_twins_and_plain_commands_are_one(
-    steps: list[list[list[bytes]] | int], limits: list[bytes], resp3: bool, watched: bool, heard: bool, accounted: bool
-) -> None:
-    tuned = EngineClient(resp3=resp3)
-    assert tuned.engine.short_way.shortcuts
-    compare(tuned, steps, limits, resp3, watched=watched, heard=heard, accounted=accounted)
-
-
 def compare(
     tuned: EngineClient,
     steps: list[list[list[bytes]] | int],
@@ -166,7 +149,7 @@ def compare(
     Where it is ``crowded`` all keys are in slots that had very many.
     """
     untuned = EngineClient(resp3=resp3)
-    no_twins(untuned)
+    gate_transactions(untuned)
     sent: list[list[list[bytes]]] = []
     for kv in (tuned, untuned):
         kv.pipeline(limits)
@@ -205,19 +188,14 @@ def compare(
         assert sent[0] == sent[1]
 
 
-def no_twins(kv: EngineClient) -> None:
-    """Let the engine use plain commands only, for spellings that it has yet to learn too."""
-
-    class Nothing(dict[bytes, Any]):
-        def __setitem__(self, spelling: bytes, twin: Any) -> None:
-            """Learns nothing."""
+def gate_transactions(kv: EngineClient) -> None:
+    """Make every request of a transaction pass the gates."""
 
     class Unhurried(Transactions):
         def enqueue(self, session: Session, requests: list[list[bytes]], at: int) -> int:
             """Every request of a transaction meets the gates."""
             return at
 
-    kv.engine.short_way.shortcuts = Nothing()
     kv.engine.transactions = Unhurried(kv.engine)
 
 
@@ -287,4 +265,4 @@ def broken(kv: EngineClient) -> list[bool]:
 def counted(kv: EngineClient) -> Any:
     """Hits, misses and calls."""
     stats = kv.engine.stats
-    return kv.engine.hits_and_misses(), stats.commands, stats.error_replies, stats.expired
+    return stats.hits, stats.misses, stats.commands, stats.error_replies, stats.expired

@@ -1,1 +1,0 @@
-"""The fast path in Python: everyday requests without parsing, gates and a context of their own."""
