@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from random import Random
 from typing import Final
 
+from msgpack import unpackb
+
+from shardkv.config import Config
 from shardkv.engine.embedded import Embedded
+from shardkv.errors import ReplyError
 from shardkv.persist.rdb.events import ModuleAux
+from shardkv.persist.rdb.faults import RdbFault
+from shardkv.persist.rdb.reader import RdbReader
 from shardkv.values.corruption import Malformed
 
+from .client import Client
 from .exits import Failure
 
 #: The commands of a replication stream that change search definitions. They go to every primary.
@@ -32,8 +39,34 @@ def requests_for(records: Sequence[ModuleAux], *, replace: bool) -> list[list[by
         services = engine.services.read([record for record in records if record.name in known], known)
     except Malformed as error:
         raise Failure(f"the snapshot's module data cannot be read: {error}") from None
+    return _repeatable((words for service in services.values() for words in service.rewrite()), replace)
+
+
+async def requests_of_server(client: Client, *, replace: bool) -> list[list[bytes]]:
+    """The same for the search definitions of a server. The connection is of no use afterwards. Raises Failure.
+
+    Redis has to send a snapshot, because FT.INFO omits parts of a definition.
+    """
+    if isinstance(packed := await client.call("_FT.DEFINITIONS"), bytes):
+        return _repeatable(unpackb(packed), replace)
+    names = await client.call("FT._LIST")
+    if isinstance(names, ReplyError) and "unknown command" not in names.text:
+        raise Failure(f"{client.address} answered FT._LIST with: {names.text}")
+    if not names or isinstance(names, ReplyError):
+        return []
+    reader = RdbReader(Config())
+    records: list[ModuleAux] = []
+    try:
+        await client.snapshot(lambda data: records.extend(e for e in reader.feed(data) if isinstance(e, ModuleAux)))
+        records.extend(event for event in reader.finish() if isinstance(event, ModuleAux))
+    except RdbFault as fault:
+        raise Failure(f"the snapshot of {client.address} cannot be read: {fault}") from None
+    return requests_for(records, replace=replace)
+
+
+def _repeatable(definitions: Iterable[list[bytes]], replace: bool) -> list[list[bytes]]:
     requests = []
-    for words in (words for service in services.values() for words in service.rewrite()):
+    for words in definitions:
         if words[0] == b"FT.CREATE":
             requests += [[b"FT._DROPINDEXIFX", words[1], b"_FORCEKEEPDOCS"]] * replace
             words = [b"FT._CREATEIFNX", *words[1:]]

@@ -20,13 +20,15 @@ from ..address import USUAL_PORT, Address, Place, address_word, name_place, plac
 from ..client import Reply, connect, each
 from ..exits import PROBLEM, Failure, run
 from ..live.verb import Wishes, import_live
+from ..module_data import requests_of_server
 from ..numbers import FloatRange
 from ..render import Progress, emit, show, told_as_json
 from .change_options import changing_options, confirmed, look, primaries_of
 from .members import finish
 from .moves import slots_of
 from .moving import MIGRATE_TIMEOUT_MS
-from .survey import NodeReport, survey
+from .restore import define
+from .survey import NodeReport, Survey, survey
 from .view import keys_in, parse_info
 
 R = TypeVar("R")
@@ -231,8 +233,19 @@ def bring_in(
             finish("import", "planned", as_json, f"Would bring {total} key(s) of {server} in.", keys=total)
             return
         confirmed(f"{'Copy' if copy else 'Move'} {total} key(s) of {server} into the cluster?", yes=yes)
+        run(lambda: copy_definitions(server, outside, seen, access, replace))
         brought = run(lambda: bring(server, outside, owners, access, total, copy, replace, quiet=as_json))
     finish("import", "done", as_json, f"{brought} key(s) brought in.", keys=brought)
+
+
+async def copy_definitions(source: Address, outside: Access, seen: Survey, access: Access, replace: bool) -> None:
+    """Create the source's search indexes on all primaries. A failure is only a warning: the source keeps them."""
+    try:
+        async with connect(source, outside) as client:
+            requests = await requests_of_server(client, replace=replace)
+        await define(seen, requests, access)
+    except Failure as failure:
+        show(f"Warning: search indexes were not copied: {failure.message}", err=True)
 
 
 async def bring(

@@ -120,3 +120,13 @@ def test_import_and_backup_carry_definitions_into_a_cluster(tmp_path: Path) -> N
         admin("restore", address, tmp_path / "backup", "--yes", "--replace")
         assert {at(each, "_FT.DEFINITIONS") for each in cluster.nodes} == definitions
         assert replies(node) == REPLIES
+
+
+@pytest.mark.wire
+@pytest.mark.parametrize("denied", ["", "-_FT.DEFINITIONS"], ids=["by command", "by snapshot"])
+def test_an_import_key_by_key_carries_definitions(denied: str) -> None:
+    with Server(repl_diskless_sync_delay=0) as source, Cluster(2, **CLUSTER) as cluster:
+        set_up(source)
+        at(source, f"ACL SETUSER default {denied}")
+        admin("import", f"127.0.0.1:{cluster.nodes[0].port}", "--from", f"127.0.0.1:{source.port}", "--yes")
+        assert replies(cluster.nodes[0]) == REPLIES
