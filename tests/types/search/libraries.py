@@ -143,8 +143,7 @@ def test_redisvl_filters_and_ranks(target: Target, storage: str) -> None:
     assert found(FilterQuery((Num("price") >= 1) & (Text("text") % "jack*"), ["text"])) == [1]
     assert found(FilterQuery(Geo("place") == GeoRadius(2, 50, 10, "km"), ["text"])) == [2]
     assert index.query(CountQuery(Tag("color") != "red")) == 2
-    # RedisCluster has no route for FT.HYBRID.
-    for hybrid in [AggregateHybridQuery] if target.clustered else [AggregateHybridQuery, HybridQuery]:
+    for hybrid in (AggregateHybridQuery, HybridQuery):
         assert found(hybrid("red wine", "text", embed("glasses"), "v", return_fields=["text"], stopwords=None))[0] == 3
     assert SearchIndex.from_existing("shop", redis_client=target.client()).schema.field_names == [*kinds, "v"]
     index.delete()

@@ -9,7 +9,7 @@ from shardkv.module import OK, Context, ReplyError
 from shardkv.resp.replies import Reply
 
 from ..arguments import Arguments, shown
-from ..declaration import READS, command, counted
+from ..declaration import READS, command, counted, module
 from ..service import check_rights
 
 _INDEX: Final = value("index")
@@ -65,6 +65,10 @@ def hybrid(ctx: Context, words: list[bytes]) -> Reply:
     from ..aggregate.running import hybrid
 
     return ctx.run_steps(hybrid(ctx, words))
+
+
+# redis-py's RedisCluster refuses a command without keys unless it is in its own table, which lacks this one.
+module.commands["ft.hybrid"].routing_word = 1
 
 
 @command("_FT.HYBRID", READS, arity=-7, acl="read", internal=True)
