@@ -627,6 +627,7 @@ class Engine:
         """When ``tick`` wants to be called (Unix milliseconds), or None: for a pause or a wait that ends, or because
         room must be made."""
         times = [at for at in (self.pausing.until, self.waiting.deadline, self.memory.deadline) if at is not None]
+        times += self.migrating_keys.pauses.values()
         return min(times) if times else None
 
     def tick(self, now: int) -> None:
@@ -635,6 +636,7 @@ class Engine:
         if self.pausing.until is not None and now >= self.pausing.until:
             self._go_on(self.pausing.time_out(now))
         self.waiting.time_out(now)
+        self.migrating_keys.time_out(now)
         self.memory.tick()
         self.services.tick()
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 from typing import Any, Final, TypeVar, cast
 
 from ..cluster.nodes import ALL_SLOTS, ranges_of
 from ..config.schema import Table
+from ..errors import ReplyError
 from ..keyspace.slots import key_slot
 from ..state.host import Host
 
@@ -108,9 +109,21 @@ class Keyspace:
         """Run a request as the node itself, from ``Service.tick``; writes are propagated. Returns the reply. On a
         replica, or while writes are paused, nothing is run and None is returned."""
         host = self._host
-        if host.expiring.suspended:
+        if not self.may_write:
             return None
         return host.apart(host.databases.open(db), words, lambda ctx: host.run_inside(words))
+
+    def ask_shards(self, words: list[bytes], then: Callable[[list[Any] | ReplyError], None]) -> None:
+        """``call`` on the primary of every shard. ``then`` gets the replies or the first error, at once or later."""
+        if self.may_write:
+            self._host.services.ask_shards(words, then)
+        else:
+            then(ReplyError("READONLY this node is a replica, or its writes are paused"))
+
+    @property
+    def may_write(self) -> bool:
+        """Whether the node is a primary whose writes are not paused."""
+        return not self._host.expiring.suspended
 
     @property
     def now(self) -> int:
@@ -125,7 +138,11 @@ class Keyspace:
     def memory_is_short(self) -> bool:
         """Whether ``maxmemory`` is reached and nothing can be evicted. A job that needs memory should then end, and be
         started again from ``Service.tick``."""
-        return not self._host.memory.has_room(0)
+        return not self.has_room(0)
+
+    def has_room(self, size: int) -> bool:
+        """Whether ``size`` more bytes fit under ``maxmemory``, after eviction if the policy allows it."""
+        return self._host.memory.has_room(size)
 
     def options(self, table: type[T]) -> T:
         """The current values of a module's options."""

@@ -254,6 +254,18 @@ class WaitingPort(Protocol):
 class MigratingKeysPort(Protocol):
     """Keys on their way to another node."""
 
+    transfers: int  #: how often MIGRATE has sent keys
+
+    @property
+    def in_transit(self) -> bool:
+        """Whether a MIGRATE awaits its target's reply."""
+
+    def pause(self, reader: bytes, until: int) -> bool:
+        """Hold MIGRATE back for a cluster-wide read. Returns False if a waiting one has to run first."""
+
+    def resume(self, reader: bytes) -> None:
+        """End a pause."""
+
     def begin(self, database: Database, keys: Sequence[bytes]) -> None:
         """These keys set out: writes to them wait."""
 
@@ -432,6 +444,9 @@ class ModulesPort(Protocol):
 
 class ServicesPort(Protocol):
     """The services of the modules."""
+
+    def ask_shards(self, words: list[bytes], then: Callable[[Any], None]) -> None:
+        """Send a service's request to every shard."""
 
     def get(self, kind: type, module: str = "") -> Any:
         """The service of this class, which has seen all changes so far."""

@@ -88,9 +88,11 @@ class Link:
         return not self._awaited
 
     @property
-    def awaits_only_reads(self) -> bool:
-        """Whether replies are outstanding, all to requests that can be sent again on another connection."""
-        return not self.idle and all(sent.remote.repeatable and not sent.remote.private for sent in self._awaited)
+    def may_be_abandoned(self) -> bool:
+        """Whether replies are outstanding, all to reads, which can be sent again, or to requests for all shards, whose
+        client gets an error."""
+        remotes = (sent.remote for sent in self._awaited)
+        return not self.idle and all((each.repeatable or each.all_replies) and not each.private for each in remotes)
 
     @property
     def backlog(self) -> int:

@@ -122,7 +122,7 @@ class Pool:
             if not link.idle:
                 link.used = now
             # Without a majority a frozen node is never marked FAIL, and reads would wait for it without a time limit.
-            silent = node is not None and node.flags & PFAIL and link.awaits_only_reads
+            silent = node is not None and node.flags & PFAIL and link.may_be_abandoned
             if gone or silent or (link.used < now - IDLE_SECONDS_MAX and not stay):
                 link.close()
             if link.closed:

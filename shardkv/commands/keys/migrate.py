@@ -171,6 +171,7 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
         tuple(keys),
         tuple(requests),
     )
+    ctx.host.migrating_keys.transfers += 1
     return _carry_now(ctx, shipment, wish) if ctx.inside else _send_off(ctx, shipment, wish)
 
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 class MigratingKeys:
     """Which keys of which database are on the way, and who waits to write to them."""
 
-    __slots__ = ("_engine", "_held", "_keys", "_routed", "_shut", "_slots")
+    __slots__ = ("_engine", "_held", "_keys", "_migrate_waits", "_routed", "_shut", "_slots", "pauses", "transfers")
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -30,6 +30,9 @@ class MigratingKeys:
         self._shut: dict[int, None] = {}
         self._held: dict[Session, None] = {}
         self._routed = bytes(b"\x01" * SLOT_COUNT)
+        self._migrate_waits = False
+        self.pauses: dict[bytes, int] = {}  #: until when each cluster-wide read holds MIGRATE back (Unix milliseconds)
+        self.transfers = 0  #: how often MIGRATE has sent keys
 
     def __len__(self) -> int:
         return len(self._keys) + len(self._shut)
@@ -86,7 +89,30 @@ class MigratingKeys:
                 self._engine.served[slot] = self._routed[slot]
         self._release()
 
+    @property
+    def in_transit(self) -> bool:
+        """Whether a MIGRATE awaits its target's reply."""
+        return bool(self._keys)
+
+    def pause(self, reader: bytes, until: int) -> bool:
+        """Hold MIGRATE back for a cluster-wide read. Returns False if a waiting one has to run first."""
+        if self._migrate_waits and reader not in self.pauses:
+            return False
+        self.pauses[reader] = until
+        return True
+
+    def resume(self, reader: bytes) -> None:
+        """End a pause."""
+        if self.pauses.pop(reader, None) is not None and not self.pauses:
+            self._release()
+
+    def time_out(self, now: int) -> None:
+        """End the pauses whose time is over."""
+        for reader in [reader for reader, until in self.pauses.items() if until <= now]:
+            self.resume(reader)
+
     def _release(self) -> None:
+        self._migrate_waits = False
         held, self._held = self._held, {}
         for session in held:
             session.postponed = False
@@ -100,8 +126,9 @@ class MigratingKeys:
             return True
         return bool(self._shut) and any(key_slot(key) in self._shut for key in keys)
 
-    def hold(self, session: Session, words: list[bytes]) -> None:
+    def hold(self, session: Session, words: list[bytes], *, migrate: bool = False) -> None:
         """Hold a request back; it is the first to be carried out afterwards."""
+        self._migrate_waits |= migrate
         session.waiting.appendleft(words)
         session.postponed = True
         session.refresh()

@@ -41,7 +41,7 @@ class Routes:
             return NO_REPLY
         refusal = self.refusal(session, command, words)
         if refusal is POSTPONED:
-            self._engine.migrating_keys.hold(session, words)
+            self._engine.migrating_keys.hold(session, words, migrate=command.name == "migrate")
             return refusal
         if proxy is not None and proxy.wants(session, command, refusal):
             return proxy.take(session, command, words, None if refusal is Elsewhere.TOO else refusal)
@@ -65,6 +65,8 @@ class Routes:
                 return None
             if not engine.migrating_keys:
                 return None
+        if engine.migrating_keys.pauses and command.name == "migrate" and engine.scripts.running is None:
+            return POSTPONED
         slots = [slot] if len(keys) == 1 else list(map(key_slot, keys))
         exports = slot in engine.exported and command.name == "migrate" and not engine.migrating_keys
         if exports and slots.count(slot) == len(slots):

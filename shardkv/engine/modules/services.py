@@ -7,15 +7,22 @@ before a command uses a service.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from ...errors import ReplyError
 from ...keyspace.feed import ChangeFeed
 from ...module import Keyspace, Malformed, Reader, Service
 from ...module.isolation import FAULTS, log_fault
 from ...persist.rdb.events import ModuleAux
 from ...persist.rdb.faults import Short
 from ...persist.rdb.module_codec import encode_aux, load_fields, not_loaded
-from ...state.host import Host
+from ...resp.encoder import encode
+from ...state.session import Session
+from .shards import replies_of
+from .steps import is_sharded, send_to_shards
+
+if TYPE_CHECKING:
+    from ..engine import Engine
 
 T = TypeVar("T")
 
@@ -32,7 +39,7 @@ class Services:
 
     __slots__ = ("_host", "_next_tick", "_owners", "_running", "_staged", "feed", "scheduler")
 
-    def __init__(self, host: Host) -> None:
+    def __init__(self, host: Engine) -> None:
         self._host = host
         self._running: dict[type, Service] = {}
         self._owners: dict[type, str] = {}  #: the module whose command first asked for a service
@@ -126,6 +133,22 @@ class Services:
         if self._running and not self._host.loading and not 0 < self._next_tick - now <= TICK_MS:
             self._next_tick = now + TICK_MS
             self._each(lambda service: service.tick())
+
+    def ask_shards(self, words: list[bytes], then: Callable[[list[Any] | ReplyError], None]) -> None:
+        """See ``Keyspace.ask_shards``."""
+        host = self._host
+
+        def answered(result: bytes | None) -> None:
+            try:
+                then(replies_of(result))
+            except FAULTS as error:
+                log_fault(host.world.log, "A service that asked all shards", error)
+
+        db = host.databases.open(0)
+        if is_sharded(host):
+            send_to_shards(host, Session(id=0, db=db, created=host.now), words, answered)
+        else:
+            answered(encode([host.apart(db, words, lambda ctx: host.run_inside(words))], False))
 
     # ---- persistence
 

@@ -6,6 +6,7 @@ have changed meanwhile, so a write meets the gates again before each slice.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
@@ -14,7 +15,7 @@ from ...module import AskShards, Steps
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded
 from ...state.context import Context
-from ...state.session import Blocked
+from ...state.session import Blocked, Session
 from ..client_pause import POSTPONED
 from ..gates import IN_SCRIPTS, agreed
 from .shards import ask_shards, replies_of
@@ -34,7 +35,17 @@ def is_sharded(engine: Engine) -> bool:
     if engine.cluster is None or engine.proxy is None or not engine.horizon:
         return False
     view = engine.cluster.view
-    return any(node.slots and node.id not in (view.myself, view.me.primary) for node in view.nodes.values())
+    own = (view.myself, view.me.primary)
+    return bool(view.migrating) or any(node.slots and node.id not in own for node in view.nodes.values())
+
+
+def send_to_shards(engine: Engine, session: Session, words: list[bytes], done: Callable[[bytes | None], None]) -> None:
+    """Send a request from a node that ``is_sharded``. ``done`` gets the argument for ``replies_of``."""
+    cluster, proxy, command = engine.cluster, engine.proxy, engine.look_up(words)
+    assert cluster is not None
+    assert proxy is not None
+    plan = ask_shards(words, session, lambda: cluster.view, writes=command is not None and command.is_write)
+    proxy.forwarder.carry(session, plan, done)
 
 
 class SteppedCommand:
@@ -120,19 +131,15 @@ class SteppedCommand:
     def _ask(self, ctx: Context, words: list[bytes]) -> bool:
         """Send a request to all shards. Returns whether the client has to wait for their replies."""
         engine = self._engine
-        cluster, proxy = engine.cluster, engine.proxy
-        if cluster is None or proxy is None or not is_sharded(engine):
+        if not is_sharded(engine):
             self._received = replies_of(encode([engine.run_inside(words)], ctx.resp3))
             return False
         if not self._may_wait:
             name = ctx.command.name
             self._received = ReplyError(f"ERR '{name}' needs all shards and cannot run in a transaction or script")
             return False
-        command = engine.look_up(words)
-        writes = command is not None and command.is_write
         self._wait(ctx, None)
-        plan = ask_shards(words, self._session.user, lambda: cluster.view, writes=writes)
-        proxy.forwarder.carry(self._session, plan, self._answered)
+        send_to_shards(engine, self._session, words, self._answered)
         return True
 
     def _answered(self, result: bytes | None) -> None:

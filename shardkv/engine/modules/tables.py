@@ -14,7 +14,7 @@ from ...declaration.spec import Command
 from ...declaration.table import CommandTable
 from ...module import Module, Service, Value
 from .resolver import ModuleError, anchored, built_in, resolve
-from .shards import SHARD
+from .shards import SHARD, SHARD_PAUSE
 
 
 class Tables:
@@ -24,7 +24,7 @@ class Tables:
         self.modules: dict[str, Module] = {}
         self.types: dict[str, type[Value]] = {}
         self.services: dict[str, type[Service]] = {}
-        commands: dict[str, Command] = {**TABLE, SHARD.name: SHARD}
+        commands: dict[str, Command] = {**TABLE, SHARD.name: SHARD, SHARD_PAUSE.name: SHARD_PAUSE}
         options = dict(Config.names)
         for module in modules:
             _add(self.modules, "module", [(module.name, module)])

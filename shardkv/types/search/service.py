@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from shardkv.acl.selector import READ, WRITE, Selector
@@ -27,6 +28,7 @@ class Indexes(Service, name="ft_index0", version=23):
         super().__init__(keyspace)
         self.indexes: dict[bytes, Index] = {}
         self.aliases: dict[bytes, bytes] = {}
+        self._expiring = False  #: the shards are being asked about temporary indexes
 
     def find(self, name: bytes) -> Index | None:
         """The index with this name or alias."""
@@ -85,14 +87,29 @@ class Indexes(Service, name="ft_index0", version=23):
             self._rebuild(index)
 
     def tick(self) -> None:
-        for name, index in list(self.indexes.items()):
-            idle_limit = index.schema.temporary
-            if idle_limit is not None and self.keyspace.now - index.used_at >= idle_limit * 1000:
-                self.keyspace.call([b"FT._DROPINDEXIFX", name, b"DD"])
-            elif index.last_id > LAST_ID:
+        for index in list(self.indexes.values()):
+            if not self.keyspace.may_write:  # a replica does not see its primary's queries
+                index.used_at = self.keyspace.now
+            if index.last_id > LAST_ID:
                 self._rebuild(index)
             else:
                 index.backlog.resume()
+        if not self._expiring and (idle := list(filter(self.is_idle, self.indexes))):
+            self._expiring = True
+            self.keyspace.ask_shards([b"_FT.INUSE", *idle], partial(self._expire, idle))
+
+    def is_idle(self, name: bytes) -> bool:
+        """Whether an index is temporary, and this node has not used it for its time."""
+        index = self.indexes.get(name)
+        if index is None or index.schema.temporary is None:
+            return False
+        return self.keyspace.now - index.used_at >= index.schema.temporary * 1000
+
+    def _expire(self, idle: list[bytes], in_use: list[list[bytes]] | ReplyError) -> None:
+        """Drop the indexes that no shard is using. After an error the next tick asks again."""
+        self._expiring = False
+        if not isinstance(in_use, ReplyError) and (unused := set(idle).difference(*in_use)):
+            self.keyspace.ask_shards([b"_FT.EXPIRE", *sorted(unused)], lambda replies: None)
 
     def is_empty(self) -> bool:
         return not self.indexes

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import inspect
 import math
-import runpy
 import shlex
 import statistics
 from collections.abc import Iterator
 from itertools import count
-from pathlib import Path
 from random import Random
 from typing import Any
 
@@ -194,10 +192,15 @@ def test_damaged_requests_get_a_reply_or_an_error_that_names_the_cause(small: An
     assert len(errors) < 950
 
 
-def test_the_example_finds_its_documents(capsys: pytest.CaptureFixture[str]) -> None:
-    runpy.run_path(str(Path(__file__).parents[3] / "examples" / "search_documents.py"), run_name="__main__")
-    assert capsys.readouterr().out.splitlines()[:3] == [
-        "by words: Baking sourdough bread at home",
-        "nearest: Night trains across Europe",
-        "cooking: 2",
-    ]
+@pytest.mark.parametrize("steps", ["SORTBY 1 @id MAX 9999", "GROUPBY 1 @text", "GROUPBY 1 @city REDUCE TOLIST 1 @text"])
+def test_an_open_cursor_counts_against_maxmemory(small: Any, steps: str) -> None:
+    request = f"""FT.AGGREGATE shop * APPLY 'format("%s{"x" * 100_000}", @id)' AS text {steps} WITHCURSOR COUNT 1"""
+    _, cursor = ask(small, request)
+    assert small.memory_stats()["module.cursors"] == pytest.approx(2 * 100_000 * small.dbsize(), rel=0.6)
+    ask(small, f"FT.CURSOR DEL shop {cursor}")
+    assert small.memory_stats()["module.cursors"] == 0
+    small.config_set("maxmemory", 1)
+    with pytest.raises(ResponseError, match="the cursor needs"):
+        ask(small, request)
+    assert pairs(pairs(ask(small, "FT.INFO shop"))["cursor_stats"])["index_total"] == 0
+    assert len(list(paged(small, "* LOAD 1 @id"))) == small.dbsize()

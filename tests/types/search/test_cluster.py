@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from typing import Any
+from uuid import uuid4
 
 import pytest
 from redis import ResponseError
@@ -50,9 +52,24 @@ def has_index(node: Server, name: bytes) -> bool:
     return name in at(node, "FT._LIST")
 
 
+def join(cluster: Cluster, new: Server) -> str:
+    """Add a primary without slots, and return its id."""
+    identity, address = at(new, "CLUSTER NODES").decode().split()[:2]
+    at(cluster.nodes[0], f"CLUSTER MEET 127.0.0.1 {new.port} {address.split('@')[1].split(',')[0]}")
+    wait_for(lambda: has_index(new, b"shop") and b"cluster_state:ok" in at(new, "CLUSTER INFO"), 60)
+    wait_for(lambda: all(identity.encode() in at(node, "CLUSTER NODES") for node in cluster.nodes), 60)
+    return str(identity)
+
+
 def test_every_node_answers_as_a_single_one_would(cluster: Cluster) -> None:
     for node in cluster.nodes:
         assert answers(node) == expected()
+
+
+def test_a_cluster_client_can_route_a_hybrid_query(cluster: Cluster) -> None:
+    line = next(line for line in ORDERED_REQUESTS if "HYBRID" in line)
+    with cluster.client(protocol=2) as client:
+        assert ask(client, line)[:-1] == expected()[line]
 
 
 def test_changes_of_definitions_reach_all_primaries(cluster: Cluster) -> None:
@@ -82,6 +99,21 @@ def test_the_rights_of_the_user_hold_on_all_shards(cluster: Cluster) -> None:
     assert at(node, "FT.AGGREGATE shop * LIMIT 0 0") == [SIZE]
 
 
+def test_a_temporary_index_lives_while_any_shard_uses_it(cluster: Cluster) -> None:
+    nodes = busy, quiet, _ = [cluster.primary_of(key) for key in "abc"]
+    at(quiet, "HSET used:{b} t cat")
+    for name, seconds in (("used", 2), ("unused", 3)):
+        at(busy, f"FT.CREATE {name} PREFIX 1 {name}: TEMPORARY {seconds} SCHEMA t TEXT")
+
+    def write_until_the_other_expires() -> bool:
+        at(busy, "HSET used:{a} t dog")
+        return not has_index(quiet, b"unused")
+
+    wait_for(write_until_the_other_expires, 60)
+    assert at(quiet, "FT.SEARCH used * LIMIT 0 0") == [2]
+    wait_for(lambda: not any(has_index(node, b"used") or at(node, "KEYS used:*") for node in nodes), 60)
+
+
 def test_results_stay_whole_after_a_slot_move_and_a_failover(cluster: Cluster) -> None:
     source = cluster.primary_of("item:199")
     target = next(node for node in map(cluster.primary_of, "abc") if node is not source)
@@ -103,10 +135,7 @@ def test_a_node_that_joins_later_gets_the_definitions() -> None:
         old, slot = cluster.primary_of("item:1"), key_slot(b"item:1")
         at(old, CREATE)
         fill(client, SIZE)
-        identity, address = at(new, "CLUSTER NODES").decode().split()[:2]
-        at(old, f"CLUSTER MEET 127.0.0.1 {new.port} {address.split('@')[1].split(',')[0]}")
-        wait_for(lambda: has_index(new, b"shop") and b"cluster_state:ok" in at(new, "CLUSTER INFO"), 60)
-        wait_for(lambda: all(identity.encode() in at(node, "CLUSTER NODES") for node in cluster.nodes), 60)
+        identity = join(cluster, new)
         at(old, "FT.CREATE later PREFIX 1 later: SCHEMA t TEXT")
         assert has_index(new, b"later")
 
@@ -114,3 +143,36 @@ def test_a_node_that_joins_later_gets_the_definitions() -> None:
         at(old, f"CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {identity}")
         wait_for(lambda: at(new, "KEYS item:1") and has_index(new, b"shop"), 60)
         assert answers(new) == answers(old) == expected()
+
+
+def test_every_key_is_counted_once_while_migrate_moves_it() -> None:
+    with Cluster(1, 0, **OPTIONS) as cluster, Server(cluster_enabled=True, **OPTIONS) as target:
+        [source], slot, keys = cluster.nodes, key_slot(b"a"), [f"{{a}}{number}" for number in range(150)]
+        at(source, "FT.CREATE shop SCHEMA t TEXT")
+        identity = join(cluster, target)
+        with source.client() as client, ThreadPoolExecutor(1) as pool:
+            for key in keys:
+                client.hset(key, "t", "cat")
+            at(target, f"CLUSTER SETSLOT {slot} IMPORTING {at(source, 'CLUSTER MYID').decode()}")
+            at(source, f"CLUSTER SETSLOT {slot} MIGRATING {identity}")
+            moves = [pool.submit(client.migrate, "127.0.0.1", target.port, key, 0, 60_000) for key in keys[1:]]
+            while not moves[-1].done():
+                assert [at(node, "FT.SEARCH shop cat LIMIT 0 0") for node in (source, target)] == [[len(keys)]] * 2
+            at(source, "_SHARDPAUSE first 60000")
+            last = pool.submit(client.migrate, "127.0.0.1", target.port, keys[0], 0, 60_000)
+            wait_for(lambda: at(source, f"_SHARDPAUSE {uuid4()} 1") < 0, 60)  # later readers queue behind it
+            assert at(source, "DBSIZE") == 1
+            at(source, "_SHARDPAUSE first 50")  # the reader never ends its pause
+            last.result()
+        assert (at(source, "DBSIZE"), at(source, "FT.SEARCH shop cat LIMIT 0 0")) == (0, [len(keys)])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("shards", [2, 3], ids=["no majority", "majority"])
+def test_a_frozen_shard_makes_a_definition_fail_everywhere(shards: int) -> None:
+    with Cluster(shards, 0, cluster_node_timeout=2000) as cluster:
+        cluster.pause(cluster.nodes[1])
+        with cluster.nodes[0].client(socket_timeout=60) as client, pytest.raises(ResponseError, match="is down"):
+            ask(client, CREATE)
+        cluster.heal()
+        assert not any(has_index(node, b"shop") for node in cluster.nodes)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Final
 
 from shardkv.module import Context, Keyspace, ReplyError, Service
 from shardkv.resp.replies import Reply
@@ -10,7 +11,11 @@ from shardkv.resp.replies import Reply
 from ..arguments import Steps
 from ..options import SearchOptions
 from .clauses import Paging
+from .memory import pipeline_size
 from .pipeline import Pipeline
+
+#: Smaller cursors can be opened at ``maxmemory`` too, for example to find keys to delete.
+_LARGE: Final = 1 << 20
 
 
 @dataclass
@@ -21,6 +26,7 @@ class Cursor:
     paging: Paging
     expires: int
     busy: bool = False
+    size: int = 0  #: bytes after the first read; later ones only free memory
 
 
 class Cursors(Service):
@@ -29,6 +35,7 @@ class Cursors(Service):
     def __init__(self, keyspace: Keyspace) -> None:
         super().__init__(keyspace)
         self.open: dict[int, Cursor] = {}
+        self._size = 0
 
     def add(self, ctx: Context, pipeline: Pipeline, paging: Paging) -> int:
         """Open a cursor and return its id."""
@@ -46,6 +53,7 @@ class Cursors(Service):
         """Delete a cursor, if it is open."""
         if cursor := self.open.pop(number, None):
             cursor.pipeline.plan.index.cursors -= 1
+            self._size -= cursor.size
 
     def read(self, number: int, resp3: bool) -> Steps[Reply]:
         """The next rows, and the id or 0. An error, or a client that leaves in the middle, closes the cursor."""
@@ -53,11 +61,24 @@ class Cursors(Service):
         cursor.busy = True
         try:
             rows = yield from cursor.pipeline.reply(cursor.paging.count, resp3)
+            if not cursor.size and not cursor.pipeline.finished and number in self.open:
+                self._account(cursor)
             cursor.busy, cursor.expires = False, self.keyspace.now + cursor.paging.max_idle
         finally:
             if cursor.busy or cursor.pipeline.finished:
                 self.close(number)
         return [rows, number if number in self.open else 0]
+
+    def _account(self, cursor: Cursor) -> None:
+        size = pipeline_size(cursor.pipeline.plan)
+        if size >= _LARGE and not self.keyspace.has_room(size):
+            raise ReplyError(f"OOM the cursor needs about {size} bytes, which 'maxmemory' does not allow")
+        cursor.size = size
+        self._size += size
+
+    def memory(self) -> int:
+        """See Service."""
+        return self._size
 
     def tick(self) -> None:
         """Delete the cursors that have been idle for too long."""

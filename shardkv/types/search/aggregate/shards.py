@@ -16,6 +16,7 @@ from shardkv.module import AskShards
 
 from ..arguments import Steps
 from ..expressions.values import NULL
+from ..slicing import drained
 from .batches import BATCH, DOCUMENT, Batch
 from .pipeline import Pipeline
 from .plan import Plan
@@ -53,6 +54,7 @@ class FromShards(Prepared):
     def __init__(self, request: list[bytes]) -> None:
         super().__init__()
         self._request = request
+        self._unread: list[bytes] = []
 
     def start(self) -> Steps[None]:
         """See Origin."""
@@ -60,4 +62,5 @@ class FromShards(Prepared):
         for total, warnings in (_unpacked(reply[0]) for reply in replies):
             self.found += total
             self.warnings += warnings
-        self.batches = (Batch(*_unpacked(data)) for reply in replies for data in reply[1:])
+        self._unread = [data for reply in replies for data in reply[1:]]
+        self.batches = (Batch(*_unpacked(data)) for data in drained(self._unread))

@@ -99,3 +99,18 @@ def adopt(ctx: Context, words: list[bytes]) -> Reply:
             if isinstance(reply := ctx.call([b"_FT.DEFINE", *request]), ReplyError):
                 raise reply
     return OK
+
+
+@_between_nodes("_FT.INUSE", READS, -2)
+def in_use(ctx: Context, words: list[bytes]) -> Reply:
+    """Returns those of the temporary indexes that this node has used within their time."""
+    indexes = ctx.service(Indexes)
+    return [name for name in words[1:] if name in indexes.indexes and not indexes.is_idle(name)]
+
+
+@_between_nodes("_FT.EXPIRE", WRITES, -2)
+def expire(ctx: Context, words: list[bytes]) -> Reply:
+    """Drops those of the temporary indexes that are still idle on this node, with their documents."""
+    for name in filter(ctx.service(Indexes).is_idle, words[1:]):
+        ctx.call([b"FT._DROPINDEXIFX", name, b"DD"])
+    return OK
