@@ -65,7 +65,7 @@ class AofFolder:
         try:
             for pattern in _LEFTOVERS:
                 for path in self.folder.glob(pattern):
-                    self._delete(path)
+                    self.delete(path)
         except OSError as error:
             self._log("warning", f"Can't scan {self.folder} for leftover files: {error.strerror}")
 
@@ -108,7 +108,7 @@ class AofFolder:
         outdated = manifest.history
         self.store(manifest.without_history())
         for part in outdated:
-            self._delete(self.path(part))
+            self.delete(self.path(part))
 
     def drop_history(self) -> None:
         """Delete the history files. Failed deletions are retried next time."""
@@ -117,14 +117,15 @@ class AofFolder:
             return
         for part in outdated:
             self._log("notice", f"Removing the history file {part.name} in the background")
-            if not self._delete(self.path(part)):
+            if not self.delete(self.path(part)):
                 return  # the manifest still lists it
         try:
             self.store(self.manifest.without_history())
         except OSError as error:
             self._log("warning", f"Writing the AOF manifest failed: {error.strerror}")
 
-    def _delete(self, path: Path) -> bool:
+    def delete(self, path: Path) -> bool:
+        """Delete a file if it exists. Logs a failure and returns False."""
         try:
             self._disk.delete(path)
         except OSError as error:

@@ -61,7 +61,7 @@ class AofWriter:
         """Switch to this file; earlier records go to the previous one. On OSError nothing is changed."""
         self.commit(force=True)
         if self._unwritten:
-            raise OSError(errno.EIO, "the log cannot be written")
+            raise OSError(errno.EIO, "the AOF cannot be written")
         descriptor = self._disk.open_to_append(path)
         if self._descriptor is not None:
             self._retired.append(self._descriptor)

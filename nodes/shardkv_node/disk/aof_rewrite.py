@@ -1,0 +1,262 @@
+"""Rewrites the AOF: a child writes a new base file while the node appends to a new incremental file.
+
+Ordering makes this crash-safe: a file exists before the manifest lists it, and is deleted only after a manifest without
+it is on disk.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from shardkv.engine.engine import Engine
+from shardkv.persist.aof.manifest import Manifest
+from shardkv.persist.aof.rewriting import CommandSnapshot
+from shardkv.persist.aof.state import REWRITING_CHILD
+
+from ..process import clock
+from .aof_files import AofFolder
+from .aof_writer import AofWriter
+from .durable_files import Disk
+from .loading import LoadFault
+from .saving_child import Children, Outcome, Report
+from .snapshot_files import SYNC_BYTES, write_descriptor
+from .snapshots import paced
+
+if TYPE_CHECKING:
+    from shardkv.persist.rdb.writer import Snapshot
+
+    from .snapshots import Snapshots
+
+
+class AofRewriter:
+    """Creates base files in ``folder``, which follows ``dir`` whenever the AOF is switched on.
+
+    ``record`` and ``stop_recording`` connect ``writer`` to the engine's writes and disconnect it. An AOF that was just
+    switched on records from the start of its first rewrite, and stops if that fails.
+    """
+
+    def __init__(
+        self,
+        engine: Engine,
+        snapshots: Snapshots,
+        children: Children,
+        writer: AofWriter,
+        disk: Disk,
+        log: Callable[[str, str], None],
+        record: Callable[[], None],
+        stop_recording: Callable[[], None],
+    ) -> None:
+        self._engine = engine
+        self._config = engine.config
+        self._state = engine.aof
+        self._held_up = engine.observer.held_up
+        self._snapshots = snapshots
+        self._children = children
+        self._writer = writer
+        self._disk = disk
+        self._log = log
+        self._record = record
+        self._stop_recording = stop_recording
+        self.folder = self._make_folder()
+
+    def _make_folder(self) -> AofFolder:
+        config = self._config
+        return AofFolder(Path(config.dir, config.appenddirname), config.appendfilename, self._disk, self._log)
+
+    def start_if_due(self) -> None:
+        """Start a rewrite if one is scheduled or the AOF has grown enough, unless rewrites are backing off."""
+        state, config = self._state, self._config
+        if self._children.running is not None:
+            return
+        growth = state.grown(config.auto_aof_rewrite_percentage, config.auto_aof_rewrite_min_size)
+        if not state.scheduled and growth is None:
+            return
+        was_waiting = state.minutes_to_wait
+        if state.limited(clock.unix_ms() // 1000):
+            if state.minutes_to_wait != was_waiting:
+                self._log(
+                    "warning",
+                    "Background AOF rewrite has repeatedly failed and triggered the limit, will retry in "
+                    f"{state.minutes_to_wait} minutes",
+                )
+            return
+        if not state.scheduled:
+            self._log("notice", f"Starting automatic rewriting of AOF on {growth}% growth")
+        try:
+            self.start()
+        except OSError:
+            pass  # it is in the log and in INFO, and will be tried again
+
+    def start(self) -> None:
+        """Start a rewrite in a child. Logs and raises OSError."""
+        self._state.began()
+        preamble = self._config.aof_use_rdb_preamble
+        try:
+            if self._state.awaiting_base:
+                self.folder = self._find_folder()
+            self._disk.make_folder(self.folder.folder)
+            if self._state.enabled:
+                self._begin_increment()
+            base = self.new_base()
+            child = self._children.start(
+                REWRITING_CHILD,
+                partial(self._write_in_child, base),
+                partial(self._ended, preamble),
+                total=base.total,
+            )
+        except OSError as error:
+            self._state.failed()
+            if self._state.awaiting_base:
+                self._stop_recording()
+                self.discard_temporary()
+            self._log("warning", f"Can't rewrite append only file in background: {error.strerror or error}")
+            raise
+        self._log("notice", f"Background append only file rewriting started by pid {child.pid}")
+
+    def _begin_increment(self) -> None:
+        """Append to a new file from now on, which begins where the new base will end. Raises OSError."""
+        folder = self.folder
+        if self._state.awaiting_base:
+            path = folder.path(folder.manifest.temporary_increment)
+            self._disk.delete(path)
+            self._writer.open(path)
+            self._log("notice", f"Creating AOF incr file {path.name} on background rewrite")
+            self._record()
+            return
+        manifest = folder.manifest.with_increment()
+        assert manifest.current is not None
+        path = folder.path(manifest.current)
+        # The next file's data must not reach the disk before the previous file's.
+        if not self._writer.sync_now():
+            raise OSError(errno.EIO, f"the AOF cannot be written: {self._state.write_fault or self._state.sync_fault}")
+        self._disk.close(self._disk.open_to_append(path))
+        try:
+            folder.store(manifest)
+        except OSError:
+            self.folder.delete(path)
+            raise
+        self._writer.open(path)
+        self._log("notice", f"Creating AOF incr file {path.name} on background rewrite")
+
+    def _find_folder(self) -> AofFolder:
+        """Open the currently configured directory and read its manifest. Raises OSError."""
+        folder = self._make_folder()
+        try:
+            folder.read()
+        except LoadFault as fault:
+            raise OSError(errno.EIO, str(fault)) from fault
+        return folder
+
+    def new_base(self) -> Snapshot | CommandSnapshot:
+        """All databases as they are now."""
+        config = self._config
+        if config.aof_use_rdb_preamble:
+            return self._snapshots.snapshot(for_log=True)
+        seconds = clock.unix_ms() // 1000 if config.aof_timestamp_enabled else None
+        return CommandSnapshot(
+            self._engine.databases, self._engine.scripts.library_codes(), seconds, self._engine.services.requests()
+        )
+
+    def write_base(self, path: Path, base: Snapshot | CommandSnapshot, report: Report | None = None) -> None:
+        """Write a base file. Raises OSError; nothing is left behind then."""
+        descriptor = self._disk.open_to_append(path)
+        try:
+            try:
+                os.ftruncate(descriptor, 0)
+                chunks = paced(base, self._config.rdb_key_save_delay, report)
+                incremental = self._config.aof_rewrite_incremental_fsync
+                write_descriptor(descriptor, chunks, sync_every=SYNC_BYTES if incremental else 0)
+                self._disk.sync(descriptor)
+            finally:
+                self._disk.close(descriptor)
+        except OSError:
+            self.folder.delete(path)
+            raise
+
+    def _temporary_base(self, pid: int) -> Path:
+        return self.folder.path(f"temp-rewriteaof-bg-{pid}.aof")
+
+    def _write_in_child(self, base: Snapshot | CommandSnapshot, report: Report) -> None:
+        self.write_base(self._temporary_base(os.getpid()), base, report)
+
+    def _ended(self, preamble: bool, outcome: Outcome) -> None:
+        """When the child exits, install its output as the base, or discard it."""
+        state = self._state
+        temporary = self._temporary_base(outcome.pid)
+        ok, reason = outcome.ok, outcome.reason
+        if ok:
+            self._log("notice", "Background AOF rewrite terminated with success")
+            try:
+                self._install(temporary, preamble)
+            except OSError as error:
+                ok, reason = False, error.strerror or str(error)
+        if ok:
+            state.base_size = state.size = self.folder.total_size
+            state.awaiting_base = False
+        else:
+            self.folder.delete(temporary)
+            if state.awaiting_base:
+                self._stop_recording()
+                self.discard_temporary()
+            self._log("warning", f"Background AOF rewrite terminated with error: {reason}")
+        state.ended(outcome.seconds, outcome.copied, ok=ok, aborted=outcome.aborted)
+        if ok:
+            self.drop_history()
+            self._log("notice", "Background AOF rewrite finished successfully")
+
+    def _install(self, temporary: Path, preamble: bool) -> None:
+        """Install the child's output as the base. On OSError the AOF is unchanged."""
+        folder, state = self.folder, self._state
+        manifest = folder.manifest
+        if state.awaiting_base:
+            manifest = manifest.with_increment()
+        manifest = manifest.rewritten(preamble=preamble, appending=state.enabled)
+        assert manifest.base is not None
+        base = folder.path(manifest.base)
+        with clock.measured(self._held_up, "aof-rename"):
+            self._disk.rename(temporary, base)
+        self._log(
+            "notice", f"Successfully renamed the temporary AOF base file {temporary.name} into {manifest.base.name}"
+        )
+        try:
+            if state.awaiting_base:
+                self._name_increment(manifest)
+            if manifest.current is None:
+                folder.keep_base_only(manifest)
+            else:
+                folder.store(manifest)
+        except OSError:
+            self.folder.delete(base)
+            raise
+
+    def _name_increment(self, manifest: Manifest) -> None:
+        assert manifest.current is not None
+        temporary = manifest.temporary_increment
+        with clock.measured(self._held_up, "aof-rename"):
+            self._disk.rename(self.folder.path(temporary), self.folder.path(manifest.current))
+        self._log(
+            "notice", f"Successfully renamed the temporary AOF incr file {temporary} into {manifest.current.name}"
+        )
+
+    def drop_history(self) -> None:
+        """Delete the files that a new base has replaced, unless ``aof-disable-auto-gc`` is set."""
+        if not self._config.aof_disable_auto_gc:
+            self.folder.drop_history()
+
+    def abort(self) -> None:
+        """Stop the running rewrite, if there is one, and wait for its child."""
+        running = self._children.running
+        if running is not None and running.kind == REWRITING_CHILD:
+            self._children.end()
+
+    def discard_temporary(self) -> None:
+        """Delete the incremental file of an AOF that never got its first base."""
+        self._writer.abandon()
+        path = self.folder.path(self.folder.manifest.temporary_increment)
+        self._log("notice", f"Removing the temp incr aof file {path.name}")
+        self.folder.delete(path)
