@@ -11,7 +11,8 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import Any
 
-from shardkv_testing.simulation.network import Cluster, Host
+from shardkv_testing.simulation.hosts import Host
+from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.effects import AwaitCopies, Effect, Follow
 from shardkv.cluster.events import Event, Progress

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from shardkv_testing.simulation.network import Cluster, Host
+from shardkv_testing.simulation.hosts import Host
+from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.orders import (
     AddSlots,

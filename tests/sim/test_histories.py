@@ -71,7 +71,7 @@ def verify(world: Cluster) -> None:
     world.check()
     view = world.view("n0")
     latest: dict[int, tuple[int, str]] = {}
-    for (epoch, slot), name in world.reigns.items():
+    for (epoch, slot), name in world.invariants.owners.items():
         latest[slot] = max(latest.get(slot, (0, "")), (epoch, name))
     for slot, (_, name) in latest.items():
         assert view.owners[slot] == world.id(name), f"slot {slot} is not with its last owner (seed {world.seed})"

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from heapq import heappop, heappush
 from random import Random
 from typing import Any
@@ -40,7 +40,6 @@ from shardkv.cluster.events import (
     LinkLost,
     LinkUp,
     Ordered,
-    Progress,
     Received,
     Reconfigured,
     Resolved,
@@ -48,72 +47,20 @@ from shardkv.cluster.events import (
 )
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.messages import AuthAck, Message, OffsetReply, OffsetRequest
-from shardkv.cluster.nodes import FAIL, HANDSHAKE, Node, bitmap_of
+from shardkv.cluster.nodes import FAIL, Node, bitmap_of
 from shardkv.cluster.orders import AddSlots, MeetNode, Order, Replicate, SetConfigEpoch
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.view import ClusterView
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK
 
+from .hosts import Host, Link
+from .invariants import Invariants, check_view, shared_state
+
 START = 1_700_000_000.0
 PORT, BUS_PORT = 7000, 17000
 _DISK_MAX = 0.2
 _WIRE_MIN, _WIRE_MAX = 0.0005, 0.002
-
-
-class Link:
-    """One connection: its two ends and its link number at each."""
-
-    __slots__ = ("accepted", "acceptor", "dialled", "dialler", "latest", "open")
-
-    def __init__(self, dialler: str, dialled: int, acceptor: str, accepted: int) -> None:
-        self.dialler, self.dialled = dialler, dialled
-        self.acceptor, self.accepted = acceptor, accepted
-        self.open = True
-        self.latest: dict[str, float] = {}
-
-    def other(self, name: str) -> tuple[str, int]:
-        """The other end and the link's number there."""
-        if name == self.dialler:
-            return self.acceptor, self.accepted
-        return self.dialler, self.dialled
-
-
-@dataclass
-class Host:
-    """A simulated machine, which outlives the node process that runs on it."""
-
-    name: str
-    ip: str
-    disk: ClusterView
-    settings: Settings
-    unwritten: ClusterView | None = None
-    """A view that is not on disk yet."""
-    machine: ClusterMachine | None = None
-    links: dict[int, Link] = field(default_factory=dict)
-    accepted: int = 0
-    lives: int = 0
-    tick_at: float = float("inf")
-    skew: float = 0.0
-    routed: ClusterView | None = None
-    following: str | None = None
-    source: str = ""
-    """The address that it replicates from."""
-    dropped: list[tuple[int, ...]] = field(default_factory=list)
-    keys: dict[int, set[str]] = field(default_factory=dict)
-    """Its keys by slot, in scenarios that track keys."""
-    delivered: list[Deliver] = field(default_factory=list)
-    counting: int | None = None
-    """The slots of a ``CountKeys`` to answer before its next event."""
-    logs: list[str] = field(default_factory=list)
-    answers: dict[int, Any] = field(default_factory=dict)
-    data: list[int] = field(default_factory=list)
-    """What was written here, in order; the replication offset is its length."""
-    copy_of: str | None = None
-    """The primary that this replica has fully synced with since its start."""
-    byte_at: float = 0.0
-    """When the last byte of the primary's stream came."""
-    paused_until: float = 0.0
 
 
 class Cluster:
@@ -135,15 +82,12 @@ class Cluster:
         self._heap: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
         self._sequence = 0
         self._tickets = 0
-        self._apart = ""
+        self._dissenter = ""
         self.hosts: dict[str, Host] = {}
         self.by_ip: dict[str, Host] = {}
-        self.votes: dict[tuple[str, int], str] = {}
-        self.reigns: dict[tuple[int, int], str] = {}
-        """The owner of a slot in each epoch."""
+        self.invariants = Invariants(seed)
         self.meddled = False
         """Slots or epochs were assigned manually, so two nodes may briefly own a slot in the same epoch."""
-        self._reigning: dict[str, tuple[int, int]] = {}
         self.writes = 0
         self.acknowledged: list[int] = []
         self.flowing = False
@@ -361,14 +305,14 @@ class Cluster:
         if any(view.state != "ok" or len(view.nodes) < len(views) for view in views):
             return False
         ids = {view.myself for view in views}
-        first = _beliefs(views[0])
+        first = shared_state(views[0])
         if not ids <= set(views[0].nodes):
             return False
         # Check the last dissenter first: a full comparison takes seconds in a large cluster.
-        views.sort(key=lambda view: view.myself != self._apart)
+        views.sort(key=lambda view: view.myself != self._dissenter)
         for view in views:
-            if _beliefs(view) != first:
-                self._apart = view.myself
+            if shared_state(view) != first:
+                self._dissenter = view.myself
                 return False
         return True
 
@@ -379,14 +323,7 @@ class Cluster:
     def check(self) -> None:
         """Assert that every view is consistent, survives a round trip through nodes.conf, and is used for routing."""
         for name in self.up():
-            host, view = self.hosts[name], self.view(name)
-            view.check()
-            again = nodesconf.load(nodesconf.dump(host.disk))
-            assert again is not None
-            assert not again.differs_durably(host.disk)
-            assert host.routed is not None
-            assert not host.routed.differs_durably(view)
-            assert host.routed.state == view.state
+            check_view(self.hosts[name], self.view(name))
 
     # The machinery --------------------------------------------------------------------------------------------------
 
@@ -431,7 +368,7 @@ class Cluster:
             assert isinstance(effect, Send)
             self._send(host, effect)
             return
-        self.trace = zlib.crc32(_diary(effect), self.trace)
+        self.trace = zlib.crc32(_trace_entry(effect), self.trace)
         if isinstance(effect, Connect):
             self._at(self._wire(), self._dial, host, host.lives, effect)
         elif isinstance(effect, Disconnect):
@@ -441,10 +378,11 @@ class Cluster:
                 host.disk, host.unwritten = effect.view, None
             else:  # non-urgent changes are written later, so a crash may lose them
                 host.unwritten = effect.view
-                self._at(self.now + self.rng.random() * _DISK_MAX, self._write, host, host.lives, effect.view)
+                self._at(self.now + self.rng.random() * _DISK_MAX, host.finish_write, host.lives, effect.view)
         elif isinstance(effect, Route):
             host.routed = effect.view
-            self._note_reign(host.name, effect.view)
+            if not self.meddled:
+                self.invariants.note_owner(host.name, effect.view)
         elif isinstance(effect, Follow):
             assert host.machine is not None
             primary = host.machine.view.nodes.get(effect.primary or "")
@@ -493,37 +431,13 @@ class Cluster:
         host.links[link.dialled] = target.links[link.accepted] = link
         self._at(self._wire(), self._inform, host, life, LinkUp(dial.link))
 
-    @staticmethod
-    def _write(host: Host, life: int, view: ClusterView) -> None:
-        if host.lives == life and host.machine is not None and host.unwritten is view:
-            host.disk, host.unwritten = view, None
-
-    def _note_reign(self, name: str, view: ClusterView) -> None:
-        """No slot has two primaries in one epoch, ever."""
-        if view.state != "ok" or not view.me.slots or self.meddled:
-            return
-        epoch, ballot = view.me.config_epoch, (view.me.config_epoch, view.me.slots)
-        if self._reigning.get(name) == ballot:
-            return
-        self._reigning[name] = ballot
-        for start in range(0, 16384, 64):
-            if view.me.slots >> start & 1:
-                before = self.reigns.setdefault((epoch, start), name)
-                assert before == name, f"{before} and {name} own slot {start} in epoch {epoch} (seed {self.seed})"
-
-    def _note_vote(self, voter: str, candidate: str, epoch: int) -> None:
-        """No node votes twice in an epoch, whatever happens to it in between."""
-        before = self.votes.setdefault((voter, epoch), candidate)
-        assert before == candidate, f"{voter} votes for {before} and {candidate} in epoch {epoch} (seed {self.seed})"
-        assert self.hosts[voter].disk.last_vote_epoch >= epoch, f"a vote that was not written down (seed {self.seed})"
-
     def _send(self, host: Host, send: Send) -> None:
         self.messages += 1
         if self.bytes_of is not None:
             self.bytes += self.bytes_of(send.message)
         if type(send.message) is AuthAck and send.link in host.links:
             there, _ = host.links[send.link].other(host.name)
-            self._note_vote(host.name, there, send.message.header.current_epoch)
+            self.invariants.note_vote(host, there, send.message.header.current_epoch)
         link = host.links.get(send.link)
         if link is None:
             return
@@ -575,25 +489,13 @@ class Cluster:
             return
         if (host.name, primary.name) in self.cuts or (primary.name, host.name) in self.cuts:
             return
-        if host.copy_of != primary.name:
-            if primary.machine.hesitates or not host.machine.primary_found:
-                return  # it does not serve replicas yet
-            host.copy_of, host.byte_at = primary.name, self.now
-            host.data = list(primary.data)
-        elif len(primary.data) > len(host.data) and primary.data[: len(host.data)] == host.data:
-            host.data, host.byte_at = list(primary.data), self.now
-        elif primary.data != host.data:
-            host.copy_of = None  # another history: a full synchronisation next time
-        elif self.now - host.byte_at >= 10:
-            host.byte_at = self.now
+        host.replicate(primary, self.now)
 
     def _tell_progress(self, host: Host) -> None:
-        silence = self.now - host.byte_at if host.copy_of is not None else None
-        keys = len(host.data) + sum(map(len, host.keys.values()))
-        self._handle(host, Progress(len(host.data), keys, silence, host.copy_of is not None))
+        self._handle(host, host.progress(self.now))
 
 
-def _diary(effect: Effect) -> bytes:
+def _trace_entry(effect: Effect) -> bytes:
     """An effect for the trace: enough to tell two histories apart."""
     if isinstance(effect, Persist | Route):
         view = effect.view
@@ -604,15 +506,3 @@ def _diary(effect: Effect) -> bytes:
     if isinstance(effect, CountKeys):
         return f"count the keys of {effect.slots:x}".encode()
     return repr(effect).encode()
-
-
-def _beliefs(view: ClusterView) -> dict[str, tuple[object, ...]]:
-    """The part of a view that all nodes must agree on."""
-    return {
-        node.id: (
-            (node.ip, node.port, node.bus_port, node.tls_port, node.hostname, node.human_nodename),
-            (node.shard_id, node.flags & 15, node.primary, node.config_epoch, node.slots),
-        )
-        for node in view.nodes.values()
-        if not node.flags & HANDSHAKE
-    }

@@ -12,7 +12,8 @@ from shardkv.cluster.orders import Failover, Order, SetSlotImporting, SetSlotMig
 from shardkv.errors import ReplyError
 
 from ..keys import slot_of
-from .network import START, Cluster, Host
+from .hosts import Host
+from .network import START, Cluster
 
 #: How long something may take before ``wait_until_ok`` gives up, in virtual seconds.
 PATIENCE: Final = 120.0

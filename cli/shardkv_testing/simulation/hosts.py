@@ -1,0 +1,98 @@
+"""A simulated host: its disk, its data and its connections."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from shardkv.cluster.effects import (
+    Deliver,
+)
+from shardkv.cluster.events import (
+    Progress,
+)
+from shardkv.cluster.machine import ClusterMachine
+from shardkv.cluster.settings import Settings
+from shardkv.cluster.view import ClusterView
+
+
+class Link:
+    """One connection: its two ends and its link number at each."""
+
+    __slots__ = ("accepted", "acceptor", "dialled", "dialler", "latest", "open")
+
+    def __init__(self, dialler: str, dialled: int, acceptor: str, accepted: int) -> None:
+        self.dialler, self.dialled = dialler, dialled
+        self.acceptor, self.accepted = acceptor, accepted
+        self.open = True
+        self.latest: dict[str, float] = {}
+
+    def other(self, name: str) -> tuple[str, int]:
+        """The other end and the link's number there."""
+        if name == self.dialler:
+            return self.acceptor, self.accepted
+        return self.dialler, self.dialled
+
+
+@dataclass
+class Host:
+    """A simulated machine, which outlives the node process that runs on it."""
+
+    name: str
+    ip: str
+    disk: ClusterView
+    settings: Settings
+    unwritten: ClusterView | None = None
+    """A view that is not on disk yet."""
+    machine: ClusterMachine | None = None
+    links: dict[int, Link] = field(default_factory=dict)
+    accepted: int = 0
+    lives: int = 0
+    tick_at: float = float("inf")
+    skew: float = 0.0
+    routed: ClusterView | None = None
+    following: str | None = None
+    source: str = ""
+    """The address that it replicates from."""
+    dropped: list[tuple[int, ...]] = field(default_factory=list)
+    keys: dict[int, set[str]] = field(default_factory=dict)
+    """Its keys by slot, in scenarios that track keys."""
+    delivered: list[Deliver] = field(default_factory=list)
+    counting: int | None = None
+    """The slots of a ``CountKeys`` to answer before its next event."""
+    logs: list[str] = field(default_factory=list)
+    answers: dict[int, Any] = field(default_factory=dict)
+    data: list[int] = field(default_factory=list)
+    """What was written here, in order; the replication offset is its length."""
+    copy_of: str | None = None
+    """The primary that this replica has fully synced with since its start."""
+    byte_at: float = 0.0
+    """When the last byte of the primary's stream came."""
+    paused_until: float = 0.0
+
+    def finish_write(self, life: int, view: ClusterView) -> None:
+        """Complete a delayed write of nodes.conf, unless the process has ended or has a newer view."""
+        if self.lives == life and self.machine is not None and self.unwritten is view:
+            self.disk, self.unwritten = view, None
+
+    def replicate(self, primary: Host, now: float) -> None:
+        """One step of replication from a running, reachable primary."""
+        assert self.machine is not None
+        assert primary.machine is not None
+        if self.copy_of != primary.name:
+            if primary.machine.hesitates or not self.machine.primary_found:
+                return  # it does not serve replicas yet
+            self.copy_of, self.byte_at = primary.name, now
+            self.data = list(primary.data)
+        elif len(primary.data) > len(self.data) and primary.data[: len(self.data)] == self.data:
+            self.data, self.byte_at = list(primary.data), now
+        elif primary.data != self.data:
+            self.copy_of = None  # another history: a full synchronisation next time
+        elif now - self.byte_at >= 10:
+            self.byte_at = now
+
+    def progress(self, now: float) -> Progress:
+        """The state of its data, as a node reports it to its machine."""
+        silence = now - self.byte_at if self.copy_of is not None else None
+        keys = len(self.data) + sum(map(len, self.keys.values()))
+        return Progress(len(self.data), keys, silence, self.copy_of is not None)
