@@ -247,7 +247,7 @@ def test_a_key_whose_collection_is_empty_is_passed_over() -> None:
         (make_file(b"\xfe\xc0a"), "unknown length"),
         (make_file(b"\x00\x01a\x01b")[:-9], "too early"),
         (make_file(b"\x00\x01a\x01b")[:-1], "too early"),
-        (make_file(b"\x00\x01a\x01b")[:-1] + b"\x00", "check sum"),
+        (make_file(b"\x00\x01a\x01b")[:-1] + b"\x00", "checksum"),
         (make_file(make_key(opcodes.SET, b"s", b"\x02\x01a\x01a")), "twice"),
         (make_file(make_key(opcodes.HASH_LISTPACK, b"s", plain_string(make_listpack([b"a"])))), "without a value"),
         (make_file(make_key(opcodes.ZSET_LISTPACK, b"s", plain_string(make_listpack([b"a", b"nan"])))), "score"),

@@ -277,7 +277,7 @@ def test_shardkv_admin_grows_shrinks_saves_and_restores_a_cluster(cluster_nodes:
         with outside.client() as client:
             for number in range(100):
                 client("SET", f"outside:{number}", number)
-        assert "100 key(s) brought in" in admin("import", places[0], "--from", f"127.0.0.1:{outside.port}", "--yes")
+        assert "100 key(s) imported" in admin("import", places[0], "--from", f"127.0.0.1:{outside.port}", "--yes")
     assert "All well" in admin("check", places[0])
 
 

@@ -1,4 +1,4 @@
-"""``shardkv-admin call`` and ``import``: one command for every node; the keys of a server outside into the cluster."""
+"""``shardkv-admin call`` sends a command to every node; ``import`` moves another server's keys into the cluster."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ FILE: Final = click.Path(exists=True, dir_okay=False)
 
 
 def plain(reply: Reply) -> Any:
-    """A reply as JSON knows values; an error as a text that says so."""
+    """A reply as a JSON value. An error becomes a marked string."""
     if isinstance(reply, ReplyError):
         return f"(error) {reply.text}"
     if isinstance(reply, bytes):
@@ -47,7 +47,7 @@ def plain(reply: Reply) -> Any:
 
 
 @click.command("call", context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False})
-@click.option("--only", type=click.Choice(["primaries", "replicas"]), help="Only to these.")
+@click.option("--only", type=click.Choice(["primaries", "replicas"]), help="Send only to these nodes.")
 @access_options
 @json_option
 @click.argument("address", type=address_word, metavar="HOST:PORT")
@@ -55,7 +55,7 @@ def plain(reply: Reply) -> Any:
 def call(address: Address, words: tuple[str, ...], only: str | None, access: Access, as_json: bool) -> None:
     """Send one command to every node of the cluster of HOST:PORT and show the replies.
 
-    Options stand before HOST:PORT. Exit code 1 if a node could not be asked or answered with an error.
+    Options go before HOST:PORT. Exit code 1 if a node is unreachable or replies with an error.
     """
 
     async def go() -> list[tuple[NodeReport, Any, bool]]:
@@ -94,13 +94,13 @@ class Typed:
 
 
 def typed_word(word: str) -> Typed:
-    """The one argument of ``import``: whose place it is, only the options tell."""
+    """The argument of ``import``. The options decide whether it is the source or the target."""
     return Typed(place_word(word), "://" in word)
 
 
 def told_apart(command: Callable[..., R]) -> Callable[..., R]:
-    """With --from the argument is the cluster, and what its URL says of passwords and TLS is meant for that. A URL
-    alone is the source of a live import."""
+    """With --from the argument is the cluster, and its URL's password and TLS settings apply to it. A URL alone is the
+    source of a live import."""
 
     @wraps(command)
     def with_roles(*, address: Typed, source: Place | None, **options: Any) -> R:
@@ -118,38 +118,42 @@ def told_apart(command: Callable[..., R]) -> Callable[..., R]:
 @click.command("import")
 @told_apart
 @click.argument("address", type=typed_word, metavar="URL|HOST:PORT")
-@click.option("--from", "source", type=place_word, metavar="HOST:PORT", help="Whose keys: they move, one by one.")
+@click.option(
+    "--from", "source", type=place_word, metavar="HOST:PORT", help="The server whose keys are moved, one by one."
+)
 @click.option(
     "--from-password",
     envvar="SHARDKV_FROM_PASSWORD",
     show_envvar=True,
     metavar="TEXT",
-    help="Password of the source; by the environment it stays out of the process list.",
+    help="Password of the source. Use the environment variable to keep it out of the process list.",
 )
 @click.option("--from-user", metavar="NAME", help="User that this password belongs to.")
-@click.option("--from-cacert", type=FILE, metavar="FILE", help="The authorities to trust at the source.")
-@click.option("--from-cert", type=FILE, metavar="FILE", help="The certificate to show there.")
+@click.option("--from-cacert", type=FILE, metavar="FILE", help="Trusted CA certificates for the source.")
+@click.option("--from-cert", type=FILE, metavar="FILE", help="Client certificate for the source.")
 @click.option("--from-key", type=FILE, metavar="FILE", help="Its key.")
-@click.option("--copy", is_flag=True, help="With --from: leave the keys there, too.")
-@click.option("--replace", is_flag=True, help="Overwrite keys that are there already.")
+@click.option("--copy", is_flag=True, help="With --from: keep the keys on the source too.")
+@click.option("--replace", is_flag=True, help="Overwrite existing keys.")
 @click.option(
     "--to",
     type=address_word,
     metavar="HOST:PORT",
     help="With a URL: the server, or a node of the cluster, that gets the data; 127.0.0.1:6379 unless given.",
 )
-@click.option("--wait", is_flag=True, help="With a URL: end as soon as nothing is missing, instead of following on.")
+@click.option(
+    "--wait", is_flag=True, help="With a URL: exit once the target has caught up, instead of following further writes."
+)
 @click.option(
     "--hold",
     type=FloatRange(min=1, max=3600),
     metavar="SECONDS",
-    help="With a URL: then hold the source's writers for so long, bring their last writes, and end.",
+    help="With a URL: once caught up, pause writes on the source for this long, copy the last ones, and exit.",
 )
 @click.option(
     "--position",
     type=click.Path(dir_okay=False, path_type=Path),
     metavar="FILE",
-    help="With a URL: where it is noted how far the import is; in ~/.local/state/shardkv unless given.",
+    help="With a URL: the file that records the import's progress; in ~/.local/state/shardkv by default.",
 )
 @changing_options
 def import_keys(
@@ -171,14 +175,14 @@ def import_keys(
     access: Access,
     as_json: bool,
 ) -> None:
-    """Bring the data of a server into another one, or into a cluster.
+    """Import the data of a server into another server or a cluster.
 
     \b
-    import redis://OLD --to NEW        live: copies all that a server or cluster has,
-                                       follows its writes, and says when to change over
-    import NEW --from OLD              moves the keys of a server that is no cluster
+    import redis://OLD --to NEW        live: copies a whole server or cluster,
+                                       follows its writes, and reports when to switch
+    import NEW --from OLD              moves the keys of a standalone server
 
-    What was interrupted is simply run again (with --from and --copy also with --replace).
+    To resume after an interruption, run it again (with --from and --copy, add --replace).
     """
     outside = source or address
     credentials = (from_password, from_user) if from_password else (outside.password, outside.user)
@@ -213,7 +217,7 @@ def bring_in(
     dry_run: bool,
     as_json: bool,
 ) -> None:
-    """Have a server give its keys to a cluster. Raises Failure."""
+    """Migrate a standalone server's keys into a cluster. Raises Failure."""
     with told_as_json(as_json, command="import", result="failed"):
         seen = run(lambda: look(address, access))
         heads = primaries_of(seen)
@@ -230,12 +234,12 @@ def bring_in(
 
         total = run(examine)
         if dry_run:
-            finish("import", "planned", as_json, f"Would bring {total} key(s) of {server} in.", keys=total)
+            finish("import", "planned", as_json, f"Would import {total} key(s) from {server}.", keys=total)
             return
         confirmed(f"{'Copy' if copy else 'Move'} {total} key(s) of {server} into the cluster?", yes=yes)
         run(lambda: copy_definitions(server, outside, seen, access, replace))
         brought = run(lambda: bring(server, outside, owners, access, total, copy, replace, quiet=as_json))
-    finish("import", "done", as_json, f"{brought} key(s) brought in.", keys=brought)
+    finish("import", "done", as_json, f"{brought} key(s) imported.", keys=brought)
 
 
 async def copy_definitions(source: Address, outside: Access, seen: Survey, access: Access, replace: bool) -> None:
@@ -259,7 +263,7 @@ async def bring(
     *,
     quiet: bool,
 ) -> int:
-    """Walk the source's keys and have it migrate them, grouped by who serves them. Raises Failure."""
+    """Scan the source's keys and migrate them, grouped by owner. Raises Failure."""
     options = [*(["COPY"] if copy else []), *(["REPLACE"] if replace else [])]
     if access.password is not None:
         options += ["AUTH2", access.user, access.password] if access.user else ["AUTH", access.password]
@@ -279,7 +283,7 @@ async def bring(
                 place = (places[name].host, places[name].port)
                 await client.ask("MIGRATE", *place, "", 0, MIGRATE_TIMEOUT_MS, *options, "KEYS", *group)
                 brought += len(group)
-            progress.update("Keys brought in", min(brought, total), max(total, brought))
+            progress.update("Keys imported", min(brought, total), max(total, brought))
             if cursor == b"0":
                 break
     return brought

@@ -1,9 +1,8 @@
-"""The cluster bus: peer links over TCP. Dials, accepts, sets links up, frames, and hands messages to the machine.
+"""The cluster bus: TCP links to peers. Connects, accepts, runs handshakes, and passes messages to the machine.
 
-No rule of the cluster is decided here: whom to dial, when to give a link up and when to dial again are effects of the
-cluster machine (``shardkv.cluster.effects`` says how each is performed). This module's own concern is that no peer
-can harm the node: set-up has a deadline, inbound links have a limit, what a link may make the node hold is bounded
-both ways, and garbage closes the link, is counted, and costs one line of the log.
+The cluster machine decides when to connect and disconnect (see ``shardkv.cluster.effects``). This module protects the
+node from its peers: handshakes time out, inbound links are limited, buffers are bounded in both directions, and invalid
+input closes the link, is counted and logs one line.
 """
 
 from __future__ import annotations
@@ -25,16 +24,16 @@ from shardkv.cluster.wire import BUS, HEADER, FrameReader, frame, length
 from shardkv_node.clients.tls import Stream, Tls, plain
 from shardkv_node.cluster.bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
 
-RECEIVE_SIZE = 16 * 1024  # one turn's worth: a flood on one link must not keep the clients waiting for long
-QUIET = 10.0  # seconds for which the same complaint about the same address is not logged again
-TELLINGS_MAX = 256  # remembered complaints
+RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall clients
+QUIET = 10.0  # seconds before the same warning about the same address is logged again
+TELLINGS_MAX = 256  # warnings remembered for that
 
-# No more descriptors or buffers: waiting helps, giving up the listener does not.
+# Out of descriptors or buffers: wait and keep the listener.
 _SHORTAGE = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS})
 
 
 class Bus:
-    """All links of one node. Lives in one trio thread; ``connect``, ``disconnect`` and ``send`` never wait."""
+    """All links of one node. Runs in one trio thread; ``connect``, ``disconnect`` and ``send`` never block."""
 
     def __init__(
         self,
@@ -48,9 +47,9 @@ class Bus:
         nonce: Callable[[int], bytes] = urandom,
         tls: Callable[[], Tls | None] = lambda: None,
     ) -> None:
-        """``deliver``: takes events of links (``ClusterDriver.submit``). ``clock``: seconds since the epoch.
-        ``secret``: empty for an open bus. ``source``: the local address to dial from, if one is asked for. ``nonce``:
-        gives so many unpredictable bytes. ``tls``: how links are secured from now on, if they are (``tls-cluster``).
+        """``deliver`` receives link events (``ClusterDriver.submit``). ``clock``: seconds since the epoch. ``secret``:
+        empty for an unauthenticated bus. ``source``: an optional local address to connect from. ``nonce(n)`` returns n
+        random bytes. ``tls``: the current TLS setup for new links, if any (``tls-cluster``).
         """
         self.limits = limits or BusLimits()
         self._deliver = deliver
@@ -75,7 +74,7 @@ class Bus:
     async def run(
         self, listening: Sequence[socket], *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED
     ) -> None:
-        """Serves until cancelled; started once links can be dialled. ``listening``: of ``listen_tcp``; closed at the
+        """Serve until cancelled; reports started once it can connect. Closes ``listening`` (from ``listen_tcp``) at the
         end."""
         async with trio.open_nursery() as nursery:
             self._nursery = nursery
@@ -84,17 +83,17 @@ class Bus:
             task_status.started()
             await trio.sleep_forever()
 
-    # ---------------------------------------------------------------- what the machine asks for
+    # ---------------------------------------------------------------- effects
 
     def connect(self, order: Connect) -> None:
-        """Starts to dial. ``LinkUp`` follows, or ``LinkLost``."""
+        """Start connecting. ``LinkUp`` or ``LinkLost`` follows."""
         assert self._nursery is not None, "the bus is not running"
         link = Link(order.link, order.node, self._clock())
         self._links[order.link] = link
         self._nursery.start_soon(self._dial, link, order.ip, order.port)
 
     def disconnect(self, number: LinkId) -> None:
-        """Closes a link or gives up its dial, and drops what waits on it. Nothing if it is gone already."""
+        """Close a link or cancel its connect, and drop its queue. Does nothing if it is already closed."""
         link = self._links.pop(number, None)
         if link is not None:
             link.dropped = True
@@ -119,7 +118,8 @@ class Bus:
         if link.queued + size > (self.limits.sendbuf or SENDBUF_CEILING):
             self._exceeded += 1
             self._log(
-                "warning", f"Closing the cluster link with {link.node or link.peer_ip}: {link.queued} bytes wait for it"
+                "warning",
+                f"Closing the cluster link with {link.node or link.peer_ip}: {link.queued} bytes are queued for it",
             )
             del self._links[number]
             link.scope.cancel()
@@ -131,7 +131,7 @@ class Bus:
         self._sent[COUNTER_NAMES[type(message)]] += 1
 
     def statistics(self) -> BusStatistics:
-        """A record of now."""
+        """The current counters and links."""
         return BusStatistics(
             sent=dict(self._sent),
             received=dict(self._received),
@@ -146,11 +146,11 @@ class Bus:
             links=tuple(sorted((link.record() for link in self._links.values() if link.ready), key=by_peer)),
         )
 
-    # ---------------------------------------------------------------- dialled links
+    # ---------------------------------------------------------------- outbound links
 
     async def _dial(self, link: Link, ip: str, port: int) -> None:
         with link.scope:
-            # one deadline for the connection and the set-up together
+            # one deadline for both connect and handshake
             deadline = trio.current_time() + self.limits.setup_timeout
             stream = None
             with trio.move_on_at(deadline):
@@ -164,7 +164,7 @@ class Bus:
         self._ended(link)
 
     async def _connected(self, ip: str, port: int) -> Stream | None:
-        """A connection, or None. Only numeric addresses: gossip must not make a node ask name servers."""
+        """A connection, or None. Only numeric addresses: gossip must not trigger DNS lookups."""
         try:
             if not 0 < port < 65536:
                 raise ValueError("no port")
@@ -181,7 +181,7 @@ class Bus:
         if not link.dropped:
             self._deliver(LinkLost(link.number))
 
-    # ---------------------------------------------------------------- accepted links
+    # ---------------------------------------------------------------- inbound links
 
     async def _accept(self, listener: trio.SocketListener) -> None:
         assert self._nursery is not None
@@ -216,7 +216,7 @@ class Bus:
             self._ended(link)
 
     def _make_room(self) -> None:
-        """Gives the oldest stranger up for a new one: silent ones can't keep our own nodes out."""
+        """Close the oldest link in handshake, so that silent connections cannot lock out real nodes."""
         if len(self._strangers) >= self.limits.strangers:
             oldest = next(iter(self._strangers))
             del self._strangers[oldest]
@@ -224,7 +224,7 @@ class Bus:
             self._refused += 1
 
     def _admit(self, link: Link) -> bool:
-        """From a stranger to a link with a number, if there is room."""
+        """Number an inbound link after its handshake, unless the limit is reached."""
         self._strangers.pop(link, None)
         if self._inbound >= self.limits.links:
             self._refused += 1
@@ -240,7 +240,7 @@ class Bus:
     # ---------------------------------------------------------------- both kinds
 
     async def _set_up(self, link: Link, stream: Stream, role: Role, deadline: float) -> bool:
-        """Whether both ends agree on a link; what is wrong otherwise is counted and logged here."""
+        """Run the handshake and return whether it succeeded. Failures are counted and logged."""
         handshake = Handshake(role, self._nonce(NONCE_SIZE), self._secret)
         with trio.move_on_at(deadline) as timer:
             try:
@@ -266,7 +266,7 @@ class Bus:
             return True
         self._garbage += handshake.garbage
         self._refused += not handshake.garbage and role is Role.ACCEPTOR
-        self._complain("warning", link.peer_ip, handshake.fault or "it did not say hello in time")
+        self._complain("warning", link.peer_ip, handshake.fault or "the handshake timed out")
         return False
 
     async def _serve(self, link: Link, stream: Stream) -> None:
@@ -314,7 +314,7 @@ class Bus:
                 self._bytes_sent += len(data)
 
     def _complain(self, level: Level, ip: str, why: str) -> None:
-        """One line about a peer; the same line again only after a while, for a wrong peer dials again and again."""
+        """Log a warning about a peer, rate-limited because a misconfigured peer keeps reconnecting."""
         line = f"Closed a cluster bus link with {ip}: {why}" if ip else why
         now = self._clock()
         if now - self._tellings.get(line, -QUIET) < QUIET:
@@ -327,5 +327,5 @@ class Bus:
 
 
 def _plain_ip(ip: str) -> str:
-    """An IPv4 address that came in through an IPv6 socket, as itself."""
+    """Convert an IPv4-mapped IPv6 address to plain IPv4."""
     return ip.removeprefix("::ffff:") if "." in ip else ip

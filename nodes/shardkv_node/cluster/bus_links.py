@@ -1,4 +1,4 @@
-"""The bus's values: what peers are allowed, what is counted, and one connection's state."""
+"""The bus's limits, statistics and per-connection state."""
 
 from __future__ import annotations
 
@@ -11,33 +11,32 @@ from shardkv.cluster.events import LinkId
 from shardkv.cluster.handshake import Sealer
 from shardkv.cluster.wire import FrameReader
 
-# Bytes, where cluster-link-sendbuf-limit 0 says that there is no limit: a node may not die of one peer.
-# The largest message that a client can publish fits.
+# The limit in bytes when cluster-link-sendbuf-limit is 0, so that one peer cannot exhaust memory. The largest
+# publishable message fits.
 SENDBUF_CEILING = 1024 * 1024 * 1024
 
-# Bytes that are put together for one send; what is larger by itself goes as it is.
+# Messages are coalesced into sends of up to this many bytes. Larger ones are sent uncopied.
 TOGETHER = 64 * 1024
 
 
 @dataclass(frozen=True, slots=True)
 class BusLimits:
-    """What peers may make this node do. Sizes in bytes, times in seconds."""
+    """Resource limits for peers. Sizes in bytes, times in seconds."""
 
     links: int = 4096
-    """Inbound links that are set up: one for each other node, and as many again while they reconnect."""
+    """Established inbound links: one per peer, and a second while it reconnects."""
     strangers: int = 128
-    """Inbound links whose set-up isn't over. One more, and the oldest goes: a node of ours needs milliseconds for
-    it."""
+    """Inbound links in handshake. Beyond this the oldest is closed; a real node needs milliseconds."""
     setup_timeout: float = 5.0
-    """From the first packet of a dial, or from the accept, to a link that is ready."""
+    """From the start of a connect, or the accept, to the end of the handshake."""
     sendbuf: int = 0
-    """cluster-link-sendbuf-limit: what may wait for a slow peer. 0: ``SENDBUF_CEILING``."""
+    """cluster-link-sendbuf-limit: the most that is queued for a slow peer. 0: ``SENDBUF_CEILING``."""
 
 
 @dataclass(frozen=True, slots=True)
 class LinkRecord:
-    """One link as CLUSTER LINKS shows it. ``create_time`` in ms since the epoch; ``node`` is empty until it has
-    spoken."""
+    """One link as CLUSTER LINKS shows it. ``create_time`` in ms since the epoch; ``node`` is empty until the peer's
+    first message."""
 
     link: LinkId
     direction: str
@@ -49,13 +48,13 @@ class LinkRecord:
 
 
 def by_peer(record: LinkRecord) -> tuple[str, bool, LinkId]:
-    """Where a link stands in CLUSTER LINKS: beside the other one of its peer, the one to it before the one from it."""
+    """The sort key for CLUSTER LINKS: by peer, outbound before inbound."""
     return record.node, record.direction == "from", record.link
 
 
 @dataclass(frozen=True, slots=True)
 class BusStatistics:
-    """Counters since the start, and the links that are ready now, peer by peer. ``sent`` and ``received`` go by message
+    """Counters since startup, and the established links by peer. ``sent`` and ``received`` are keyed by message
     name."""
 
     sent: dict[str, int]
@@ -63,17 +62,17 @@ class BusStatistics:
     bytes_sent: int
     bytes_received: int
     links_refused: int
-    """Inbound: beyond a limit, too slow to set up, or without the right secret."""
+    """Inbound: over a limit, handshake timeout, or wrong secret."""
     garbage: int
-    """Links closed because what came on them was no frame of ours."""
+    """Links closed because of an invalid frame."""
     sendbuf_exceeded: int
     """total_cluster_links_buffer_limit_exceeded."""
     skipped: int
     """Frames of a type that only a newer version knows."""
     oversized: int
-    """Messages that were not sent because no frame may be that large."""
+    """Messages not sent because they exceed the frame limit."""
     strangers: int
-    """Inbound links being set up now."""
+    """Inbound links in handshake."""
     links: tuple[LinkRecord, ...]
 
 
@@ -86,18 +85,18 @@ class Link:
     created: float
     scope: trio.CancelScope = field(default_factory=trio.CancelScope)
     ready: bool = False
-    dropped: bool = False  # the machine let it go: no LinkLost
+    dropped: bool = False  # closed by the machine, so no LinkLost is reported
     sealer: Sealer | None = None
     queue: deque[bytes] = field(default_factory=deque)
     queued: int = 0  # bytes in the queue and in the send under way
     wake: trio.Event = field(default_factory=trio.Event)
     reader: FrameReader | None = None
-    early: bytes = b""  # what came right behind the set-up
+    early: bytes = b""  # bytes received right after the handshake
     peer_ip: str = ""
     local_ip: str = ""
 
     def next(self) -> bytes:
-        """What is to be sent next of a queue that has something."""
+        """The next bytes to send from a non-empty queue."""
         first = self.queue.popleft()
         size, batch = len(first), [first]
         while self.queue and size + len(self.queue[0]) <= TOGETHER:
@@ -106,7 +105,7 @@ class Link:
         return b"".join(batch) if len(batch) > 1 else first
 
     def record(self) -> LinkRecord:
-        """What CLUSTER LINKS says of it now."""
+        """Its entry in CLUSTER LINKS."""
         return LinkRecord(
             link=self.number,
             direction="to" if self.number > 0 else "from",

@@ -1,4 +1,4 @@
-"""The cluster side of a node: machine, bus and nodes.conf, and what they mean for the engine."""
+"""Connects the cluster machine, the bus and nodes.conf to the engine."""
 
 from __future__ import annotations
 
@@ -57,11 +57,11 @@ if TYPE_CHECKING:
 #: The bus port is this much above the client port unless ``cluster-port`` says otherwise.
 BUS_PORT_OFFSET = 10_000
 HIGHEST_PORT = 65_535
-#: How often the machine is told how the data stand; and while an ordered failover waits for it.
+#: Seconds between ``Progress`` events: normally, and during a manual failover.
 PROGRESS_SECONDS = 0.1
 HURRIED_SECONDS = 0.001
-#: Shorter ones than Redis can tell apart, which looks at its peers ten times a second, would make peers that answer at
-#: once seem dead.
+#: A shorter timeout would make healthy peers appear failed. Redis, which checks ten times a second, cannot resolve one
+#: either.
 SHORTEST_NODE_TIMEOUT = 0.2
 #: For a lease that never ends.
 FOREVER_SECONDS = 1e9
@@ -86,7 +86,7 @@ class ClusterNode:
         self._file = NodesFile(self._path, log, self._lasts, reactor)
         self._awaiting: list[Callable[[], None]] = []
         self._loading = True
-        self._strays = 0  #: until all keys are loaded: the slots to be emptied then
+        self._strays = 0  #: slots to empty once loading has finished
         self._hurry = trio.Event()
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
         self._unreachable: frozenset[NodeId] = frozenset()
@@ -122,7 +122,8 @@ class ClusterNode:
         if not secret:
             self._log(
                 "warning",
-                "The cluster bus is open: whoever reaches its port can join. Set cluster-auth-secret to close it.",
+                "The cluster bus is open: any host that reaches its port can join. Set cluster-auth-secret to require "
+                "authentication.",
             )
         self.bus = Bus(
             deliver=self._deliver,
@@ -151,7 +152,7 @@ class ClusterNode:
         self._jobs = SlotJobs(self, self._engine, self._log)
         self._imports = SlotImports(self, self._jobs, self._engine.config)
         if view.newborn:
-            self._file.write(self.machine.view, urgent=True)  # it is that only once
+            self._file.write(self.machine.view, urgent=True)  # the newborn mark applies to the first start only
         self._dropping = Dropping(self._engine, self.hide)
         self._forwarder = RequestForwarder(
             self._reactor,
@@ -195,21 +196,19 @@ class ClusterNode:
             raise NodesFileFault(f"Unrecoverable error: corrupted cluster config file {self._path}: {fault}") from fault
         if view is None:
             raise NodesFileFault(
-                f"Unrecoverable error: corrupted cluster config file {self._path}: no node in it is this one"
+                f"Unrecoverable error: corrupted cluster config file {self._path}: it has no entry for this node"
             )
         self._log("notice", f"Node configuration loaded, I'm {view.myself}")
         return view.amend(view.myself, port=port, bus_port=bus_port, tls_port=self._config.tls_port)
 
     def claim_loaded(self) -> None:
-        """All keys are loaded: claim, or begin to import, the slots of those that are not this node's, but for those
-        that are known to be left from moves that ended otherwise, or were lost to others meanwhile."""
+        """After loading, claim or set to importing the foreign slots that hold keys. Skips slots that are left from
+        interrupted migrations or were lost during loading."""
         filled = {slot for database in self._engine.databases.opened for slot in database.live}
         strays = [slot for slot in filled if (self._strays & ~self.machine.view.me.slots) >> slot & 1]
         self._loading, self._strays = False, 0
         if strays:
-            self._log(
-                "warning", f"{len(strays)} slot(s) hold keys that were on their way when I was ended: deleting them."
-            )
+            self._log("warning", f"{len(strays)} slot(s) hold keys of a migration that was interrupted: deleting them.")
             self._dropping.begin(strays)
         self.hide()
         orders, said = claims_of(self.machine.view, filled)
@@ -238,7 +237,7 @@ class ClusterNode:
             task_status.started()
 
     def _tell_progress(self) -> None:
-        """Keep the machine informed of how this node's data stand."""
+        """Report ``Progress`` to the machine periodically."""
         self.driver.submit(self._progress())
         self._renew_lease_while_ok()
         self._jobs.look()
@@ -247,7 +246,7 @@ class ClusterNode:
             self._hurry.set()
 
     async def _tell_progress_often(self) -> None:
-        """The same without delay, while a manual failover waits for this replica to catch up."""
+        """Report it more often while a manual failover waits for this replica to catch up."""
         while True:
             await self._hurry.wait()
             self._hurry = trio.Event()
@@ -255,18 +254,18 @@ class ClusterNode:
             await trio.sleep(HURRIED_SECONDS)
 
     def close(self) -> None:
-        """Write nodes.conf a last time and give the lock back."""
+        """Write nodes.conf a last time and release the lock."""
         self._file.write(self.machine.view, urgent=True)
         self._lock.release()
 
-    # ---- what the machine wants done
+    # ---- effects
 
     def _deliver(self, event: Any) -> None:
         if self._unreachable and isinstance(event, Received) and event.message.header.sender in self._unreachable:
             return
         message = event.message if isinstance(event, Received) else None
         if isinstance(message, OffsetRequest | OffsetReply):
-            self.driver.submit(self._progress())  # it is about this very moment
+            self.driver.submit(self._progress())  # offset messages need the current offset
         self.driver.submit(event)
         if isinstance(message, OffsetReply):
             self._renew_lease_while_ok()
@@ -275,8 +274,8 @@ class ClusterNode:
         self._reactor.flush_woken()
 
     def _lasts(self) -> None:
-        """A view is on disk: what has waited for it goes on. First those who gave an order: one that makes this node a
-        replica closes the connections of all who wait."""
+        """Resume what was waiting for nodes.conf. Clients that sent CLUSTER commands come first, because becoming a
+        replica disconnects all blocked clients."""
         if self._awaiting and self.driver.lasting:
             awaiting, self._awaiting = self._awaiting, []
             for told in awaiting:
@@ -294,33 +293,34 @@ class ClusterNode:
         self._engine.migrating_keys.route(served_bitmap(view))
         self._engine.imported, self._engine.exported = imported_slots(view), exported_slots(view)
         self._engine.replica_reads.route(readable_bitmap(view))
-        # A replica serves the shard channels of its primary's slots; who subscribed after ASKING came early.
+        # A replica serves the shard channels of its primary's slots; subscriptions made after ASKING are for slots
+        # still being imported.
         shard = view.my_shard_primary.id
         self._engine.end_shard_channels(lambda slot: view.owners[slot] == shard or slot in view.importing)
         self._search.view_changed(view)
 
     def _follow(self, primary: NodeId | None) -> None:
-        """Copy this node, where it is now, or nobody any more."""
+        """Replicate this node at its current address, or stop replicating."""
         replication = self._engine.replication
         if primary is None:
             replication.lead()
             return
         node = self.machine.view.nodes.get(primary)
         if node is None:
-            return  # forgotten while nodes.conf was being written: whom to follow instead, if anybody, comes next
-        self._dropping.give_up()  # what its primary has is all that will be left
+            return  # forgotten while nodes.conf was being written; another Follow comes next
+        self._dropping.give_up()  # the primary's data will replace all keys anyway
         address = (node.ip, node.port or node.tls_port)
         if node.ip and replication.address != address:
             replication.follow(*address)
         else:
-            replication.transport.go_on()  # it may be known only now to be there
+            replication.transport.go_on()  # its address may have only just been confirmed
 
     def may_copy(self) -> bool:
-        """Whether this replica may dial its primary's address for its data."""
+        """Whether this replica may sync from its primary's address."""
         return self.machine.primary_found
 
     def _pause_writes(self, seconds: float) -> None:
-        """Hold writes back for a replica that is about to take over, and say where they stopped."""
+        """Pause writes for a manual failover and report the final offset."""
         if seconds:
             self._engine.pause(clock.unix_ms() + int(seconds * 1000), True, Reason.FAILOVER)
             self.driver.submit(self._progress())
@@ -328,26 +328,26 @@ class ClusterNode:
             self._engine.unpause(Reason.FAILOVER)
 
     def _renew_lease_while_ok(self) -> None:
-        """Once the cluster is down the machine says when to serve again."""
+        """Renew the lease while the cluster is up. Once it is down, the machine decides when to resume."""
         if self.machine.view.state == "ok":
             self._renew_lease()
 
     def _renew_lease(self) -> bool:
-        """Tell the engine until when it may serve; whether it may now."""
+        """Pass the lease's end to the engine. Returns whether the lease is still valid."""
         left = self.machine.leased_until - self._clock()
         self._engine.lease = clock.unix_ms() + int(min(left, FOREVER_SECONDS) * 1000)
         self._engine.replica_reads.bound(late=left <= 0)
         return left > 0
 
     def lease_over(self) -> None:
-        """See ``ClusterPort``: the machine finds out that it is in a minority, as far as it knows. What a replica has
-        is too old by now."""
+        """See ``ClusterPort``. A primary's machine now detects that it is in a minority; a replica's data is too
+        stale."""
         if not self._renew_lease():
-            self._engine.lease = 1 << 62  # it is for the machine now to say when to serve again
+            self._engine.lease = 1 << 62  # the machine now decides when to resume
             self.driver.submit(Tick())
 
     def _progress(self) -> Progress:
-        """How this node's data stand now."""
+        """The current ``Progress``."""
         replication = self._engine.replication
         keys = sum(database.shown for database in self._engine.databases.opened)
         replication.flush()
@@ -357,7 +357,7 @@ class ClusterNode:
         return Progress(offset, keys, replication.silence, replication.linked, loading, life, copies, serial)
 
     def _await_copies(self, order: AwaitCopies) -> None:
-        """Have replies wait for these copies, until it is known that no other node led meanwhile."""
+        """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
         until = order.until - self._clock() + clock.stopwatch()
         self._engine.replication.await_copies(replace(order, until=until))
         answers = self._engine.replication.answers
@@ -367,14 +367,13 @@ class ClusterNode:
 
     def _drop_slots(self, slots: tuple[int, ...]) -> None:
         if self._loading:
-            self._strays |= bitmap_of(slots)  # their keys may be still to come
+            self._strays |= bitmap_of(slots)  # their keys may not be loaded yet
         else:
             self._dropping.begin(slots)
         self.hide()
 
     def _count_keys(self, slots: int) -> None:
-        """Say which of these slots, which others have taken, hold keys; while some are still to come,
-        ``claim_loaded`` will."""
+        """Report which of these lost slots hold keys. During loading, ``claim_loaded`` does that later."""
         if not self._loading:
             holds, going = self._engine.databases.holds, self._dropping.slots
             filled = bitmap_of(slot for slot in slots_of(slots) if slot not in going and holds(slot))
@@ -384,15 +383,15 @@ class ClusterNode:
 
     @property
     def tls(self) -> Tls | None:
-        """What other nodes' ports for clients are dialled by, if nodes speak TLS with each other."""
+        """The TLS setup for connecting to other nodes' client ports, if the cluster uses TLS."""
         return self._tls if self._config.tls_cluster or self._config.tls_replication else None
 
     def finish_dropping(self, slots: Iterable[int]) -> None:
-        """What is left of keys that were another node's goes now: the slots are about to be used again."""
+        """Finish deleting the old keys of slots that are about to be reused."""
         self._dropping.finish(slots)
 
     def hide(self) -> None:
-        """Let walks pass by the keys that are not this node's any more, or not yet, and note whose they are not."""
+        """Hide keys that this node no longer owns, or does not own yet, from scans, and record their slots as stray."""
         hidden = self._engine.hidden
         hidden.clear()
         hidden.update(dict.fromkeys(self._jobs.arriving, False))
@@ -421,7 +420,7 @@ class ClusterNode:
             replica_max_lag=config.cluster_replica_max_lag / 1000,
             preferred_endpoint=Endpoint(config.cluster_preferred_endpoint_type),
             announce_ip=config.cluster_announce_ip,
-            announce_port=config.cluster_announce_port or config.port,  # CONFIG SET port may have moved us
+            announce_port=config.cluster_announce_port or config.port,  # CONFIG SET may have changed the port
             announce_tls_port=config.cluster_announce_tls_port or config.tls_port,
             announce_bus_port=config.cluster_announce_bus_port,
             announce_hostname=config.cluster_announce_hostname,
@@ -444,17 +443,17 @@ class ClusterNode:
             self._renew_lease_while_ok()
             self._route(self.view)
 
-    # ---- what the commands ask
+    # ---- for commands
 
     def order(self, order: Order) -> Any:
-        """Carry out a CLUSTER command that changes something; its reply."""
+        """Execute a CLUSTER command that changes state and return its reply."""
         was_replica = self.machine.view.me.is_replica
         spoken = self.driver.spoken
         reply = self.driver.order(order)
         if self.driver.spoken != spoken:
             self._reactor.hasten()  # messages are to be sent
         if isinstance(order, ResetNode) and was_replica and not isinstance(reply, ReplyError):
-            self._file.settle()  # it follows nobody from now on
+            self._file.settle()  # it stops replicating now
             self._engine.databases.empty()  # its keys were another node's
         return reply
 
@@ -465,7 +464,7 @@ class ClusterNode:
 
     @property
     def lasting(self) -> bool:
-        """Whether nodes.conf holds all that binds this node."""
+        """Whether all of this node's commitments are in nodes.conf."""
         return self.driver.lasting
 
     def depart(self) -> None:
@@ -482,11 +481,11 @@ class ClusterNode:
             raise ReplyError("ERR The cluster config file can't be updated. Check the server logs.")
 
     def hurry(self, on: bool) -> None:
-        """Whether slots are on their way."""
+        """Whether slots are being migrated."""
         self._reactor.hurry("slots", on)
 
     def flush_woken(self) -> None:
-        """Send what clients get by what a task has done."""
+        """Send the replies that a background task has produced."""
         self._reactor.flush_woken()
 
     def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
@@ -525,7 +524,7 @@ class ClusterNode:
         return self.machine.hesitates
 
     def part_from(self, nodes: frozenset[NodeId]) -> frozenset[tuple[str, int]]:
-        """Hear nothing from these nodes any more; their addresses."""
+        """Stop listening to these nodes and return their addresses."""
         self._unreachable = nodes
         parted = [self.machine.view.nodes[node] for node in nodes if node in self.machine.view.nodes]
         return frozenset((node.ip, node.port or node.tls_port) for node in parted)
@@ -535,5 +534,5 @@ class ClusterNode:
         return list(self.bus.statistics().links)
 
     def links_exceeded(self) -> int:
-        """How many links were closed because too much waited for them."""
+        """How many links were closed for exceeding the send buffer limit."""
         return self.bus.statistics().sendbuf_exceeded

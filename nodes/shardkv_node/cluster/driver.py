@@ -1,11 +1,11 @@
-"""The loop that the cluster machine meets in production: its deadlines, its events, its effects in order.
+"""Runs the cluster machine in a node: delivers its ticks and events, and performs its effects in order.
 
-Everything here happens in one trio thread, so there are no locks; but an effect may cause an event (a full queue, an
-order from within), so events that come while effects are performed wait until those are done.
+Everything runs in one trio thread, without locks. An effect may cause an event (a full queue, an internal order); such
+events are queued until the current effects are done.
 
-The disk is not waited for: while a view that binds this node is on its way there, whatever would tell others of it is
-held, in order, and events go on being handled. What others may know before the disk does goes at once: a route that
-takes nothing over, a pause, a deletion, a line for the log.
+Disk writes do not block. While a view with a commitment is being written, effects that would reveal it are held in
+order, and events are still processed. Safe effects run at once: routes that add no slots, pauses, deletions and log
+lines.
 """
 
 from __future__ import annotations
@@ -45,14 +45,14 @@ SHORTEST_SLEEP = 0.001  # s: a machine whose deadline is always past must not st
 
 
 class Machine(Protocol):
-    """What is driven: ``shardkv.cluster.machine.ClusterMachine``, or a test's."""
+    """``shardkv.cluster.machine.ClusterMachine``, or a test double."""
 
     @property
     def deadline(self) -> float:
-        """When it wants its next ``Tick``, in seconds since the epoch."""
+        """When the next ``Tick`` is due, in seconds since the epoch."""
 
     def handle(self, event: Event, now: float) -> list[Effect]:
-        """What must be done about the event, in order."""
+        """The event's effects, in order."""
 
 
 class Links(Protocol):
@@ -69,23 +69,22 @@ class Links(Protocol):
 
 
 class Records(Protocol):
-    """Where views are made to last. A node that can't keep its promises (a vote, an epoch) must not go on, so what a
-    write raises is not caught here."""
+    """Persistent storage for views. Its exceptions are not caught here: a node that cannot persist a vote or an epoch
+    must not continue."""
 
     @property
     def written(self) -> int:
-        """The number of the last view on disk. Whoever raises it calls ``ClusterDriver.lasts`` then."""
+        """The number of the last view on disk. Call ``ClusterDriver.lasts`` after raising it."""
 
     def write(self, view: ClusterView, *, urgent: bool) -> int:
-        """Write a view, soon or as soon as can be; its number."""
+        """Schedule a view to be written, without delay if urgent. Returns its number."""
 
     def hurry(self) -> None:
-        """Write the latest view as soon as can be after all, if it is not on disk."""
+        """Write the latest view without delay, if it is not on disk."""
 
 
 class ClusterDriver:
-    """One machine and the world it acts on. Each callable performs the effect of its name, at once and without
-    waiting."""
+    """Drives one machine. Each callable performs the effect of the same name, without blocking."""
 
     def __init__(
         self,
@@ -123,12 +122,12 @@ class ClusterDriver:
         self._held: deque[tuple[int, Effect]] = deque()  #: each with the number of the view that it waits for
         self._awaited = 0
         self._opened = 0  #: the number of the last view that opens a slot for MIGRATE
-        self._route_due: ClusterView | None = None  #: of the last route; one before it is out of date
+        self._route_due: ClusterView | None = None  #: the latest route's view; earlier ones are obsolete
         self.routed: ClusterView | None = None  #: of the last route that was performed
         self._served = 0  #: the slots of this node by the last route that was performed
         self._busy = False
         self._tickets = 0
-        self.spoken = 0  #: how often the bus was given something to do
+        self.spoken = 0  #: the number of effects passed to the bus
         self._woken = trio.Event()
         self._sleeps_until = 0.0
 
@@ -143,7 +142,7 @@ class ClusterDriver:
                 self.submit(Tick())
 
     def submit(self, event: Event) -> list[Answer]:
-        """Handles an event and performs what follows from it, before it returns; the answers are those given meanwhile.
+        """Handle an event and perform its effects. Returns the answers produced meanwhile.
 
         From within an effect it only queues the event, and returns nothing.
         """
@@ -152,17 +151,17 @@ class ClusterDriver:
 
     @property
     def lasting(self) -> bool:
-        """Whether all that binds this node is on disk."""
+        """Whether all of this node's commitments are on disk."""
         return self._records.written >= self._awaited
 
     def depart(self) -> None:
-        """Keys of open slots are about to go: what says that the slots are open binds from now on."""
+        """Keys are about to be migrated, so the slots' migrating state now has to be on disk."""
         if self._opened > self._awaited:
             self._awaited = self._opened
             self._records.hurry()
 
     def lasts(self) -> None:
-        """A view is on disk: perform what has waited for it. Not for use from within an effect."""
+        """A view is on disk: perform the effects held for it. Not for use from within an effect."""
         if not self._busy:  # else it was written at once, and nothing waits
             self._work()
 
@@ -250,4 +249,4 @@ class ClusterDriver:
             case Log(level, text):
                 self._log(level, text)
             case _:
-                raise AssertionError(f"an effect that nobody performs: {effect!r:.200}")
+                raise AssertionError(f"unknown effect: {effect!r:.200}")

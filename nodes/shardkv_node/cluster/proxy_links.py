@@ -1,8 +1,7 @@
-"""Connections by which this node speaks to others for its clients (``cluster-proxy``).
+"""The connections on which ``cluster-proxy`` forwards requests to other nodes.
 
-The reactor watches them as it watches clients: a request leaves from within the round that brought it, and its reply is
-passed on in the round that brings that. All clients share one connection to a node, on which requests stand one behind
-the other; who waits there has one of its own.
+The reactor polls them like clients, so requests and replies are forwarded in the round in which they arrive. All
+clients share one pipelined connection per node; a blocking client gets its own.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ if TYPE_CHECKING:
 
 RECEIVE: Final = 256 * 1024
 SEND: Final = 1024 * 1024
-#: How long a node may take to let us in, in seconds.
+#: The timeout for connecting and authenticating, in seconds.
 GREETING_SECONDS: Final = 5.0
 _ERROR: Final = ord("-")
 _PUSH: Final = ord(">")
@@ -37,16 +36,16 @@ _PUSH: Final = ord(">")
 
 @dataclass(slots=True, eq=False)
 class Delivery:
-    """An errand on its way. ``returned`` is called with its replies, or with None: they are lost with the connection.
-    ``left`` says then whether any of it may have arrived."""
+    """A remote request in flight. ``returned`` is called with its replies, or with None if the connection is lost.
+    ``left`` then indicates whether any of it may have arrived."""
 
     remote: RemoteRequest
     returned: Callable[[Delivery, list[bytes] | None], None]
     asking: bool = False
     replies: list[bytes] = field(default_factory=list)
-    start: int = 0  #: bytes that the connection was given before
+    start: int = 0  #: its offset in the connection's output
     left: bool = False
-    refused_for: bytes = b""  #: why the other side has not let us in
+    refused_for: bytes = b""  #: why the peer refused the connection
     to: NodeId = ""
 
     @property
@@ -57,34 +56,34 @@ class Delivery:
 
 @dataclass(frozen=True, slots=True)
 class LinkProtocol:
-    """How clients of a connection speak: their protocol, and the number of their database."""
+    """The RESP version and the database that a connection uses."""
 
     resp3: bool
     database: int
 
 
 class Link:
-    """One connection to another node, or to this one. It can be given errands before it is there."""
+    """A connection to another node, or to this one. Requests can be queued before it is established."""
 
     def __init__(self, node: Node, protocol: LinkProtocol, reactor: Reactor) -> None:
         self.node = node
         self.protocol = protocol
         self.closed = False
-        self.client_id = b""  #: as which the other side knows it
+        self.client_id = b""  #: its CLIENT ID on the peer
         self.used = trio.current_time()
-        self.refusal = b""  #: why the other side has not let us in
+        self.refusal = b""  #: why the peer refused the connection
         self._reactor = reactor
         self._sock: socket.socket | SecureSocket | None = None
         self._cutter = ReplyCutter()
-        self._greetings = 0  #: replies to come before any errand is sent
+        self._greetings = 0  #: handshake replies outstanding; requests wait for them
         self._awaited: deque[Delivery] = deque()
         self._unsent = bytearray()
         self._given = self._sent = 0
-        self._blocked = False  #: the socket takes no more
+        self._blocked = False  #: the socket's send buffer is full
 
     @property
     def idle(self) -> bool:
-        """Whether nothing is to come."""
+        """Whether no replies are outstanding."""
         return not self._awaited
 
     @property
@@ -96,13 +95,13 @@ class Link:
 
     @property
     def backlog(self) -> int:
-        """Bytes that the other side has not taken yet."""
+        """Bytes not sent yet."""
         return len(self._unsent)
 
-    # ---- to the other side
+    # ---- sending
 
     def give(self, delivery: Delivery) -> None:
-        """Add an errand; ``flush`` sends it."""
+        """Queue a request for ``flush``."""
         delivery.start = self._given
         packed = b"".join([pack_command(tuple(words)) for words in delivery.remote.requests])  # type: ignore[arg-type]  # stub: a tuple of one
         if delivery.asking:
@@ -112,7 +111,7 @@ class Link:
         self._awaited.append(delivery)
 
     def flush(self) -> None:
-        """Send what the other side takes now."""
+        """Send as much as the socket accepts."""
         if self._sock is None or self._greetings or not self._unsent or self.closed:
             return
         try:
@@ -128,10 +127,10 @@ class Link:
             self._blocked = bool(self._unsent)
             self._reactor.attend_to_writing(self._sock.fileno(), self._blocked)
 
-    # ---- from the other side
+    # ---- receiving
 
     def _ready(self) -> None:
-        """There is something to be read, or room for what is to be sent."""
+        """Handle a readable or writable socket."""
         if self._sock is None:
             return
         if self._blocked:
@@ -172,10 +171,10 @@ class Link:
             self._awaited.popleft()
             delivery.returned(delivery, delivery.replies[delivery.asking :])
 
-    # ---- its beginning and its end
+    # ---- opening and closing
 
     async def open(self, config: Config, tls: Tls | None) -> None:
-        """Dial, and say who we are; the errands go out when the other side has agreed."""
+        """Connect and authenticate. Queued requests are sent once the peer accepts."""
         try:
             with trio.fail_after(GREETING_SECONDS):
                 sock = await self._dial(config, tls)
@@ -216,7 +215,7 @@ class Link:
             words.append([b"HELLO", b"3"])
         if self.protocol.database:
             words.append([b"SELECT", b"%d" % self.protocol.database])
-        # Who says that is not served by proxy itself.
+        # This keeps the peer from proxying our requests in turn.
         return [
             *words,
             [b"CLIENT", b"CAPA", b"cluster"],
@@ -225,7 +224,7 @@ class Link:
         ]
 
     def close(self) -> None:
-        """End it. Whoever still waits for replies is told."""
+        """Close the connection and fail its outstanding requests."""
         if self.closed:
             return
         self.closed = True

@@ -1,5 +1,5 @@
-"""Which connections this node has to others for its clients (``cluster-proxy``): one for all clients that speak alike,
-and one of its own for who waits or watches there."""
+"""The connection pool of ``cluster-proxy``. Per node it has a shared connection for each protocol and database, and a
+dedicated one for each client that blocks or watches keys there."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ if TYPE_CHECKING:
     from ..clients.reactor import Reactor
     from ..clients.tls import Tls
 
-#: How often the connections are looked after.
+#: Seconds between checks of the connections.
 LOOK_SECONDS: Final = 0.2
-#: A connection is closed when it was not used for so long.
+#: Connections are closed after this many idle seconds.
 IDLE_SECONDS_MAX: Final = 60.0
 _Key = TypeVar("_Key")
 
 
 class Pool:
-    """``watching``: clients whose connections stay, for other nodes remember something of them."""
+    """``watching``: clients whose connections must stay open because they hold watches."""
 
     def __init__(
         self,
@@ -52,14 +52,14 @@ class Pool:
         self._wake = trio.Event()
 
     def shared(self, node: Node, protocol: LinkProtocol) -> Link:
-        """That which all clients share."""
+        """The shared connection to a node."""
         link = self._shared.get((node.id, protocol))
         if link is None or link.closed:
             link = self._shared[node.id, protocol] = self._new(node, protocol)
         return link
 
     def private(self, session: Session, node: Node, protocol: LinkProtocol) -> Link:
-        """That of one client."""
+        """A client's dedicated connection to a node."""
         link = self.kept(session, node.id)
         if link is not None and link.protocol != protocol:
             link.close()
@@ -73,12 +73,12 @@ class Pool:
         return None if link is None or link.closed else link
 
     def leave(self, session: Session) -> None:
-        """A client is gone."""
+        """Close a disconnected client's connections."""
         for link in self._private.pop(session, {}).values():
             link.close()
 
     async def run(self) -> None:
-        """Dial, and part with connections that nobody needs, until cancelled."""
+        """Open new connections and close unneeded ones, until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._look_after)
             while True:
@@ -114,7 +114,7 @@ class Pool:
             self._reactor.flush_woken()
 
     def _sift(self, links: dict[_Key, Link], *, stay: bool) -> None:
-        """Close those to nodes that are gone or elsewhere, and those that had nothing to do for long."""
+        """Close idle connections, and those to nodes that are gone or have moved."""
         nodes, now = self._views().nodes, trio.current_time()
         for key, link in list(links.items()):
             node = nodes.get(link.node.id)

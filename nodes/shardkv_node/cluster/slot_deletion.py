@@ -1,7 +1,6 @@
-"""Keys of slots that have become another node's: out of sight at once, deleted a few at a time between requests.
+"""Deletes the keys of lost slots in small batches between requests.
 
-Nobody is served from a slot that is not this node's, but a walk over all keys or their number would still tell of
-them, so the slots are hidden until they are empty.
+Such keys are not served, but scans and key counts would include them. So the slots are hidden until they are empty.
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ import trio
 
 from shardkv.engine.engine import Engine
 
-#: Keys that are deleted before others get their turn.
+#: Keys deleted before yielding to other tasks.
 PORTION = 200
 
 
@@ -20,7 +19,7 @@ class Dropping:
     """The slots that are still to be emptied."""
 
     def __init__(self, engine: Engine, changed: Callable[[], None]) -> None:
-        """``changed`` is called when ``slots`` has."""
+        """``changed`` is called when ``slots`` changes."""
         self._engine = engine
         self._changed = changed
         self._wake = trio.Event()
@@ -35,14 +34,14 @@ class Dropping:
             self._wake.set()
 
     def finish(self, slots: Iterable[int]) -> None:
-        """Empty those of these slots that are still to be emptied now: they are about to be used again."""
+        """Finish emptying these slots now, because they are about to be reused."""
         left = [slot for slot in slots if slot in self.slots]
         if left:
             self._engine.databases.drop_slots(left)
             self._forget(left)
 
     def give_up(self) -> None:
-        """Leave everything as it is."""
+        """Cancel all pending deletions."""
         if self.slots:
             self._forget(list(self.slots))
 

@@ -1,10 +1,9 @@
-"""Atomic slot migrations of this node: what each is about, how far it is, and both of its sides.
+"""Atomic slot migration: the jobs, and the source and target sides.
 
-The source reads its slots key by key and sends them to the target as values, while it serves them. What changes
-meanwhile is noted (by key) and sent again, round by round, until little is left; then writes to the slots wait, the
-last changes go, the target takes all slots under one new epoch, and the source lets go. Until the target has taken
-them the source owns them alone, after it the target; a fault before that moment costs nothing but the work, for the
-target deletes what it got.
+The source keeps serving its slots while it sends their keys to the target. Keys that change are recorded and resent in
+rounds until few are left. Then writes to the slots are paused, the last changes are sent, the target takes all slots
+under one new epoch, and the source releases them. The source is the sole owner until the target takes them. A failure
+before that loses only the work done, and the target deletes what it received.
 """
 
 from __future__ import annotations
@@ -36,15 +35,15 @@ if TYPE_CHECKING:
     from ..clients.tls import Stream
     from .migration_host import MigrationHost
 
-#: Keys of one message to the target; clients are served between two.
+#: Keys per message to the target. Clients are served between messages.
 BATCH: Final = 100
 #: Messages that may be unanswered while the next is made.
 AHEAD: Final = 3
-#: When no more keys than this have changed since they were sent, writes are held and the rest goes.
+#: With at most this many changed keys left, writes are paused and the rest is sent.
 FEW: Final = 200
-#: Rounds after which it is given up: the slots change faster than they can be sent.
+#: Rounds after which the migration fails: the slots change faster than they can be sent.
 ROUNDS_MAX: Final = 100
-#: One answer of the target, and its answer to TAKE, may take this long (seconds).
+#: Timeouts in seconds for a reply from the target, and for its reply to TAKE.
 ANSWER_SECONDS: Final = 30.0
 PAUSE_SECONDS: Final = 5.0
 
@@ -57,7 +56,7 @@ def ranges_word(slots: int) -> bytes:
 
 
 class JobFault(Exception):
-    """A migration can't go on; ``str()`` says why."""
+    """A migration has failed; ``str()`` gives the reason."""
 
 
 @dataclass(slots=True, eq=False)
@@ -92,7 +91,7 @@ class SlotJob:
         return len(self.changed)
 
     def enter(self, state: str, message: str = "") -> None:
-        """Go on to another state."""
+        """Change the state."""
         self.state, self.message, self.updated = state, message, clock.unix_ms() // 1000
         self.ended_ms = clock.unix_ms() if self.over else -1
 
@@ -123,7 +122,7 @@ class SlotJobs:
         self._listen()
         return job
 
-    # ---- what the commands ask
+    # ---- for commands
 
     def begin(self, groups: list[tuple[int, str]], name: str = "") -> None:
         """CLUSTER MIGRATESLOTS. Raises ReplyError before anything has begun."""
@@ -169,10 +168,10 @@ class SlotJobs:
         self._listen()
         return bool(going_on)
 
-    # ---- changes while it goes on
+    # ---- changes during a migration
 
     def _listen(self) -> None:
-        """Take part in what the engine propagates as long as a migration goes on."""
+        """Subscribe to the engine's propagated writes while a migration is running."""
         engine = self._engine
         wanted = any(not job.over for job in self.jobs)
         if wanted and self._propagated not in engine.sinks:
@@ -192,14 +191,14 @@ class SlotJobs:
         return list(slots_of(coming))
 
     def _propagated(self, database: Database | None, words: list[bytes]) -> None:
-        """A change: note the keys of slots on their way; a flush fails the migrations."""
+        """Record changed keys of migrating slots. A flush fails the migrations."""
         command = self._engine.look_up(words)
         if database is None or command is None:
             return
         if words[0].upper() in _EMPTIED:
             for job in self.jobs:
                 if not job.over:
-                    self._fail(job, "Data was flushed while the slots were on their way")
+                    self._fail(job, "Data was flushed during the migration")
             return
         keys = [words[position] for position in command.key_positions(words)]
         for job in self.jobs:
@@ -217,7 +216,7 @@ class SlotJobs:
     # ---- the source
 
     async def _export(self, job: SlotJob) -> None:
-        """One migration from here, from its beginning to its end."""
+        """Run one outgoing migration."""
         with job.scope:
             try:
                 async with self.connected(job.target, job.name, "target") as target:
@@ -275,16 +274,16 @@ class SlotJobs:
                 self._node.order(OfferSlots(job.slots, job.target, withdrawn=True))
 
     def _places(self, job: SlotJob) -> Iterator[tuple[int, bytes]]:
-        """The keys of its slots, each with its database. Of a slot it is those that are there when it is reached: what
-        comes later is a change."""
+        """The keys of the job's slots, with their databases. Each slot is listed when it is reached; later keys count
+        as changes."""
         for slot in slots_of(job.slots):
             for database in self._engine.databases.opened:
                 for key in list(database.values[slot]):
                     yield database.index, key
 
     async def _offer(self, job: SlotJob) -> None:
-        """Have it on disk that the target has the keys if it ever says that the slots are its own: this node may be
-        killed before it hears of that."""
+        """Persist that the target has the keys if it ever claims the slots. This node may crash before it sees the
+        claim."""
         self._still_mine(job)
         self._node.order(OfferSlots(job.slots, job.target))
         if not self._node.lasting:
@@ -298,7 +297,7 @@ class SlotJobs:
             await self._send(job, target, changed[start : start + BATCH])
 
     async def _send(self, job: SlotJob, target: _Peer, places: list[tuple[int, bytes]]) -> None:
-        """What these keys hold now, or that they are gone."""
+        """Send these keys' current values, or their deletion."""
         self._still_mine(job)
         restore, delete = [b"CLUSTER", b"SYNCSLOTS", b"RESTORE"], [b"CLUSTER", b"SYNCSLOTS", b"DEL"]
         for index, key in places:
@@ -324,21 +323,21 @@ class SlotJobs:
             raise JobFault("The slots are no longer this node's")
 
     async def _hand_over(self, job: SlotJob, target: _Peer) -> None:
-        """The short pause: the last changes, and the slots are the target's."""
+        """Pause writes, send the last changes and transfer ownership."""
         engine, slots, began = self._engine, slots_of(job.slots), trio.current_time()
         job.enter("failover-paused")
         engine.migrating_keys.shut(slots)
         engine.refresh_calm()
         try:
             with trio.fail_after(engine.config.cluster_slot_migration_write_pause_timeout / 1000):
-                # The target must have all, or say why not, before it is asked to take the slots.
+                # The target must confirm all data before it is asked to take the slots.
                 await self._send_changes(job, target)
                 await target.settled()
                 while job.changed:
                     await self._send_changes(job, target)
                     await target.settled()
                 job.enter("failover-granted")
-                with trio.CancelScope(shield=True):  # from here on only the target knows how it ends
+                with trio.CancelScope(shield=True):  # from here on the target decides the outcome
                     await self._take(job, target)
         finally:
             engine.migrating_keys.open(slots)
@@ -353,7 +352,7 @@ class SlotJobs:
             with trio.fail_after(PAUSE_SECONDS):
                 await target.ask([b"CLUSTER", b"SYNCSLOTS", b"TAKE"])
         except (OSError, trio.BrokenResourceError, trio.TooSlowError):
-            # It may have taken them: the bus will say so. Until it must have, nobody writes.
+            # The target may have taken the slots. Keep writes paused until the bus would have reported that.
             with trio.move_on_after(self._node.machine.settings.node_timeout):
                 while self._node.machine.view.me.slots & job.slots:  # noqa: ASYNC110  # nobody announces a new view
                     await trio.sleep(0.01)
@@ -368,19 +367,19 @@ class SlotJobs:
     # ---- the target
 
     def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
-        """A node wants to give slots. If they are on their way from it already, it has given that up, and the end of
-        the former connection is still to be noticed here. Raises ReplyError."""
+        """Start an import. An earlier import of these slots from the same node is replaced: the source has abandoned
+        it, and its connection's end has not been noticed yet. Raises ReplyError."""
         view = self._node.machine.view
         giver = view.nodes.get(source)
         if view.me.is_replica or giver is None or slots & ~giver.slots:
-            raise ReplyError("ERR the slots are not the sender's, or this node can't take them")
+            raise ReplyError("ERR the sender does not own the slots, or this node can't take them")
         if any(slots >> slot & 1 for slot in view.importing):
             raise ReplyError("ERR one of these slots is in importing state here: its keys are being moved one by one")
         former = [job for job in self.jobs if job.slots & slots and (not job.over or job.session is not None)]
         if any(not job.over and (job.operation, job.source) != ("IMPORT", source) for job in former):
-            raise ReplyError("ERR these slots are on their way already")
+            raise ReplyError("ERR these slots are already being migrated")
         for job in former:
-            self._clear_away(job, "The source began anew")
+            self._clear_away(job, "The source restarted the migration")
         self._node.finish_dropping(slots_of(slots))
         kept = next(filter(self._engine.databases.holds, slots_of(slots)), None)
         if kept is not None:
@@ -400,7 +399,7 @@ class SlotJobs:
         raise ReplyError("ERR no slots are being imported by this connection")
 
     def take(self, job: SlotJob) -> None:
-        """The slots are this node's. Raises ReplyError."""
+        """Take ownership of the imported slots. Raises ReplyError."""
         reply: Any = self._node.order(TakeSlots(job.slots, job.source))
         if isinstance(reply, ReplyError):
             raise reply
@@ -408,14 +407,15 @@ class SlotJobs:
         self._listen()
 
     def look(self) -> None:
-        """Imports whose connection has ended leave nothing behind; called now and then."""
+        """Clean up imports whose connection has closed. Called periodically."""
         for job in self.jobs:
             if job.operation == "IMPORT" and job.session is not None and (job.session.closed or job.over):
                 self._clear_away(job, "The source closed the connection")
         self._listen()
 
     def _clear_away(self, job: SlotJob, reason: str) -> None:
-        """End an import, for this reason if it goes on; what has come of slots that are not this node's goes."""
+        """End an import, failing it with this reason if it is still running. Deletes the keys of slots that were not
+        taken."""
         self._fail(job, reason)
         if job.state != "success":
             self._engine.databases.drop_slots(slots_of(job.slots & ~self._node.machine.view.me.slots))

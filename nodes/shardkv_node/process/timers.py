@@ -1,4 +1,4 @@
-"""What happens by the clock: expiry, what is freed and packed in the background, idle clients, rates."""
+"""Timed tasks: active expiry, background freeing and packing, client timeouts and rate sampling."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from ..clients.reactor import Reactor
 from . import clock
 from .periodic import poll, repeat, set_shortest_interval
 
-#: What is done ten times a second.
+#: The interval of tasks that run ten times a second.
 BEAT_SECONDS: Final = 0.1
-#: One step of the expire cycle. Between two steps clients are served, so nobody waits longer than this for it.
+#: One step of the expire cycle. Between two steps clients are served, so no client waits longer than this for it.
 EXPIRE_STEP_SECONDS: Final = 0.001
 #: While many keys are due, the cycle works this share of the time; ``active-expire-effort`` adds to it (Redis: 25 %
 #: plus 2 % a step).
@@ -46,19 +46,19 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
 
 #: One step of freeing and packing; clients are served between two steps, in at least as long a pause.
 TIDY_STEP_SECONDS: Final = 0.001
-#: How often is looked for large values to free while keys change, and for collections to pack.
+#: Seconds between checks for large values to free (while keys change), and for collections to pack.
 FREE_SECONDS: Final = 0.02
 REST_SECONDS: Final = 0.5
 
 
 def _spent_in(seconds: float) -> Callable[[], bool]:
-    """What tells whether so many seconds have passed since now."""
+    """A function that returns whether this many seconds have passed."""
     until = clock.stopwatch() + seconds
     return lambda: clock.stopwatch() >= until
 
 
 async def free_values(engine: Engine) -> None:
-    """Give the memory of large values that are gone back, and that which new collections do not need, step by step."""
+    """Incrementally free large deleted values and the spare memory of new collections."""
     new_collections = NewCollections(engine)
     seen = 0
 
@@ -79,7 +79,7 @@ async def free_values(engine: Engine) -> None:
 
 
 async def rest_values(engine: Engine) -> None:
-    """Pack collections that nobody uses, step by step."""
+    """Incrementally pack idle collections."""
     resting = IdlePacking(engine)
 
     def step() -> bool:
@@ -97,7 +97,7 @@ async def sweep_clients(reactor: Reactor) -> None:
 
 
 async def watch_memory(engine: Engine, reactor: Reactor) -> None:
-    """What memory is used beside keys, ten times a second; and making room, where that is left to do."""
+    """Measure the memory overhead ten times a second, and continue any unfinished eviction."""
 
     def needs_room() -> bool:
         if engine.memory.accounting is not None:

@@ -1,8 +1,8 @@
-"""Errands: requests that one node carries for a client to the node that serves them, and what their replies mean.
+"""Requests that a node forwards for a client, and how their replies are interpreted.
 
-A plan yields errands and is given their replies. Whoever runs the errands looks at each reply with ``judge``: while
-slots move or a replica takes over, a node that refuses has not carried anything out, so the errand goes on to the right
-one, or waits. What may have been carried out is sent a second time only if it changes nothing.
+A plan yields remote requests and receives their replies. The forwarder classifies each reply with ``judge``. A request
+refused during a migration or failover was not executed, so it is redirected or retried later. A request that may have
+been executed is resent only if it is read-only.
 """
 
 from __future__ import annotations
@@ -18,13 +18,12 @@ from ..view import ClusterView
 
 @dataclass(frozen=True, slots=True)
 class RemoteRequest:
-    """Requests for one node, one behind the other on one connection; the last one's reply is the errand's.
+    """Commands that are pipelined to one node on one connection. The result is the last one's reply.
 
-    They go to the owner of ``slot``, whoever that is by then, or to ``node`` and nobody else: where that can't have
-    them, or sends them on, the reply is what it said, or empty. ``repeatable``: they change nothing. ``private``: they
-    go by a connection that only this client uses, for they wait there, or the node is to remember something of it.
-    ``divided``: of a slot on the move the plan asks both sides itself. ``owed``: they end a change that was begun, and
-    are carried out even if the client is gone.
+    They go to the current owner of ``slot``, or only to ``node``. If ``node`` refuses, redirects or is unreachable, the
+    result is its error, or empty. ``repeatable``: they are read-only. ``private``: they need a connection dedicated to
+    this client, because they block or set connection state. ``divided``: the plan itself queries both sides of a
+    migrating slot. ``owed``: they complete a change, and are sent even if the client has disconnected.
     """
 
     requests: Sequence[Sequence[bytes]]
@@ -34,32 +33,31 @@ class RemoteRequest:
     private: bool = False
     divided: bool = False
     owed: bool = False
-    all_replies: bool = False  #: the errand's reply is that of each request, concatenated
+    all_replies: bool = False  #: the result is all replies, concatenated
 
 
 @dataclass(frozen=True, slots=True)
 class Pause:
-    """Nothing to ask for so many seconds. ``nothing``: what the client gets if it is to wait no longer; empty: it has
-    not asked to wait."""
+    """Wait for ``seconds``. ``nothing``: the reply if the client is unblocked; empty for a non-blocking command."""
 
     seconds: float
     nothing: bytes = b""
 
 
-#: A plan's result is the client's reply in its final bytes.
+#: A plan returns the client's encoded reply.
 Plan: TypeAlias = Generator["Sequence[RemoteRequest] | Pause", list[bytes], bytes]
 
 
 class Verdict(Enum):
     """What to do about a reply."""
 
-    DONE = 1  #: it is the answer
+    DONE = 1  #: the reply is final
     ELSEWHERE = 2  #: another node has the slot (MOVED)
     ASK = 3  #: another node has the keys already (ASK)
-    LATER = 4  #: nobody can say now
+    LATER = 4  #: retry later
 
 
-#: How a node refuses before it has done anything, to the letter: a script may answer with a word like these.
+#: Errors that mean a request was not executed. Matched exactly, since a script may return similar ones.
 _REFUSALS: Final = (
     (b"-MOVED ", Verdict.ELSEWHERE),
     (b"-ASK ", Verdict.ASK),
@@ -68,7 +66,7 @@ _REFUSALS: Final = (
     (b"-CLUSTERDOWN Hash slot not served", Verdict.LATER),
     (b"-LOADING Redis is loading the dataset", Verdict.LATER),
     (b"-MASTERDOWN Link with MASTER is down", Verdict.LATER),
-    (b"-UNBLOCKED force unblock from blocking operation", Verdict.LATER),  # it waited where the slot was
+    (b"-UNBLOCKED force unblock from blocking operation", Verdict.LATER),  # blocked on the former owner
 )
 _ERROR: Final = ord("-")
 
@@ -82,8 +80,8 @@ def _verdict(reply: bytes) -> Verdict:
 
 
 def judge(remote: RemoteRequest, replies: Sequence[bytes]) -> tuple[Verdict, bytes]:
-    """What the replies to an errand's requests mean, and the one that says so. A transaction of which one request was
-    refused was not carried out."""
+    """The verdict on a remote request's replies, and the deciding reply. A transaction with a refused command was not
+    executed."""
     for reply in replies:
         verdict = _verdict(reply)
         if verdict is not Verdict.DONE:
@@ -93,12 +91,12 @@ def judge(remote: RemoteRequest, replies: Sequence[bytes]) -> tuple[Verdict, byt
 
 
 def is_refusal(reply: bytes) -> bool:
-    """Whether a node has said that it can't serve this, or was never reached."""
+    """Whether the node refused the request or was unreachable."""
     return not reply or _verdict(reply) is not Verdict.DONE
 
 
 def node_named(view: ClusterView, reply: bytes, asked: NodeId) -> Node | None:
-    """The node that MOVED or ASK names. None: none that this view knows. An empty host is that of who was asked."""
+    """The node in a MOVED or ASK reply, or None if it is unknown. An empty host means the host of ``asked``."""
     place = reply.split()[-1].decode("utf-8", "replace")
     host, _, port = place.rpartition(":")
     if not port.isdigit():

@@ -1,4 +1,4 @@
-"""The numbers of the RDB format: versions, opcodes, types of values, forms of lengths."""
+"""RDB constants: versions, opcodes, value types and length encodings."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ MAGIC_VALKEY: Final = b"VALKEY"
 #: Bytes of the magic with its version, the same for both: ``REDIS0010``, ``VALKEY080``.
 MAGIC_SIZE: Final = 9
 
-#: What is written unless the data needs more: redis-server 7.0 and all later read it.
+#: The default version, which redis-server 7.0 and later can read.
 VERSION_WRITTEN: Final = 10
-#: What is written when fields of hashes have times of their own: Redis 7.4.
+#: Written if hash fields have expiry times: Redis 7.4.
 VERSION_FIELD_TIMES: Final = 12
-#: What is written when streams have idempotent producers: Redis 8.6.
+#: Written if streams have idempotent producers: Redis 8.6.
 VERSION_PRODUCERS: Final = 13
-#: What is written when there are arrays or released stream entries: Redis 8.8.
+#: Written if there are arrays or released stream entries: Redis 8.8.
 VERSION_ARRAYS: Final = 14
-#: The highest version of Redis's that is read: 8.10.
+#: The highest supported Redis RDB version: Redis 8.10.
 VERSION_READ: Final = 15
-#: The version of Valkey's that is read.
+#: The supported Valkey RDB version.
 VERSION_VALKEY: Final = 80
 
 # ---- between keys
@@ -38,7 +38,7 @@ EXPIRE_MS: Final = 252
 EXPIRE_SECONDS: Final = 253
 SELECTDB: Final = 254
 EOF: Final = 255
-#: The smallest byte that is an opcode and no type.
+#: The smallest byte that is an opcode rather than a type.
 FIRST_OPCODE: Final = HASH_TEMPLATE
 
 # ---- types of values

@@ -1,8 +1,7 @@
-"""RDB files as chunks of bytes in, events out.
+"""An incremental RDB parser: chunks of bytes in, events out.
 
-No length is trusted: bytes are taken when they are there, and a value whose bytes are not all there yet is begun again
-when more have come. So that a large value in small chunks is not begun again too often, the reader waits until it has
-half as much again.
+Lengths are untrusted, so nothing is allocated in advance. An incomplete value is parsed again when more bytes arrive.
+For a large value, the reader first waits until the buffer has grown by half.
 """
 
 from __future__ import annotations
@@ -23,17 +22,16 @@ from .rows import Decode
 if TYPE_CHECKING:
     from ...config import Config
 
-#: Since this version there is a check sum.
+#: The first version with a checksum.
 _CHECKSUM_SINCE: Final = 5
 #: A value that is larger is not tried again at every chunk.
 _LARGE: Final = 1 << 16
 
 
 class RdbReader:
-    """Reads one file. ``size``, if it is known, lets a length that passes the end be refused at once. With ``keep``
-    small collections are left packed until somebody asks for an element: they are to be unfolded if the file turns out
-    to have no check sum. ``take(data, at)`` may take any number of keys that come next itself, and gives the position
-    behind them.
+    """Reads one file. If its ``size`` is known, lengths beyond the end are rejected at once. With ``keep``, small
+    collections stay packed until first access; the caller must decode them if the file turns out to have no checksum.
+    ``take(data, at)`` may consume any number of following keys itself, and returns the position after them.
 
     ``feed`` takes chunks and gives events; ``finish`` is called when no more will come. Both raise RdbFault.
     """
@@ -51,16 +49,16 @@ class RdbReader:
         self._take = take
         self._size = size
         self._pending: list[bytes] = []  #: chunks that are not read yet
-        self._held = 0  #: bytes of these
-        self._need = 0  #: so many must there be before it is worth trying
+        self._held = 0  #: their total size
+        self._need = 0  #: the size needed before the next attempt
         self._decoders: dict[int, Decode] = {}
         self._templates = Templates()
         self._crc = 0
         self.version = 0  #: 0 until the beginning of the file was read
-        self.offset = 0  #: bytes read so far: where what is not read yet begins
+        self.offset = 0  #: bytes parsed so far
         self.skipped_empty = 0  #: keys whose value had no elements
         self.done = False
-        self.rest = b""  #: what came behind the end of the file
+        self.rest = b""  #: bytes after the end of the file
 
     def feed(self, chunk: bytes) -> Iterator[Event]:
         """Take a chunk; the events that it completes. The iterator must be exhausted."""
@@ -74,7 +72,7 @@ class RdbReader:
         return self._events()
 
     def finish(self) -> Iterator[Event]:
-        """No more will come: the events that are left."""
+        """Signal the end of input and return the remaining events."""
         yield from self._events() if self._held and not self.done else ()
         if not self.done:
             end = self.offset + self._held
@@ -85,7 +83,7 @@ class RdbReader:
         """Whether collections were left packed."""
         return self._keep and self.version >= _CHECKSUM_SINCE
 
-    # ---- inside
+    # ---- internals
 
     def _events(self) -> Iterator[Event]:
         data = self._pending[0] if len(self._pending) == 1 else b"".join(self._pending)
@@ -123,7 +121,7 @@ class RdbReader:
                 elif kind < opcodes.FIRST_OPCODE:
                     decode = decoders.get(kind)
                     if decode is None:
-                        raise Malformed(f"no value is of type {kind}")
+                        raise Malformed(f"unknown value type {kind}")
                     length = data[at + 1]
                     if length < 64:
                         begin = at + 2
@@ -194,7 +192,7 @@ class RdbReader:
             self._wait(data, start, size + 1)
 
     def _open(self, data: bytes) -> Opened:
-        """Judge the first nine bytes."""
+        """Validate the first nine bytes."""
         valkey = data.startswith(opcodes.MAGIC_VALKEY[: len(data)]) and not data.startswith(opcodes.MAGIC[: len(data)])
         magic = opcodes.MAGIC_VALKEY if valkey else opcodes.MAGIC
         if not magic.startswith(data[: len(magic)]) or not (data[len(magic) : opcodes.MAGIC_SIZE] or b"0").isdigit():
@@ -214,18 +212,18 @@ class RdbReader:
         return Opened(version, valkey)
 
     def _end(self, data: bytes, at: int) -> tuple[Ended, int]:
-        """Judge the check sum; ``at`` is the position behind the opcode."""
+        """Verify the checksum. ``at`` is the position after the opcode."""
         if self.version < _CHECKSUM_SINCE:
             return Ended(False), at
         there, end = read_uint64(data, at)
         if not there or not self._config.rdbchecksum:
             return Ended(False), end
         if crc64(memoryview(data)[:at], self._crc) != there:
-            raise RdbFault(self.offset + at, "RDB CRC error, the check sum of the file is wrong")
+            raise RdbFault(self.offset + at, "RDB CRC error, the checksum of the file is wrong")
         return Ended(True), end
 
     def _wait(self, data: bytes, start: int, need: int) -> None:
-        """Keep what is not read yet until there is more: ``need`` bytes of ``data`` at least."""
+        """Buffer the unparsed bytes until ``data`` has at least ``need``."""
         need = max(need, len(data) + 1)
         if self._size is not None and self.offset + need > self._size:
             raise RdbFault(self.offset + start, "a length passes the end of the file")
@@ -241,7 +239,7 @@ class RdbReader:
 
 
 def _other(data: bytes, at: int, kind: int) -> tuple[Event, int]:
-    """What stands between keys, by its opcode; ``at`` is the position behind that."""
+    """Parse a record that is not a key. ``at`` is the position after its opcode."""
     if kind == opcodes.SELECTDB:
         index, at = read_length(data, at)
         return Select(index), at
