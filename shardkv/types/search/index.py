@@ -13,7 +13,6 @@ from pyroaring import BitMap
 
 from shardkv.values.corruption import DamagedValue
 
-from .aggregate.column_cache import ColumnCache
 from .arguments import to_number
 from .backlog import Backlog, slice_seconds
 from .documents import Source, open_source, scalar
@@ -25,6 +24,8 @@ from .fields.tags import TagIndex
 from .options import SearchOptions
 from .schema import Field, Schema
 from .shapes.index import ShapeIndex
+from .tables.column import Column
+from .tables.split_dict import SplitDict
 from .text.languages import language_named
 from .text.postings import TextIndex
 from .vectors.index import VectorIndex
@@ -44,8 +45,9 @@ _FIELD_INDEXES: Final[dict[str, Callable[[Field, bool], FieldIndex]]] = {
 _SWEEP_THRESHOLD: Final = 100
 _SLICE: Final = 512
 _SHARED_BYTES: Final = 64
-BYTES_PER_DOCUMENT: Final = 170
-_BYTES_PER_VALUE: Final = 72
+BYTES_PER_DOCUMENT: Final = 130
+_BYTES_PER_NUMBER: Final = 8
+_BYTES_PER_STRING: Final = 48
 
 
 @lru_cache(maxsize=4096)
@@ -55,7 +57,7 @@ def _shared(tag: bytes) -> bytes:
 
 
 def _size(value: bytes | float | None) -> int:
-    return 0 if value is None else _BYTES_PER_VALUE + (len(value) if isinstance(value, bytes) else 0)
+    return 0 if value is None else _BYTES_PER_STRING + len(value) if isinstance(value, bytes) else _BYTES_PER_NUMBER
 
 
 @dataclass(slots=True)
@@ -96,19 +98,18 @@ class Index:
         self._filter = None if schema.filter is None else compile_filter(schema.filter)
         self.last_id = 0
         self.live = BitMap()
-        self.ids: dict[bytes, int] = {}
-        self.keys: dict[int, bytes] = {}
+        self.ids: SplitDict[int] = SplitDict()
+        self.keys: Column[bytes] = Column()
         #: The keys of removed documents until they are swept: a running query may have found them already.
-        self.retired: dict[int, bytes] = {}
+        self.retired: Column[bytes] = Column()
         self._dead = BitMap()
         self._sweeping = False
         self.sweeps = Sweeps()
         self.default_score = array("f", [schema.score])[0]
-        self.scores: dict[int, float] = {}  #: those that SCORE_FIELD gave
-        self.payloads: dict[int, bytes] = {}
-        self.columns: dict[bytes, dict[int, bytes | float]] = {}  #: the values of SORTABLE fields
+        self.scores: Column[float] = Column()  #: those that SCORE_FIELD gave
+        self.payloads: Column[bytes] = Column()
+        self.columns: dict[bytes, Column[bytes | float]] = {}  #: the values of SORTABLE fields
         self.value_bytes = 0  #: the size of the three above
-        self.column_cache = ColumnCache()
         self.missing: dict[bytes, BitMap] = {}
         self.fields: dict[bytes, FieldIndex] = {}
         self.expiries = NumberIndex(Field(b"", b"", "NUMERIC"), False)  #: when the keys expire
@@ -123,7 +124,7 @@ class Index:
             if field.kind != "TEXT" and name not in self.fields:
                 self.fields[name] = _FIELD_INDEXES[field.kind](field, self.schema.on_json)
             if field.sortable:
-                self.columns.setdefault(name, {})
+                self.columns.setdefault(name, Column())
             if field.index_missing:
                 self.missing.setdefault(name, BitMap())
         if rescan:
@@ -131,9 +132,7 @@ class Index:
 
     def memory(self) -> int:
         """The approximate size in bytes."""
-        documents = (
-            BYTES_PER_DOCUMENT * (len(self.keys) + len(self.retired)) + self.value_bytes + self.column_cache.size
-        )
+        documents = BYTES_PER_DOCUMENT * (len(self.keys) + len(self.retired)) + self.value_bytes
         return documents + self.text.memory() + sum(each.memory() for each in self.fields.values())
 
     def live_memory(self) -> int:
@@ -151,7 +150,8 @@ class Index:
 
     def key_of(self, doc: int) -> bytes | None:
         """The key of a document that is live or was recently removed."""
-        return self.keys[doc] if doc in self.keys else self.retired.get(doc)
+        key = self.keys.get(doc)
+        return self.retired.get(doc) if key is None else key
 
     def open(self, doc: int) -> Source | None:
         """The current value of a document's key."""
@@ -162,7 +162,7 @@ class Index:
         """The keys of the documents that this node serves, after indexing the latest writes without a break."""
         for _ in self.backlog.catch_up():
             pass
-        return [key for key in self.ids if self.keyspace.visible(0, key)]
+        return [key for key in self.keys.values(self.live.to_array()) if self.keyspace.visible(0, key)]
 
     def language_of(self, source: Source) -> str:
         """The language that LANGUAGE_FIELD names, else that of the index."""
@@ -181,8 +181,8 @@ class Index:
 
     def update(self, key: bytes) -> None:
         """Make the index agree with the current value of a key that has one of its prefixes."""
-        if key in self.ids:
-            self._remove(key)
+        if (doc := self.ids.pop(key)) is not None:
+            self._remove(doc, key)
         source = self.source(key)
         if source is not None and (self._filter is None or self._filter(source.lookup)):
             prepared = self._prepare(source)
@@ -213,7 +213,7 @@ class Index:
     def _add(self, source: Source, fields: list[tuple[Field, list[Any], Any]]) -> None:
         doc = self.last_id = self.last_id + 1
         self.ids[source.key] = doc
-        self.keys[doc] = source.key
+        self.keys.add(doc, source.key)
         self.live.add(doc)
         self.used_at = self.keyspace.now
         if (expiry := self.keyspace.expiry(0, source.key)) is not None:
@@ -254,14 +254,14 @@ class Index:
         if isinstance(payload, bytes) and payload:
             self._keep(self.payloads, doc, payload)
 
-    def _keep(self, table: dict[int, Any], doc: int, value: bytes | float | None) -> None:
+    def _keep(self, table: Column[Any], doc: int, value: bytes | float | None) -> None:
         if value is not None:
-            table[doc] = value
+            table.add(doc, value)
             self.value_bytes += _size(value)
 
-    def _remove(self, key: bytes) -> None:
-        doc = self.ids.pop(key)
-        self.retired[doc] = self.keys.pop(doc)
+    def _remove(self, doc: int, key: bytes) -> None:
+        self.keys.pop(doc)
+        self.retired.add(doc, key)
         self.live.remove(doc)
         self._dead.add(doc)
         self.text.remove(doc)
@@ -293,7 +293,7 @@ class Index:
             self.sweeps.seconds += self.sweeps.last_seconds
         self._sweeping = False
 
-    def _tables(self) -> list[dict[int, Any]]:
+    def _tables(self) -> list[Column[Any]]:
         return [self.scores, self.payloads, *self.columns.values()]
 
     def _sweep(self) -> Iterator[None]:
@@ -303,10 +303,10 @@ class Index:
             yield from each.sweep(dead)
         for documents in self.missing.values():
             documents -= dead
-        tables, self.column_cache = self._tables(), ColumnCache()
+        tables = self._tables()
         for count, doc in enumerate(dead):
-            del self.retired[doc]
-            self.value_bytes -= sum(_size(table.pop(doc, None)) for table in tables)
+            self.retired.pop(doc)
+            self.value_bytes -= sum(_size(table.pop(doc)) for table in tables)
             if count * len(tables) % _SLICE < len(tables):
                 yield
 
@@ -317,15 +317,12 @@ class Index:
         self.keyspace.run_in_background(self._take_apart())
 
     def _take_apart(self) -> Iterator[None]:
-        tables: list[dict[Any, Any]] = [self.ids, self.keys, self.retired, *self._tables()]
-        for table in tables:
-            while table:
-                for _ in range(min(len(table), 4 * _SLICE)):
-                    table.popitem()
-                yield
+        yield from self.ids.take_apart()
+        for table in [self.keys, self.retired, *self._tables()]:
+            yield from table.take_apart()
         yield from self.text.take_apart()
         while self.fields:
-            self.fields.popitem()
+            yield from self.fields.popitem()[1].take_apart()
             yield
 
 

@@ -77,11 +77,16 @@ class SpellCheck:
         text = self._index.text
         if (yield from text.documents(term.text)):
             return None
+        wanted = term.text.decode(errors="surrogateescape")
+
+        def is_near(word: bytes) -> bool:
+            return loops.within_distance(word.decode(errors="surrogateescape"), wanted, self._distance)
+
         counts: dict[bytes, int] = {}
         for words in map(list, self._lists[b"INCLUDE"]):
             for at in range(0, len(words), _WORDS_PER_SLICE):
                 spellings = {fold(word): word for word in words[at : at + _WORDS_PER_SLICE]}
-                near = loops.similar_words(list(spellings), term.text.decode(errors="surrogateescape"), self._distance)
+                near = filter(is_near, spellings)
                 counts |= {spellings[word]: 0 for word in near}
                 yield
         for word in (yield from text.similar(term.text, self._distance)):

@@ -15,7 +15,8 @@ from shardkv.types.search.query import hits
 from shardkv.types.search.query.scorers import SCORERS
 from shardkv.types.search.results import ordering
 from shardkv.types.search.service import Indexes
-from shardkv.types.search.text import postings
+from shardkv.types.search.tables import column
+from shardkv.types.search.text import postings, vocabulary
 from tests.support.engine_client import EngineClient, encode_words
 from tests.support.recordings import Player
 
@@ -26,6 +27,8 @@ from . import corpus
 def _small_blocks(monkeypatch: pytest.MonkeyPatch) -> None:
     """A few dozen documents already split blocks, fill batches and start sweeps."""
     monkeypatch.setattr(postings, "_BLOCK_BYTES", 32)
+    monkeypatch.setattr(vocabulary, "_BLOCK_TERMS", 4)
+    monkeypatch.setattr(column, "_DENSE", 6)
     monkeypatch.setattr(numbers, "_BLOCK_ENTRIES", 6)
     monkeypatch.setattr(index, "_SWEEP_THRESHOLD", 3)
     monkeypatch.setattr(backlog, "_SLICE", 1e-7)

@@ -17,34 +17,44 @@ _VARIANTS = {b"a": (b"a",), b"bs": (b"bs", b"\x01b"), b"c": (b"c", b"\x02g"), b"
 
 
 def _results(kernels: Any, rng: Random) -> Iterator[Any]:
-    tails: dict[bytes, bytearray] = {}
+    tables: list[dict[bytes, bytearray]] = [{}, {}, {}]
+    sealed: dict[bytes, list[bytearray]] = {}
     docs = sorted(rng.sample(range(1, rng.choice([50, 1000, 1 << 32])), 30))
     counts, offsets = rng.random() < 0.8, rng.random() < 0.8
     for doc in docs:
         terms: dict[bytes, list[int]] = {}
         at = rng.choice([0, 20_000])
-        for bit in rng.sample([1, 64, 128, 1 << 127], 2):
+        for bit in rng.sample([1, 2, 4, 64, 128, 1 << 127], 2):
             words = rng.choices(list(_VARIANTS), k=rng.choice([1, 3, 4, 5, 5, 700 * (doc == docs[3])]))
-            at = kernels.gather(terms, words, _VARIANTS, at, rng.choice([1, 300]), bit)
-        yield terms, at, kernels.post(tails, doc, terms, counts, offsets, 100)
-    some = array("I", sorted(rng.sample(docs, 20)))
+            at = kernels.gather(terms, words, _VARIANTS, at, rng.choice([1, 1, 1, 300]), bit)
+        yield terms, at, (posted := kernels.post(tables, doc, terms, counts, offsets, 40))
+        for term in posted[3]:
+            tails = tables[hash(term) % len(tables)]
+            sealed.setdefault(term, []).append(tails[term])
+            tails[term] = bytearray(plain_kernels.HEADER)
+    some = array("I", sorted(rng.sample(docs, rng.choice([0, 3, 20, 20, 30]))))
     pages = {doc >> plain_kernels.PAGE_BITS: array("d", range(256)) for doc in docs[::2]}
     damping, scores = kernels.norms(pages, some, rng.randrange(2), 0.3, 0.07), array("d", [0.0] * len(some))
     parts = [array("Q")] * 3
-    for block in tails.values():
-        found, target = (array("I"), array("d"), array("I")), bytearray(plain_kernels.HEADER)
-        kernels.read(block, rng.choice([b"", *map(plain_kernels.varint, (0, 65, 128, 1 << 127))]), *found)
-        kernels.read_positions(block, some, positions := array("Q"))
-        parts.append(kernels.merge_positions(parts.pop(rng.randrange(3)), positions))
-        values = rng.choice([found[1], None])
-        kernels.accumulate(scores, some, found[0], values, rng.choice([damping, None]), 1.7, rng.random() < 0.3)
-        yield block, found, kernels.copy_live(block, some, target), target
+    for term, tail in sorted(pair for tails in tables for pair in tails.items()):
+        blocks, target = [*sealed.get(term, []), tail], bytearray(plain_kernels.HEADER)
+        fields = rng.choice([b"", b"", b"", *map(plain_kernels.varint, (0, 65, 128, 1 << 127))])
+        ids = kernels.read(blocks, fields)
+        parts.append(kernels.merge_positions(parts.pop(rng.randrange(3)), kernels.read_positions(blocks, fields, some)))
+        values = rng.choice([array("d", range(len(ids))), None])
+        kernels.accumulate(scores, some, ids, values, rng.choice([damping, None]), 1.7, rng.random() < 0.3)
+        kernels.accumulate_term(scores, some, blocks, fields, rng.choice([damping, None]), 1.3, rng.random() < 0.3)
+        yield blocks, ids, scores[:], [kernels.copy_live(block, some, target) for block in blocks], target
     heap: list[tuple[float, int]] = []
     kernels.keep_best(heap, 5, some, scores)
     yield parts, scores, heap, kernels.spreads(some, parts)
     yield [kernels.near(some, parts, slop, in_order) for slop in (0, 1, 4) for in_order in (False, True)]
-    word, *others = ("".join(rng.choices("abé", k=rng.randrange(6))) for _ in range(30))
-    yield kernels.similar_words(sorted([b"a\xc3", *map(str.encode, others)]), word, rng.randrange(4))
+    word, *others = ("".join(rng.choices("aabbéé日x", k=rng.randrange(6))) for _ in range(30))
+    words, most = sorted([b"a\xc3", *map(str.encode, others)]), rng.randrange(4)
+    texts = {each: each.decode("utf-8", "surrogateescape") for each in words}
+    yield (signatures := array("Q", [kernels.signature(texts[each]) for each in words]))
+    similar = [each for each in words[2:] if kernels.within_distance(texts[each], word, most)]
+    assert kernels.similar_words(words, signatures, 2, word, most) == similar
     yield [kernels.within_distance(word, other, 2) for other in others]
 
 

@@ -1,35 +1,80 @@
 # cython: language_level=3, wraparound=False, annotation_typing=False
 """plain_kernels.py, compiled."""
 
+from cpython.list cimport PyList_New, PyList_SET_ITEM
+from cpython.object cimport PyObject
+from cpython.ref cimport Py_INCREF
+from cpython.sequence cimport PySequence_Fast, PySequence_Fast_ITEMS
+from libc.string cimport memset
+
+cdef enum:
+    RECENT_BITS = 9
+
+cdef struct Recent:
+    PyObject* key
+    PyObject* value
+
+
+cdef inline object _listed(values):
+    return PySequence_Fast(values, "a column must be a sequence")
+
 
 def look_up(dict table not None, keys):
-    return [table.get(key) for key in keys]
+    """Equal tags are one object, so most keys are recognized by their address."""
+    keys = _listed(keys)
+    cdef PyObject** items = PySequence_Fast_ITEMS(keys)
+    cdef list found = PyList_New(len(keys))
+    cdef Recent recent[1 << RECENT_BITS]
+    cdef Recent* entry
+    cdef Py_ssize_t at
+    memset(recent, 0, sizeof(recent))
+    for at in range(len(keys)):
+        entry = recent + (<size_t>items[at] * 0x9E3779B97F4A7C15ULL >> 64 - RECENT_BITS)
+        if entry.key != items[at]:
+            value = table.get(<object>items[at])
+            entry.key, entry.value = items[at], <PyObject*>value
+        Py_INCREF(<object>entry.value)
+        PyList_SET_ITEM(found, at, <object>entry.value)
+    return found
 
 
 def has_none(values):
-    for value in values:
-        if value is None:
+    values = _listed(values)
+    cdef PyObject** items = PySequence_Fast_ITEMS(values)
+    cdef Py_ssize_t at
+    for at in range(len(values)):
+        if items[at] == <PyObject*>None:
             return True
     return False
 
 
 def all_of_type(values, kind):
-    for value in values:
-        if type(value) is not kind:
+    values = _listed(values)
+    cdef PyObject** items = PySequence_Fast_ITEMS(values)
+    cdef Py_ssize_t at
+    for at in range(len(values)):
+        if <void*>items[at].ob_type != <void*>kind:
             return False
     return True
 
 
 def count_rows(double[::1] counts, groups):
-    cdef Py_ssize_t group
-    for group in groups:
-        counts[group] += 1
+    groups = _listed(groups)
+    cdef PyObject** items = PySequence_Fast_ITEMS(groups)
+    cdef Py_ssize_t at
+    for at in range(len(groups)):
+        counts[<Py_ssize_t><object>items[at]] += 1
 
 
 def add_numbers(double[::1] sums, groups, numbers):
-    cdef Py_ssize_t at, group
-    for at, group in enumerate(groups):
-        sums[group] += <double>numbers[at]
+    groups, numbers = _listed(groups), _listed(numbers)
+    if len(groups) != len(numbers):
+        raise ValueError("each number needs a group")
+    cdef PyObject** items = PySequence_Fast_ITEMS(groups)
+    cdef PyObject** values = PySequence_Fast_ITEMS(numbers)
+    cdef Py_ssize_t at
+    for at in range(len(groups)):
+        sums[<Py_ssize_t><object>items[at]] += <double><object>values[at]
 
 
 def keep_least(list least not None, groups, numbers, double sign):
@@ -52,27 +97,4 @@ def not_beyond(values, bound, bint ascends):
                 found.append(at)
         elif type(value) is not type(bound) or not (value > bound if ascends else value < bound):
             found.append(at)
-    return found
-
-
-def gather(dict blocks not None, int bits, dict column not None, const unsigned int[::1] docs):
-    """A block is a list, or an array of doubles with NaN for None."""
-    cdef Py_ssize_t at, current = -1, mask = (1 << bits) - 1
-    cdef const double[::1] numbers
-    cdef list found = [None] * docs.shape[0]
-    cdef double number
-    for at in range(docs.shape[0]):
-        if docs[at] >> bits != current:
-            current = docs[at] >> bits
-            block = blocks.get(current)
-            if block is not None and type(block) is not list:
-                numbers = block
-        if block is None:
-            found[at] = column.get(docs[at])
-        elif type(block) is list:
-            found[at] = (<list>block)[docs[at] & mask]
-        else:
-            number = numbers[docs[at] & mask]
-            if number == number:
-                found[at] = number
     return found

@@ -89,9 +89,9 @@ class Load(Transform):
     def _transform(self, batch: Batch) -> Steps[Batch]:
         index, docs = self._index, batch.columns[DOCUMENT]
         for name in self.sortables:
-            batch.columns[name] = index.column_cache.values(name, index.columns[name], docs, index.last_id)
+            batch.columns[name] = index.columns[name].values(docs)
         if any(loops.has_none(batch.columns[name]) for name in self.sortables) and loops.has_none(
-            loops.look_up(index.keys, docs)
+            index.keys.values(docs)
         ):
             batch = batch.select([at for at, doc in enumerate(docs) if doc in index.keys or doc in index.retired])
         readers = dict(self._readers())
@@ -109,7 +109,7 @@ class Load(Transform):
     def _load_plain_hashes(self, batch: Batch) -> bool:
         """The common case, column by column: a few fields of hashes without field expiry. False if it is another."""
         index = self._index
-        keys = loops.look_up(index.keys, batch.columns[DOCUMENT])
+        keys = index.keys.values(batch.columns[DOCUMENT])
         if index.schema.on_json or self.everything or len(self.fields) > _FEW_FIELDS or loops.has_none(keys):
             return False
         hashes = list(map(index.keyspace.get, repeat(0), keys))

@@ -12,7 +12,6 @@ if not TYPE_CHECKING:
 add_numbers = _chosen.add_numbers
 all_of_type = _chosen.all_of_type
 count_rows = _chosen.count_rows
-gather = _chosen.gather
 has_none = _chosen.has_none
 keep_least = _chosen.keep_least
 look_up = _chosen.look_up

@@ -49,8 +49,3 @@ def not_beyond(values: Sequence[Any], bound: Any, ascends: bool) -> list[int]:
         for at, value in enumerate(values)
         if type(value) is not kind or not (value > bound if ascends else value < bound)
     ]
-
-
-def gather(blocks: dict[int, Sequence[Any]], bits: int, column: dict[int, Any], docs: Sequence[int]) -> list[Any]:
-    """``look_up`` in a column of which ``blocks`` are partial copies. Only the compiled loop gains by reading those."""
-    return look_up(column, docs)

@@ -52,6 +52,10 @@ class FieldIndex(ABC):
         """Free what removed documents still occupy, in slices."""
         return iter(())
 
+    def take_apart(self) -> Iterator[None]:
+        """The index was dropped: free in slices what would take too long at once."""
+        return iter(())
+
     @abstractmethod
     def memory(self) -> int:
         """The approximate size in bytes, in constant time."""

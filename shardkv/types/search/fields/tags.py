@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from pyroaring import BitMap
 
+from ..tables.split_dict import SplitDict
 from ..text.vocabulary import Vocabulary
 from ..text.words import fold
 from .field_index import FieldIndex, strings
@@ -24,7 +25,7 @@ class TagIndex(FieldIndex):
 
     def __init__(self, field: Field, on_json: bool) -> None:
         super().__init__(field, on_json)
-        self._documents: dict[bytes, int | BitMap] = {}
+        self._documents: SplitDict[int | BitMap] = SplitDict()
         self._overhead = 0
         self.tags = Vocabulary()
 
@@ -73,11 +74,15 @@ class TagIndex(FieldIndex):
         if len(held) > 1 >= len(kept):
             self._overhead -= _BITMAP_OVERHEAD
         if not kept:
-            del self._documents[tag]
+            self._documents.pop(tag)
             self.tags.remove(tag)
             self._overhead -= _TAG_OVERHEAD + len(tag)
         elif len(kept) < len(held):
             self._documents[tag] = kept if len(kept) > 1 else kept.min()
+
+    def take_apart(self) -> Iterator[None]:
+        yield from self.tags.take_apart()
+        yield from self._documents.take_apart()
 
     @property
     def posting_bytes(self) -> int:

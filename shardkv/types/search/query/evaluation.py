@@ -68,7 +68,7 @@ class Evaluator:
         self._live = index.live.copy()
         self._live_count = len(self._live)
         self._expansions_left = FULL_EXPANSIONS * options.settings.search_max_prefix_expansions
-        self._decoded: dict[tuple[bytes, frozenset[bytes] | None], Postings] = {}  #: a repeated word is read once
+        self._terms: dict[tuple[bytes, frozenset[bytes] | None], tuple[BitMap, int, Postings]] = {}  #: read once
         self.distances: dict[bytes, dict[int, float]] = {}
 
     def run(self, root: Node) -> Steps[tuple[Hits, BitMap]]:
@@ -80,7 +80,7 @@ class Evaluator:
         """Without documents outside INKEYS, expired ones, and those of slots that this node does not serve."""
         index, keyspace = self._index, self._index.keyspace
         if self._options.in_keys is not None:
-            ids = ids & BitMap(index.ids.get(key, 0) for key in self._options.in_keys)
+            ids = ids & BitMap(index.ids.get(key) or 0 for key in self._options.in_keys)
         if index.expiries.records:
             ids = ids - (yield from index.expiries.between(-inf, keyspace.now - 1))
         if keyspace.hides_slots(0):
@@ -133,11 +133,11 @@ class Evaluator:
         rarest_first = sorted(children, key=lambda child: len(child.ids))
         hits = Hits("INTERSECT", BitMap.intersection(*(child.ids for child in rarest_first)), children)
         if slop >= 0 or in_order:
-            candidates, hits.ids = hits.ids, BitMap()
-            for batch in batches(candidates, hits.batch_size(POSITIONS_COST)):
+            candidates, hits.ids = batches(hits.ids, hits.batch_size(POSITIONS_COST)), BitMap()
+            for batch in candidates:
                 parts = []
                 for child in children:
-                    parts.append(child.positions(self._index.text, batch))
+                    parts.append(child.positions(batch))
                     yield
                 hits.ids.update(loops.near(batch, parts, slop if slop >= 0 else MAX_SLOP, in_order))
                 yield
@@ -160,17 +160,15 @@ class Evaluator:
         return self._term(self._fields(node), node.text if node.expanded else node.text[:MAX_WORD_BYTES])
 
     def _term(self, fields: frozenset[bytes] | None, term: bytes) -> Steps[Hits]:
-        if term not in self._index.text:
-            return nothing()
-        postings = self._decoded.get((term, fields))
-        if postings is None:
-            postings = self._decoded[term, fields] = yield from self._index.text.postings(term, fields)
-        ids = BitMap(postings.ids, optimize=False)
-        if self._index.last_id > self._live_count:  # else none was ever removed, nor added since
-            ids &= self._live
-        count = len(ids)
-        if postings.elsewhere:
-            count += self._live.intersection_cardinality(BitMap(postings.elsewhere, optimize=False))
+        if (term, fields) not in self._terms:
+            ids, postings = self._index.text.ids(term), self._index.text.postings(term, fields)
+            if self._index.last_id > self._live_count:  # else none was ever removed, nor added since
+                ids &= self._live
+            count = len(ids)
+            if postings.fields:
+                ids &= yield from postings.ids()
+            self._terms[term, fields] = ids, count, postings
+        ids, count, postings = self._terms[term, fields]
         return Hits("TEXT", ids, term=term, document_frequency=count, postings=postings) if count else nothing()
 
     def _pattern(

@@ -163,7 +163,7 @@ class DocumentScore(Scorer):
     cost = 4
 
     def scores(self, ids: array[int]) -> array[float]:
-        return array("d", map(self.document_score, ids))
+        return array("d", self.document_scores(ids))
 
     def explain(self, doc: int) -> Any:
         return f"Document's score is {self.document_score(doc):.2f}"

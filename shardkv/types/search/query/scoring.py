@@ -68,7 +68,13 @@ class Scorer(ABC):
         return False
 
     def document_score(self, doc: int) -> float:
-        return self.index.scores.get(doc, self.index.default_score)
+        score = self.index.scores.get(doc)
+        return self.index.default_score if score is None else score
+
+    def document_scores(self, ids: array[int]) -> list[float]:
+        """``document_score`` of each."""
+        default = self.index.default_score
+        return [default if score is None else score for score in self.index.scores.values(ids)]
 
 
 class TreeScorer(Scorer):
@@ -107,8 +113,7 @@ class TreeScorer(Scorer):
         """Add a part's scores to a batch, or keep the ``largest``. ``all_match``: it matches the whole batch."""
         ids, scores, damping = batch
         if part.postings is not None:
-            members, values, _ = part.postings
-            loops.accumulate(scores, ids, members, values, damping, part.weight * self.scale(part), largest)
+            loops.accumulate_term(scores, ids, *part.postings, damping, part.weight * self.scale(part), largest)
             return
         if part.kind == "NOT" or not (part.children or self.scale(part)):
             return
@@ -135,7 +140,9 @@ class TreeScorer(Scorer):
         sums = self.sums(ids)
         if not self.index.scores and self.index.default_score == 1:
             return sums
-        return array("d", [total and total * self.document_score(doc) for doc, total in zip(ids, sums, strict=True)])
+        return array(
+            "d", [total and total * score for total, score in zip(sums, self.document_scores(ids), strict=True)]
+        )
 
     def _estimate(self, hits: Hits) -> int:
         """An upper limit for the number of matches that is the same on every shard."""
@@ -156,7 +163,7 @@ class TreeScorer(Scorer):
         wanted, matched = BitMap(ids), _zeros(len(ids))
         for part in parts:
             loops.accumulate(matched, ids, (part.ids & wanted).to_array(), None, None, 1.0, False)
-        spreads = loops.spreads(ids, [part.positions(self.index.text, ids) for part in parts])
+        spreads = loops.spreads(ids, [part.positions(ids) for part in parts])
         return [spread or int(count) - 1 or 1 for spread, count in zip(spreads, matched, strict=True)]
 
     def explain_part(self, hits: Hits, doc: int) -> Any:
@@ -171,5 +178,5 @@ class TreeScorer(Scorer):
             return [self.group_line.format(score=score, weight=hits.weight, sum=unweighted), parts]
         frequency = array("d", [1.0])
         if hits.postings is not None:
-            loops.accumulate(frequency, ids, hits.postings.ids, hits.postings.frequencies, None, 1.0, True)
+            loops.accumulate_term(frequency, ids, *hits.postings, None, 1.0, True)
         return self.leaf_line(hits, doc, score, frequency[0])

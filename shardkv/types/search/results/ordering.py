@@ -9,6 +9,8 @@ from heapq import merge
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Final
 
+from pyroaring import BitMap
+
 from ..fields.numbers import NumberIndex
 from ..query.hits import batches
 
@@ -28,6 +30,10 @@ def _load(index: Index, name: bytes, doc: int) -> bytes | float | None:
 
 def first_sorted(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[dict[int, Any]]:
     """The first ``count`` documents with their values. Those without one come last; ids break ties."""
+    distances = matches.distances.get(name)
+    if distances is not None and len(distances) <= _BATCH and BitMap(distances, optimize=False) == matches.ids:
+        ranked = sorted(zip(distances.values(), distances, strict=True), reverse=descending)
+        return {doc: distance for distance, doc in ranked[:count]}
     numbers = index.fields.get(name)
     # Walking the field's index meets a match about every ``records / len(matches.ids)`` steps.
     if type(numbers) is NumberIndex and not numbers.multi_valued and count * numbers.records < len(matches.ids) ** 2:
@@ -38,12 +44,12 @@ def first_sorted(index: Index, matches: Matches, name: bytes, descending: bool, 
 
 
 def _by_values(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[dict[int, Any]]:
-    column = matches.distances.get(name, index.columns.get(name))
-    value_of: Callable[[int], Any] = partial(_load, index, name) if column is None else column.get
+    column, distances = index.columns.get(name), matches.distances.get(name)
+    value_of: Callable[[int], Any] = partial(_load, index, name) if distances is None else distances.get
     runs: list[list[tuple[Any, int]]] = [[]]
     without: deque[int] = deque(maxlen=count)
-    for batch in batches(matches.ids, _LOADED_BATCH if column is None else _BATCH):
-        pairs = list(zip(map(value_of, batch), batch, strict=True))
+    for batch in batches(matches.ids, _LOADED_BATCH if column is None and distances is None else _BATCH):
+        pairs = list(zip(map(value_of, batch) if column is None else column.values(batch), batch, strict=True))
         present = [pair for pair in pairs if pair[0] is not None]
         if len(present) < len(pairs):
             absent = [doc for value, doc in pairs if value is None]

@@ -14,6 +14,7 @@ from ....errors import ReplyError
 from ..arguments import Steps
 from ..fields.field_index import FieldIndex, Unindexable
 from ..schema import Field
+from ..tables.column import Column
 from .geometry import Box, Point, Shape, intersects, within
 from .wkt import BadShape, read_shape
 
@@ -28,7 +29,7 @@ class ShapeIndex(FieldIndex):
     def __init__(self, field: Field, on_json: bool) -> None:
         super().__init__(field, on_json)
         self._spherical = not field.flat
-        self._rings: dict[int, list[list[Point]]] = {}
+        self._rings: Column[list[list[Point]]] = Column()
         self._boxes: dict[float, SortedList] = {}
         self._documents = BitMap()
         self._points = 0
@@ -49,18 +50,26 @@ class ShapeIndex(FieldIndex):
 
     def add(self, doc: int, prepared: Shape) -> None:
         """See FieldIndex."""
-        self._rings[doc] = prepared.rings
+        self._rings.add(doc, prepared.rings)
         self._boxes.setdefault(_width_class(prepared.box), SortedList()).add((*prepared.box, doc))
         self._documents.add(doc)
         self._points += sum(map(len, prepared.rings))
 
     def remove(self, doc: int) -> None:
         """See FieldIndex."""
-        if rings := self._rings.pop(doc, None):
+        if rings := self._rings.pop(doc):
             box = Shape(rings).box
             self._boxes[_width_class(box)].remove((*box, doc))
             self._documents.discard(doc)
             self._points -= sum(map(len, rings))
+
+    def take_apart(self) -> Iterator[None]:
+        """See FieldIndex."""
+        yield from self._rings.take_apart()
+        for boxes in self._boxes.values():
+            while boxes:
+                del boxes[-_PAGE:]
+                yield
 
     def memory(self) -> int:
         """See FieldIndex."""

@@ -1,4 +1,5 @@
 from .plain_kernels import accumulate as accumulate
+from .plain_kernels import accumulate_term as accumulate_term
 from .plain_kernels import copy_live as copy_live
 from .plain_kernels import gather as gather
 from .plain_kernels import keep_best as keep_best
@@ -8,6 +9,7 @@ from .plain_kernels import norms as norms
 from .plain_kernels import post as post
 from .plain_kernels import read as read
 from .plain_kernels import read_positions as read_positions
+from .plain_kernels import signature as signature
 from .plain_kernels import similar_words as similar_words
 from .plain_kernels import spreads as spreads
 from .plain_kernels import within_distance as within_distance

@@ -15,6 +15,9 @@ ctypedef unsigned int uint32
 ctypedef unsigned long long uint64
 ctypedef long long int64
 
+cdef extern from *:
+    void __builtin_prefetch(const void*) noexcept
+
 cdef enum:
     HEADER = 4
     PAGE_BITS = 7
@@ -76,6 +79,9 @@ cdef inline void _advance(Posting* posting) noexcept:
     cdef byte* at = posting.end
     posting.doc += _take(&at)
     posting.body = at
+    if (at[0] | at[1] | at[2]) < 128:
+        posting.frequency, posting.mask, posting.positions, posting.end = at[0], at + 1, at + 3, at + 3 + at[2]
+        return
     posting.frequency = _take(&at)
     posting.mask = at
     while at[0] > 127:
@@ -86,11 +92,15 @@ cdef inline void _advance(Posting* posting) noexcept:
     posting.end = at + size
 
 
+cdef inline uint32 _last_id(bytearray block) noexcept:
+    cdef byte* at = _start(block)
+    return at[0] | at[1] << 8 | at[2] << 16 | <uint32>at[3] << 24
+
+
 cdef Py_ssize_t _append(bytearray block, uint32 doc, byte* body, Py_ssize_t size) except -1:
     cdef byte distance[LONGEST_VARINT]
-    cdef byte* at = _start(block)
-    cdef uint32 last = at[0] | at[1] << 8 | at[2] << 16 | <uint32>at[3] << 24
-    cdef Py_ssize_t head = _put(distance, doc - last) - distance, old = len(block), index
+    cdef byte* at
+    cdef Py_ssize_t head = _put(distance, doc - _last_id(block)) - distance, old = len(block), index
     if PyByteArray_Resize(block, old + head + size) < 0:
         return -1
     at = _start(block)
@@ -167,12 +177,16 @@ cdef Py_ssize_t _encode(bytearray scratch, list entry, bint counts, bint offsets
     return _put_positions(_put(at, size), entry) - _start(scratch)
 
 
-def post(dict tails, uint32 doc, dict terms, bint counts, bint offsets, Py_ssize_t limit):
+def post(list tables, uint32 doc, dict terms, bint counts, bint offsets, Py_ssize_t limit):
     cdef Py_ssize_t added = 0, size
     cdef uint64 highest = 0
     cdef list new = [], full = [], entry
     cdef bytearray block, scratch = bytearray(256)
+    cdef dict tails
+    cdef Py_ssize_t part
     for term, entry in terms.items():
+        part = hash(term) % len(tables)  # C's remainder has the sign of the hash
+        tails = tables[part + len(tables) if part < 0 else part]
         block = tails.get(term)
         if block is None:
             block = bytearray(HEADER)
@@ -195,46 +209,119 @@ cdef inline bint _overlap(byte* one, const byte* other) noexcept:
     return True
 
 
-def read(bytearray block, bytes fields, array.array ids, array.array frequencies, array.array others):
+def read(list blocks, bytes fields):
     cdef Posting posting
-    cdef byte* end = _open(block, &posting)
+    cdef byte* end
     cdef const byte* wanted = fields
     cdef bint everywhere = not fields
-    cdef Py_ssize_t room = len(block) // SMALLEST_POSTING, found = 0, missed = 0
-    cdef array.array docs = array.clone(IDS, 2 * room, False), values = array.clone(REALS, room, False)
-    while posting.end < end:
-        _advance(&posting)
-        if everywhere or _overlap(posting.mask, wanted):
-            docs.data.as_uints[found] = posting.doc
-            values.data.as_doubles[found] = <int64>posting.frequency
-            found += 1
+    cdef Py_ssize_t room = 0, found = 0
+    cdef bytearray block
+    for block in blocks:
+        room += len(block) // SMALLEST_POSTING
+    cdef array.array ids = array.clone(IDS, room, False)
+    for block in blocks:
+        end = _open(block, &posting)
+        while posting.end < end:
+            _advance(&posting)
+            ids.data.as_uints[found] = posting.doc
+            found += everywhere or _overlap(posting.mask, wanted)
+    return ids[:found]
+
+
+cdef Py_ssize_t _block_of(list blocks, Py_ssize_t low, uint32 doc) except -1:
+    """The first block from ``low`` on that does not end before ``doc``, or else the last one."""
+    cdef Py_ssize_t high = len(blocks) - 1, middle = low
+    while low < high:
+        if _last_id(blocks[middle]) < doc:
+            low = middle + 1
         else:
-            docs.data.as_uints[room + missed] = posting.doc
-            missed += 1
-    if found:
-        array.extend_buffer(ids, docs.data.as_chars, found)
-        array.extend_buffer(frequencies, values.data.as_chars, found)
-    if missed:
-        array.extend_buffer(others, <char*>(docs.data.as_uints + room), missed)
+            high = middle
+        middle = (low + high) // 2
+    return low
 
 
-def read_positions(bytearray block, array.array ids, array.array found):
-    cdef Posting posting
-    cdef byte* end = _open(block, &posting)
-    cdef Py_ssize_t at = 0, count = len(ids), size = 0
+cdef struct Selection:
+    # Walks through the postings that some documents have in a posting list.
+    Posting posting
+    uint32 last  # of the current block
+    Py_ssize_t next_block
+    const byte* fields  # NULL for all
+    uint32* ids
+    Py_ssize_t count
+    Py_ssize_t at  # the place of the posting's document in ``ids``
+
+
+cdef inline void _select(Selection* walk, bytes fields, array.array ids) noexcept:
+    walk.last, walk.next_block, walk.posting.doc = 0, 0, 1  # no document has the id 0
+    walk.fields = <const byte*>fields if len(fields) else NULL
+    walk.ids, walk.count, walk.at = ids.data.as_uints, len(ids), -1
+
+
+cdef inline bint _find_next(Selection* walk, list blocks) except -1:
+    cdef Py_ssize_t at = walk.at + 1
+    cdef uint32 doc
+    while at < walk.count:
+        doc = walk.ids[at]
+        if doc > walk.last and not _enter_block(walk, blocks, doc):
+            return False
+        if walk.posting.doc < doc:
+            _skip_to(&walk.posting, doc)
+        if walk.posting.doc > doc:
+            at = _seek(walk.ids, at + 1, walk.count, walk.posting.doc)
+        elif walk.fields == NULL or _overlap(walk.posting.mask, walk.fields):
+            walk.at = at
+            return True
+        else:
+            at += 1
+    return False
+
+
+cdef bint _enter_block(Selection* walk, list blocks, uint32 doc) except -1:
+    """Stand before the block in which a document would be. False if the list ends before it."""
+    if walk.next_block == len(blocks):
+        return False
+    cdef Py_ssize_t number = _block_of(blocks, walk.next_block, doc), line
+    cdef bytearray block = blocks[number]
+    for line in range(0, min(len(block), 1024), 64):
+        __builtin_prefetch(_start(block) + line)
+    _open(block, &walk.posting)
+    walk.last, walk.next_block = _last_id(block), number + 1
+    return doc <= walk.last
+
+
+cdef inline void _skip_to(Posting* posting, uint32 doc) noexcept:
+    """Advance to the first posting from ``doc`` on, which the block must have."""
+    cdef byte* at
+    cdef uint32 reached, head
+    while posting.doc < doc:
+        at, reached = posting.end, posting.doc
+        memcpy(&head, at, SMALLEST_POSTING)
+        while not head & 0x80808080U and at[0] < doc - reached:  # four varints of one byte each
+            reached += at[0]
+            at += SMALLEST_POSTING + at[3]
+            memcpy(&head, at, SMALLEST_POSTING)
+        posting.end, posting.doc = at, reached
+        _advance(posting)
+
+
+def read_positions(list blocks, bytes fields, array.array ids):
+    cdef Selection walk
+    cdef Py_ssize_t size = 0, room = 256
     cdef uint64 position
-    cdef array.array out = array.clone(OCCURRENCES, len(block), False)
-    while posting.end < end and at < count:
-        _advance(&posting)
-        at = _seek(ids.data.as_uints, at, count, posting.doc)
-        if at < count and ids.data.as_uints[at] == posting.doc:
-            position = 0
-            while posting.positions < posting.end:
-                position += _take(&posting.positions)
-                out.data.as_ulonglongs[size] = <uint64>posting.doc << 32 | min(position, 0xFFFFFFFFULL)
-                size += 1
-    if size:
-        array.extend_buffer(found, out.data.as_chars, size)
+    cdef byte* at
+    cdef array.array out = array.clone(OCCURRENCES, room, False)
+    _select(&walk, fields, ids)
+    while _find_next(&walk, blocks):
+        at, position = walk.posting.positions, 0
+        if size + (walk.posting.end - at) > room:
+            room = 4 * size + (walk.posting.end - at)
+            array.resize(out, room)
+        while at < walk.posting.end:
+            position += _take(&at)
+            out.data.as_ulonglongs[size] = <uint64>walk.posting.doc << 32 | min(position, 0xFFFFFFFFULL)
+            size += 1
+    array.resize(out, size)
+    return out
 
 
 cdef inline Run _run(array.array occurrences):
@@ -303,6 +390,19 @@ def accumulate(
             out[at] = max(out[at], score) if largest else out[at] + score
             at += 1
             member += 1
+
+
+def accumulate_term(
+    array.array scores, array.array ids, list blocks, bytes fields, array.array damping, double scale, bint largest
+):
+    cdef Selection walk
+    cdef double* out = scores.data.as_doubles
+    cdef double value, score
+    _select(&walk, fields, ids)
+    while _find_next(&walk, blocks):
+        value = <int64>walk.posting.frequency
+        score = scale * value if damping is None else scale * value / (value + damping.data.as_doubles[walk.at])
+        out[walk.at] = max(out[walk.at], score) if largest else out[walk.at] + score
 
 
 def keep_best(list heap, Py_ssize_t count, array.array ids, array.array scores):
@@ -453,13 +553,34 @@ cdef inline bint _starts(bytes word, bytes other, Py_ssize_t size) except -1:
     return len(word) >= size and memcmp(<char*>word, <char*>other, size) == 0
 
 
-def similar_words(list words, str word, int64 most):
+cpdef uint64 signature(str word):
+    cdef uint64 bits = min(len(word), 255)
+    cdef Py_UCS4 letter
+    for letter in word:
+        bits |= 256ULL << <uint32>letter % 56
+    return bits
+
+
+cdef inline bint _may_be_near(uint64 one, uint64 other, int64 most) noexcept:
+    cdef uint64 lost = (one & ~other) >> 8, gained = (other & ~one) >> 8
+    cdef int64 _
+    for _ in range(most):
+        lost &= lost - 1
+        gained &= gained - 1
+    return not (lost | gained) and llabs(<int64>(one & 255) - <int64>(other & 255)) <= most
+
+
+def similar_words(list words, array.array signatures, Py_ssize_t start, str word, int64 most):
+    cdef uint64 own = signature(word)
     cdef array.array row = array.clone(INTEGERS, len(word) + 1, False)
     cdef list found = []
     cdef bytes each
     cdef str text
-    cdef Py_ssize_t at = 0, viable, step, size
+    cdef Py_ssize_t at = start, viable, step, size
     while at < len(words):
+        if not _may_be_near(own, signatures.data.as_ulonglongs[at], most):
+            at += 1
+            continue
         each = words[at]
         text = each.decode("utf-8", "surrogateescape")
         viable = _viable(text, word, most, row.data.as_longlongs)

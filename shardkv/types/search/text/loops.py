@@ -10,6 +10,7 @@ if not TYPE_CHECKING:
         from . import kernels as _chosen
 
 accumulate = _chosen.accumulate
+accumulate_term = _chosen.accumulate_term
 copy_live = _chosen.copy_live
 gather = _chosen.gather
 keep_best = _chosen.keep_best
@@ -19,6 +20,7 @@ norms = _chosen.norms
 post = _chosen.post
 read = _chosen.read
 read_positions = _chosen.read_positions
+signature = _chosen.signature
 similar_words = _chosen.similar_words
 spreads = _chosen.spreads
 within_distance = _chosen.within_distance

@@ -92,15 +92,21 @@ def gather(
 
 
 def post(
-    tails: dict[bytes, bytearray], doc: int, terms: dict[bytes, list[int]], counts: bool, offsets: bool, limit: int
+    tables: list[dict[bytes, bytearray]],
+    doc: int,
+    terms: dict[bytes, list[int]],
+    counts: bool,
+    offsets: bool,
+    limit: int,
 ) -> tuple[int, int, list[bytes], list[bytes]]:
-    """Append a document to the last block of each of its terms.
+    """Append a document to the last block of each of its terms. ``tables`` are the parts of a SplitDict.
 
     Returns the bytes added, the highest frequency, the new terms, and those whose block has reached ``limit`` bytes.
     """
     added = highest = 0
     new, full = [], []
     for term, (frequency, mask, *positions) in terms.items():
+        tails = tables[hash(term) % len(tables)]
         if term not in tails:
             tails[term] = bytearray(HEADER)
             new.append(term)
@@ -112,26 +118,38 @@ def post(
     return added, highest, new, full
 
 
-def read(block: bytearray, fields: bytes, ids: array[int], frequencies: array[float], others: array[int]) -> None:
-    """Append the postings in ``fields`` (a varint; empty for all) to the arrays, and the other ids to ``others``."""
+def _in_fields(block: bytearray, fields: bytes) -> Iterator[tuple[int, int, int, bytearray]]:
     wanted = _number(bytearray(fields), 0)[0] if fields else -1
-    for doc, frequency, mask, _ in _postings(block):
-        if mask & wanted:
-            ids.append(doc)
-            frequencies.append(frequency)
-        else:
-            others.append(doc)
+    return (posting for posting in _postings(block) if posting[2] & wanted)
 
 
-def read_positions(block: bytearray, ids: array[int], found: array[int]) -> None:
-    """Append the occurrences in the documents ``ids`` to ``found``."""
-    for doc, _, _, packed in _postings(block):
-        if _place(ids, doc) is not None:
-            at = position = 0
-            while at < len(packed):
-                distance, at = _number(packed, at)
-                position += distance
-                found.append(doc << 32 | min(position, 0xFFFFFFFF))
+def read(blocks: list[bytearray], fields: bytes) -> array[int]:
+    """The ids of the postings in ``fields``: a mask as a varint, or empty for all."""
+    return array("I", [posting[0] for block in blocks for posting in _in_fields(block, fields)])
+
+
+def _selected(blocks: list[bytearray], fields: bytes, ids: array[int]) -> Iterator[tuple[int, int, bytearray]]:
+    """The place in ``ids``, the frequency and the positions of each of their postings. The last block may be empty."""
+    at = number = 0
+    while at < len(ids) and number < len(blocks):
+        number = bisect_left(blocks, ids[at], number, len(blocks) - 1, key=last_id)
+        for doc, frequency, _, packed in _in_fields(blocks[number], fields):
+            if (place := _place(ids, doc)) is not None:
+                yield place, frequency, packed
+        at = bisect_right(ids, last_id(blocks[number]), at)
+        number += 1
+
+
+def read_positions(blocks: list[bytearray], fields: bytes, ids: array[int]) -> array[int]:
+    """The occurrences in those of the documents ``ids`` that have the term in ``fields``."""
+    found = array("Q")
+    for place, _, packed in _selected(blocks, fields, ids):
+        at = position = 0
+        while at < len(packed):
+            distance, at = _number(packed, at)
+            position += distance
+            found.append(ids[place] << 32 | min(position, 0xFFFFFFFF))
+    return found
 
 
 def merge_positions(one: array[int], other: array[int]) -> array[int]:
@@ -185,6 +203,21 @@ def accumulate(
             value = 1.0 if values is None else values[member]
             score = scale * value if damping is None else scale * value / (value + damping[at])
             scores[at] = max(scores[at], score) if largest else scores[at] + score
+
+
+def accumulate_term(
+    scores: array[float],
+    ids: array[int],
+    blocks: list[bytearray],
+    fields: bytes,
+    damping: array[float] | None,
+    scale: float,
+    largest: bool,
+) -> None:
+    """``accumulate`` with the postings in ``fields`` as members, and their frequencies as values."""
+    for at, value, _ in _selected(blocks, fields, ids):
+        score = scale * value if damping is None else scale * value / (value + damping[at])
+        scores[at] = max(scores[at], score) if largest else scores[at] + score
 
 
 def keep_best(heap: list[tuple[float, int]], count: int, ids: array[int], scores: array[float]) -> None:
@@ -263,6 +296,17 @@ def within_distance(one: str, other: str, most: int) -> bool:
     return row[-1] <= most
 
 
-def similar_words(words: list[bytes], word: str, most: int) -> list[bytes]:
-    """Those of the sorted ``words`` that are within a Levenshtein distance of ``word``."""
-    return [each for each in words if within_distance(each.decode("utf-8", "surrogateescape"), word, most)]
+def signature(word: str) -> int:
+    """The length in the lowest byte, and above it a bit for each letter. An edit changes at most two bits."""
+    return sum({256 << ord(letter) % 56 for letter in word}) | min(len(word), 255)
+
+
+def similar_words(words: list[bytes], signatures: array[int], start: int, word: str, most: int) -> list[bytes]:
+    """Those of the sorted ``words[start:]`` that are within a Levenshtein distance of ``word``."""
+    own = signature(word)
+    return [
+        each
+        for each, other in zip(words[start:], signatures[start:], strict=True)
+        if ((own ^ other) >> 8).bit_count() <= 2 * most
+        and within_distance(each.decode("utf-8", "surrogateescape"), word, most)
+    ]

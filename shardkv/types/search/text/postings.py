@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from array import array
-from bisect import bisect_left
 from collections.abc import Iterator
 from itertools import chain
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pyroaring import BitMap
 
+from ..tables.split_dict import SplitDict
 from . import loops
 from .analysis import Analyzer, is_derived
-from .plain_kernels import HEADER, PAGE_BITS, last_id, varint
+from .plain_kernels import HEADER, PAGE_BITS, varint
 from .vocabulary import Vocabulary
 from .words import split
 
@@ -23,28 +23,41 @@ if TYPE_CHECKING:
 
 LENGTH, HIGHEST_FREQUENCY = 0, 1  #: the two norms of a document
 _PAGE: Final = 1 << PAGE_BITS
-_BLOCK_BYTES: Final = 8192
-_BLOCKS_PER_SLICE: Final = 16
+_BLOCK_BYTES: Final = 2048
+_BLOCKS_PER_SLICE: Final = 64
 _MAX_WEIGHT: Final = 1 << 24
 _TERM_OVERHEAD: Final = 170  #: bytes of a term's objects and of its places in the dict and the vocabulary
 
 
 class Postings(NamedTuple):
-    """A decoded posting list. It may include removed documents."""
+    """A posting list as a query found it; a later sweep leaves these blocks alone. It may have removed documents."""
 
-    ids: array[int]
-    frequencies: array[float]
-    elsewhere: array[int]  #: documents that have the term only in fields that were not asked for
+    blocks: list[bytearray]
+    fields: bytes  #: the mask of those that were asked for; empty for all
+
+    def ids(self) -> Steps[BitMap]:
+        """The documents, read from the blocks."""
+        found = BitMap()
+        for start in range(0, len(self.blocks), _BLOCKS_PER_SLICE):
+            found |= BitMap(loops.read(self.blocks[start : start + _BLOCKS_PER_SLICE], self.fields), optimize=False)
+            yield
+        return found
 
 
 class TextIndex:
-    """Posting lists in blocks that are only appended to; ``sweep`` rewrites them without removed documents."""
+    """Posting lists in blocks that are only appended to; ``sweep`` rewrites them without removed documents.
+
+    The ids of a term's full blocks are also kept as a bitmap. A query reads such a block only for the frequencies and
+    positions of documents that it has matched, or if it is limited to some fields.
+    """
 
     def __init__(self, schema: Schema, live: BitMap) -> None:
         self._schema = schema
         self._live = live
-        self._tails: dict[bytes, bytearray] = {}  #: the last block of each term
+        self._tails: SplitDict[bytearray] = SplitDict()  #: the last block of each term
         self._sealed: dict[bytes, list[bytearray]] = {}  #: the blocks before it
+        self._sealed_ids: dict[bytes, BitMap] = {}
+        self._term_count = 0
         self._pages: dict[int, array[float]] = {}
         self._derived = Vocabulary()
         self.words = Vocabulary()
@@ -60,13 +73,13 @@ class TextIndex:
         self._bits = {field.name: 1 << number for number, field in enumerate(self._schema.text_fields())}
 
     def __len__(self) -> int:
-        return len(self._tails)
+        return self._term_count
 
     def __contains__(self, term: bytes) -> bool:
         return term in self._tails
 
     def memory(self) -> int:
-        return self.posting_bytes * 17 // 16 + len(self._tails) * _TERM_OVERHEAD + len(self._pages) * 17 * _PAGE
+        return self.posting_bytes * 5 // 4 + self._term_count * _TERM_OVERHEAD + len(self._pages) * 17 * _PAGE
 
     # ---- writing
 
@@ -87,9 +100,12 @@ class TextIndex:
 
     def _post(self, doc: int, terms: dict[bytes, list[int]]) -> int:
         schema = self._schema
-        size, highest, new, full = loops.post(self._tails, doc, terms, schema.frequencies, schema.offsets, _BLOCK_BYTES)
+        size, highest, new, full = loops.post(
+            self._tails.parts, doc, terms, schema.frequencies, schema.offsets, _BLOCK_BYTES
+        )
         self.posting_bytes += size
         self.records += len(terms)
+        self._term_count += len(new)
         for term in new:
             self._vocabulary_of(term).add(term)
         for term in full:
@@ -98,6 +114,7 @@ class TextIndex:
 
     def _seal(self, term: bytes) -> None:
         self._sealed.setdefault(term, []).append(self._tails[term].copy())  # a copy has no spare capacity
+        self._sealed_ids.setdefault(term, BitMap()).update(loops.read([self._tails[term]], b""))
         self._tails[term] = bytearray(HEADER)
         self.sealed_blocks += 1
 
@@ -121,10 +138,11 @@ class TextIndex:
         ids = dead.to_array()
         for count, term in enumerate(chain.from_iterable(self.terms())):
             if term in self._sealed:
-                yield from self._sweep_sealed(term, ids)
+                yield from self._sweep_sealed(term, dead, ids)
             tail = self._tails[term] = self._copy_live(self._tails[term], ids, bytearray(HEADER))
             if len(tail) == HEADER and term not in self._sealed:
-                del self._tails[term]
+                self._tails.pop(term)
+                self._term_count -= 1
                 self._vocabulary_of(term).remove(term)
             if count % _BLOCKS_PER_SLICE == 0:
                 yield
@@ -134,20 +152,21 @@ class TextIndex:
             if count % _PAGE == 0:
                 yield
 
-    def _sweep_sealed(self, term: bytes, dead: array[int]) -> Iterator[None]:
+    def _sweep_sealed(self, term: bytes, dead: BitMap, ids: array[int]) -> Iterator[None]:
         old = self._sealed[term]
         kept = [bytearray(HEADER)]
         for block in old:  # includes the blocks that are sealed meanwhile
             if len(kept[-1]) >= _BLOCK_BYTES // 2:
                 kept.append(bytearray(HEADER))
-            self._copy_live(block, dead, kept[-1])
+            self._copy_live(block, ids, kept[-1])
             yield
         if len(kept[-1]) == HEADER:
             kept.pop()
         self.sealed_blocks += len(kept) - len(old)
         self._sealed[term] = kept
+        self._sealed_ids[term] = self._sealed_ids[term] - dead
         if not kept:
-            del self._sealed[term]
+            del self._sealed[term], self._sealed_ids[term]
 
     def _copy_live(self, block: bytearray, dead: array[int], target: bytearray) -> bytearray:
         before = len(target) + len(block) - HEADER
@@ -157,10 +176,11 @@ class TextIndex:
 
     def take_apart(self) -> Iterator[None]:
         """Free the posting lists in slices."""
-        for terms in self.terms():
-            for term in terms:
-                self._tails.pop(term, None)
-                self._sealed.pop(term, None)
+        yield from self._derived.take_apart()
+        yield from self.words.take_apart()
+        yield from self._tails.take_apart()
+        while self._sealed:
+            del self._sealed_ids[self._sealed.popitem()[0]]
             yield
 
     # ---- reading
@@ -173,36 +193,23 @@ class TextIndex:
         """``base + factor * norm`` for each of these documents."""
         return loops.norms(self._pages, ids, which, base, factor)
 
-    def postings(self, term: bytes, fields: frozenset[bytes] | None = None) -> Steps[Postings]:
-        """The documents that have a term in one of these fields, by default in any."""
-        found = Postings(array("I"), array("d"), array("I"))
-        if term not in self._tails:
-            return found
-        restricted = fields is not None and self._schema.field_flags
+    def postings(self, term: bytes, fields: frozenset[bytes] | None = None) -> Postings:
+        """The postings of a term in these fields, by default in any."""
+        tail = self._tails.get(term)
+        restricted = fields is not None and self._schema.field_flags and not self._bits.keys() <= fields
         mask = varint(sum(self._bits.get(name, 0) for name in fields or ())) if restricted else b""
-        for count, block in enumerate([*self._sealed.get(term, ()), self._tails[term]], 1):
-            loops.read(block, mask, *found)
-            if count % _BLOCKS_PER_SLICE == 0:
-                yield
-        return found
+        return Postings([] if tail is None else [*self._sealed.get(term, ()), tail], mask)
+
+    def ids(self, term: bytes) -> BitMap:
+        """The documents that have a term in any field, removed ones included."""
+        tail, sealed = self._tails.get(term), self._sealed_ids.get(term)
+        found = BitMap() if tail is None else BitMap(loops.read([tail], b""), optimize=False)
+        return found if sealed is None else sealed | found
 
     def documents(self, term: bytes, fields: frozenset[bytes] | None = None) -> Steps[BitMap]:
-        """The live documents among ``postings``."""
-        return BitMap((yield from self.postings(term, fields)).ids) & self._live
-
-    def positions(self, term: bytes, ids: array[int]) -> array[int]:
-        """The occurrences of a term in these documents. Blocks without them are skipped."""
-        sealed = self._sealed.get(term, [])
-        found = array("Q")
-        at = number = 0
-        while at < len(ids) and term in self._tails:
-            number = bisect_left(sealed, ids[at], number, key=last_id)
-            if number == len(sealed):
-                loops.read_positions(self._tails[term], ids, found)
-                break
-            loops.read_positions(sealed[number], ids, found)
-            at = bisect_left(ids, last_id(sealed[number]) + 1, at)
-        return found
+        """The live documents that have a term in one of these fields, by default in any."""
+        postings = self.postings(term, fields)
+        return ((yield from postings.ids()) if postings.fields else self.ids(term)) & self._live
 
     def similar(self, word: bytes, distance: int) -> Steps[list[bytes]]:
         """The words within a Levenshtein distance. Some may belong to removed documents only."""

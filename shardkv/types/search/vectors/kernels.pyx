@@ -52,6 +52,13 @@ cdef extern from *:
     SUMS(i8, int8_t, float, (float))
     SUMS(u8, uint8_t, float, (float))
 
+    static inline void prefetch_bytes(const char *data, Py_ssize_t size) {
+        for (Py_ssize_t at = 0; at <= size; at += 64) {
+            __builtin_prefetch(data + at);
+            __asm__ __volatile__("");  /* GCC drops a loop that only prefetches */
+        }
+    }
+
     typedef double (*Sum)(const char *, const char *, Py_ssize_t);
     static Sum sum_for(int element, int squares) {
         switch (element) {
@@ -66,7 +73,7 @@ cdef extern from *:
     """
     ctypedef double (*Sum)(const char *, const char *, Py_ssize_t) noexcept nogil
     Sum sum_for(int element, bint squares) noexcept
-    void __builtin_prefetch(const void *) noexcept
+    void prefetch_bytes(const char *, Py_ssize_t) noexcept
 
 cdef enum:
     L2 = 0
@@ -195,6 +202,10 @@ cdef class Space:
             found = 1 - found if self.element == FLOAT64 else <double><float>(1 - <double><float>found)
         return found if found == found else INFINITY
 
+    cdef inline void prefetch(self, Py_ssize_t slot) noexcept:
+        prefetch_bytes(self.vectors.data + slot * self.size, min(self.size, 512))
+        prefetch_bytes(self.scales.data + slot * sizeof(double), 0)
+
     cdef inline uint32_t *links_of(self, Py_ssize_t slot, Py_ssize_t layer) noexcept:
         cdef uint32_t *first = <uint32_t *>(self.links.data + (<Py_ssize_t *>self.starts.data)[slot])
         return first + (self.degree + layer * (self.degree + 1) if layer else 0)
@@ -214,8 +225,8 @@ cdef class Space:
         cdef double distance
         self.best.used = 0
         for at in range(slots.shape[0] if most > 0 else 0):
-            if at + 2 < slots.shape[0]:
-                __builtin_prefetch(self.vectors.data + slots[at + 2] * self.size)
+            if at + 4 < slots.shape[0]:
+                self.prefetch(slots[at + 4])
             distance = self.measure(query, self.checked(slots[at]))
             if distance <= bound:
                 push(&self.best, Near(distance, slots[at]))
@@ -246,10 +257,11 @@ cdef class Space:
             if -current.distance > top(&self.best).distance:
                 break
             links = self.links_of(-current.slot, layer)
+            if self.ahead.used:
+                prefetch_bytes(<char *>self.links_of(-top(&self.ahead).slot, layer), 128)
             for at in range(1, links[0] + 1):
                 if visits[links[at]] != self.visit:
-                    __builtin_prefetch(self.vectors.data + links[at] * self.size)
-                    __builtin_prefetch(self.vectors.data + links[at] * self.size + 64)
+                    self.prefetch(links[at])
             for at in range(1, links[0] + 1):
                 if visits[links[at]] != self.visit:
                     self.consider(query, links[at], width)

@@ -12,6 +12,7 @@ from pyroaring import BitMap
 
 from ..arguments import Steps
 from ..slicing import sorted_start
+from ..tables.column import Column
 from .attributes import Tuning
 from .elements import ELEMENTS, METRICS
 from .graph import Graph
@@ -41,7 +42,7 @@ class VectorStore:
         self.documents = BitMap()
         self.live = BitMap()
         self.owners = array("I")  #: by slot
-        self._first: dict[int, int] = {}
+        self._first: Column[int] = Column()
         self._most_per_document = 1
         self._last_removed = range(0)
         self._slot_size = spec.size + _BYTES_PER_SLOT + 9 * degree
@@ -52,7 +53,7 @@ class VectorStore:
         return len(self.owners) * self._slot_size
 
     def _slots_of(self, doc: int) -> range:
-        first = end = self._first.get(doc, len(self.owners))
+        first = end = self._first[doc] if doc in self.documents else len(self.owners)
         while end < len(self.owners) and self.owners[end] == doc:
             end += 1
         return range(first, end)
@@ -69,7 +70,7 @@ class VectorStore:
             for blob in blobs:
                 self.space.append(blob)
         self.owners[slots.start : slots.stop] = array("I", [doc] * len(slots))
-        self._first[doc] = slots.start
+        self._first.add(doc, slots.start)
         self._most_per_document = max(self._most_per_document, len(slots))
         self.documents.add(doc)
         self.live.add_range(slots.start, slots.stop)
@@ -79,9 +80,9 @@ class VectorStore:
 
     def remove(self, doc: int) -> None:
         """Remove a document, if it is here."""
-        if doc in self._first:
+        if doc in self.documents:
             slots = self._last_removed = self._slots_of(doc)
-            del self._first[doc]
+            self._first.pop(doc)
             self.documents.discard(doc)
             self.live.remove_range(slots.start, slots.stop)
 
@@ -130,7 +131,7 @@ class VectorStore:
     def _slots_in(self, documents: BitMap) -> Iterator[Sequence[int]]:
         for docs in self._slices(documents):
             if self._most_per_document == 1:
-                yield array("I", [slot for slot in map(self._first.get, docs) if slot is not None])
+                yield array("I", [slot for slot in self._first.values(docs) if slot is not None])
             else:
                 yield array("I", [slot for doc in docs for slot in self._slots_of(doc)])
 

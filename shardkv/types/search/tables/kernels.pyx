@@ -1,0 +1,46 @@
+# cython: language_level=3, wraparound=False, annotation_typing=False
+"""plain_kernels.py, compiled."""
+
+from cpython cimport array
+from cpython.list cimport PyList_New, PyList_SET_ITEM
+from cpython.ref cimport Py_INCREF
+
+import array
+
+cdef extern from "Python.h":
+    void PyObject_GC_UnTrack(void*)
+
+cdef enum:
+    PAGE_BITS = 10
+    PLACE_MASK = (1 << PAGE_BITS) - 1
+
+
+def gather(dict pages not None, docs):
+    cdef bint packed = type(docs) is array.array and docs.typecode == "I"
+    cdef array.array ids = docs if packed else array.array("I", docs)
+    cdef Py_ssize_t at, doc, current = -1
+    cdef list found = PyList_New(len(ids))
+    cdef double number
+    page = None
+    for at in range(len(ids)):
+        doc = ids.data.as_uints[at]
+        if doc >> PAGE_BITS != current:
+            current = doc >> PAGE_BITS
+            page = pages.get(current)
+        if type(page) is list:
+            value = (<list>page)[doc & PLACE_MASK]
+        elif type(page) is dict:
+            value = (<dict>page).get(doc & PLACE_MASK)
+        elif page is None:
+            value = None
+        else:
+            number = (<array.array?>page).data.as_doubles[doc & PLACE_MASK]
+            value = <object>number if number == number else None
+        Py_INCREF(value)
+        PyList_SET_ITEM(found, at, value)
+    return found
+
+
+def untracked(list items not None):
+    PyObject_GC_UnTrack(<void*>items)
+    return items

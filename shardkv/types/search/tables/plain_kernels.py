@@ -1,0 +1,31 @@
+"""The inner loops of tables. ``kernels.pyx`` is the same, compiled."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Final, TypeVar
+
+T = TypeVar("T")
+
+#: A page of a column covers ``1 << PAGE_BITS`` consecutive ids.
+PAGE_BITS: Final = 10
+PLACE_MASK: Final = (1 << PAGE_BITS) - 1
+
+
+def value_at(pages: dict[int, Any], doc: int) -> Any:
+    """A page is a dict by place, a list with None for no value, or an array of doubles with NaN for it."""
+    page = pages.get(doc >> PAGE_BITS)
+    if page is None:
+        return None
+    value = page.get(doc & PLACE_MASK) if type(page) is dict else page[doc & PLACE_MASK]
+    return value if value == value else None
+
+
+def gather(pages: dict[int, Any], docs: Sequence[int]) -> list[Any]:
+    """``value_at`` for each document."""
+    return [value_at(pages, doc) for doc in docs]
+
+
+def untracked(items: list[T]) -> list[T]:
+    """The same list, which must never be part of a cycle. Compiled, this spares it the visits of the collector."""
+    return items

@@ -1,0 +1,51 @@
+"""A mapping from keys, terms or tags."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, Generic, TypeVar
+
+V = TypeVar("V")
+
+#: A prime, so that the keys of one part do not share the low bits of their hashes, which the dict itself uses.
+_PARTS: Final = 61
+_FREED_PER_SLICE: Final = 1024
+
+
+class SplitDict(Generic[V]):
+    """Dicts that grow one at a time: doubling a single one with a million entries would block the node for 40 ms."""
+
+    __slots__ = ("parts",)
+
+    def __init__(self) -> None:
+        self.parts: list[dict[bytes, V]] = [{} for _ in range(_PARTS)]  #: by the remainder of the key's hash
+
+    def __len__(self) -> int:
+        return sum(map(len, self.parts))
+
+    def __contains__(self, key: object) -> bool:
+        return key in self.parts[hash(key) % _PARTS]
+
+    def __getitem__(self, key: bytes) -> V:
+        return self.parts[hash(key) % _PARTS][key]
+
+    def __setitem__(self, key: bytes, value: V) -> None:
+        self.parts[hash(key) % _PARTS][key] = value
+
+    def get(self, key: bytes) -> V | None:
+        """The value of a key, or None."""
+        return self.parts[hash(key) % _PARTS].get(key)
+
+    def pop(self, key: bytes) -> V | None:
+        """Remove and return the value of a key, if it has one."""
+        return self.parts[hash(key) % _PARTS].pop(key, None)
+
+    def take_apart(self) -> Iterator[None]:
+        """Remove all entries, in slices."""
+        freed = 0
+        for part in self.parts:
+            while part:
+                part.popitem()
+                if (freed := freed + 1) % _FREED_PER_SLICE == 0:
+                    yield
+            part.clear()
