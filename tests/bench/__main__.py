@@ -1,7 +1,7 @@
-"""``python -m tests.bench``: shardkv-node and redis-server side by side, held to the budget.
+"""``python -m tests.bench``: shardkv-node and redis-server side by side, checked against the budget.
 
-Without a choice among the tables (``--help`` lists them) all are measured; ``--quick`` is about speed alone unless
-another is asked for.
+By default all tables are measured (``--help`` lists them). ``--quick`` measures only throughput unless another table is
+selected.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from .measure import Plan, side_by_side
 from .report import as_json, as_markdown, as_table
 from .workloads import QUICK, WORKLOADS
 
-# Requests a run by depth: about a second for redis-server.
+# Requests per run by pipeline depth: about a second for redis-server.
 THOROUGH = {1: 100_000, 16: 800_000}
 BRIEF = {1: 30_000, 16: 240_000}
 
@@ -183,7 +183,7 @@ def _watching(chosen: argparse.Namespace) -> list[str]:
     return watching.missed(works)
 
 
-#: The tables beside that of throughput: each measures, prints, and returns the promises missed.
+#: The tables other than throughput. Each function measures, prints and returns the missed targets.
 TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] = {
     "sweep": ("CPU for a request of each of 160 kinds", _sweep),
     "conditions": ("with a log, a replica, a memory limit, expiry, large values, many clients", _conditions),
@@ -209,7 +209,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Measures and prints; returns 1 when a promise is missed."""
+    """Measures and prints; returns 1 when a target is missed."""
     names = [workload.name for workload in WORKLOADS]
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__)
     parser.add_argument("--quick", action="store_true", help="few tests, one round, short runs: a first impression")
@@ -254,12 +254,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _about_speed(chosen: argparse.Namespace) -> bool:
-    """Whether there is an option among those chosen that is about throughput."""
+    """Whether any selected option concerns throughput."""
     return bool(chosen.quick or chosen.tests or chosen.depth or chosen.json or chosen.markdown)
 
 
 def _speed(chosen: argparse.Namespace, names: Sequence[str]) -> list[str]:
-    """Measures throughput and prints it; the promises missed."""
+    """Measures and prints throughput, and returns the missed targets."""
     wanted = chosen.tests or (QUICK if chosen.quick else names)
     workloads = [workload for workload in WORKLOADS if workload.name in wanted]
     if chosen.beside:

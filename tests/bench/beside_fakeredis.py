@@ -92,7 +92,7 @@ def measure(rounds: int, tell: Callable[[str], None]) -> list[Cost]:
 
 
 def as_table(rows: Sequence[Cost]) -> str:
-    """For people, in milliseconds."""
+    """A text table, in milliseconds."""
     lines = [f"{'milliseconds of CPU':46} {'shardkv':>9} {'fakeredis':>9}"]
     lines += [f"{row.what:46} {row.shardkv * 1000:9.2f} {row.fakeredis * 1000:9.2f}" for row in rows]
     return "\n".join(lines)

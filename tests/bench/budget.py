@@ -1,4 +1,4 @@
-"""What shardkv promises beside redis-server, and whether a measurement keeps it."""
+"""Performance targets relative to redis-server, and the check of a measurement against them."""
 
 from __future__ import annotations
 
@@ -7,24 +7,24 @@ from collections.abc import Sequence
 
 from .measure import Row
 
-#: By depth, the geometric means over all tests: of throughput, and of CPU time for a request, which is the steadier.
+#: Targets by pipeline depth for the geometric means of throughput and of CPU time per request (which is less noisy).
 MEAN = {1: 1.0, 16: 1.25}
 CPU_MEAN = {1: 0.95, 16: 1.5}
 LEAST = 0.85  # throughput of any test
 
 
 def geometric_mean(rows: Sequence[Row]) -> float:
-    """Of the ratios of throughput; there is at least one row."""
+    """The geometric mean of the throughput ratios. Requires at least one row."""
     return statistics.geometric_mean(row.ratio for row in rows)
 
 
 def cpu_mean(rows: Sequence[Row]) -> float:
-    """The same of CPU time."""
+    """The geometric mean of the CPU time ratios."""
     return statistics.geometric_mean(row.cpu_ratio for row in rows)
 
 
 def missed(rows: Sequence[Row]) -> list[str]:
-    """One sentence for each promise that isn't kept, none if all are."""
+    """One sentence for each missed target."""
     complaints = []
     for depth, least in MEAN.items():
         at_depth = [row for row in rows if row.depth == depth]

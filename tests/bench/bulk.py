@@ -1,4 +1,4 @@
-"""What very many commands take in one script and in one transaction, beside redis-server."""
+"""The time of many commands in one script and in one transaction, compared with redis-server."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.support.processes import Node, Server
 from .measure import SETTINGS
 
 COMMANDS: Final = 100_000
-#: The time that they may take, as a multiple of redis-server's.
+#: The time limit, as a multiple of redis-server's time.
 MOST: Final = 2.0
 
 
@@ -54,7 +54,7 @@ class Row:
 
 
 def compare(rounds: int, tell: Callable[[str], None]) -> list[Row]:
-    """Measure both servers in turns."""
+    """Measure both servers alternately."""
     with Node(**SETTINGS) as ours, Redis(**SETTINGS) as theirs:
         rows = []
         for what, (data, lines) in REQUESTS.items():

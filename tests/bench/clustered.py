@@ -1,5 +1,6 @@
-"""What a cluster costs and how fast slots move: redis-benchmark over two nodes beside one redis-server, a reshard by
-redis-cli beside real Redis Cluster's, and an atomic migration beside Valkey's; each pair in the same run."""
+"""Cluster benchmarks: throughput of two nodes against one redis-server, a redis-cli reshard against Redis Cluster, and
+atomic slot migration against Valkey. Each pair is measured in the same run.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +32,7 @@ EMPTY: Final = 0.2
 ATOMIC: Final = 0.2
 #: Milliseconds that writes may wait for an atomic migration.
 PAUSE_MS: Final = 100.0
-#: Throughput of GET at a node that asks the owner, beside that at the owner, by pipeline depth.
+#: Throughput of a forwarded GET relative to a direct one, by pipeline depth.
 FORWARDED: Final = {1: 0.25, 16: 0.04}
 TESTS: Final = ("set", "get")
 _TAG: Final = "b"
@@ -45,7 +46,7 @@ _VALUE: Final = "x" * 100
 
 @dataclass(frozen=True, slots=True)
 class Pair:
-    """One figure of ours and the other server's; ``least``: the ratio that is promised."""
+    """One figure of ours and the other server's; ``least``: the target ratio."""
 
     what: str
     unit: str
@@ -108,7 +109,7 @@ def throughput(plan: Plan, tell: Callable[[str], None]) -> list[Pair]:
 
 
 def forwarded(plan: Plan, tell: Callable[[str], None]) -> list[Pair]:
-    """GET at a node that has to ask the owner of the keys for it (``cluster-proxy``), beside GET at the owner."""
+    """GET forwarded by ``cluster-proxy``, compared with GET on the owner."""
     request = ("get", f"{{{_TAG}}}__rand_int__")
     with cluster(Node, 2) as nodes:
         for node in nodes:
@@ -132,8 +133,11 @@ def _benchmark(servers: Sequence[Server], test: str, depth: int, plan: Plan, *wo
 
 
 def _run(servers: Sequence[Server], depth: int, plan: Plan, *words: str) -> float:
-    """The same of any request. The first server is asked, and all say how much they have done: redis-benchmark looks at
-    the clock four times a second in a cluster, which is too coarse."""
+    """Throughput of any request, started on the first server.
+
+    It is taken from all servers' counters, because in cluster mode redis-benchmark reads the clock only four times per
+    second.
+    """
     count = plan.requests[depth]
     command = ["redis-benchmark", "-p", str(servers[0].port), "-P", str(depth), "-c", str(CLIENTS)]
     command += ["-n", str(count * 100), "-r", str(KEYSPACE), "-q", *words]
@@ -151,7 +155,7 @@ def _run(servers: Sequence[Server], depth: int, plan: Plan, *words: str) -> floa
 
 
 def _after(clients: Sequence[Client], count: int) -> tuple[float, int]:
-    """The time when so many requests have been served, and how many have."""
+    """Wait until a number of requests have been served. Returns the time and the actual count."""
     limit = time.monotonic() + RUN_LIMIT
     while (served := sum(map(_served, clients))) < count:
         if time.monotonic() > limit:
@@ -197,7 +201,7 @@ def _reshard_once(nodes: list[Server], turn: int) -> float:
 
 
 def _reshard(nodes: list[Server], slots: int) -> float:
-    """Seconds until the first so many slots of the first node are the second one's."""
+    """Seconds to move the given number of slots from the first node to the second."""
     ends = ["--cluster-from", _id(nodes[0]), "--cluster-to", _id(nodes[1]), "--cluster-slots", str(slots)]
     place = f"127.0.0.1:{nodes[0].port}"
     command = ["redis-cli", "--cluster", "reshard", place, *ends, "--cluster-yes"]
@@ -234,7 +238,7 @@ def _migrate_once(source: Server, target: Server) -> float:
 
 
 def _waits(nodes: Sequence[Server]) -> list[float]:
-    """What the sources' logs say of how long writes waited, in milliseconds."""
+    """The write pauses reported in the sources' logs, in milliseconds."""
     lines = [line for node in nodes for line in node.log().splitlines() if "writes to its slots waited for" in line]
     return [float(line.split()[-2]) for line in lines]
 
@@ -243,7 +247,7 @@ def _waits(nodes: Sequence[Server]) -> list[float]:
 
 
 def missed(pairs: Sequence[Pair], waited: float) -> list[str]:
-    """One sentence for each promise that is not kept."""
+    """One sentence for each missed target."""
     complaints = [
         f"{pair.what}: {pair.ratio:.2f} of {pair.other}, promised {pair.least}"
         for pair in pairs

@@ -1,5 +1,6 @@
-"""The nodes that people really run: with a log, a replica, a memory limit, keys that expire, larger values, many
-clients, and pipelines that mix commands; each beside redis-server with the same options, in turns."""
+"""Throughput under realistic conditions: an AOF, a replica, a memory limit, TTLs, larger values, many clients and mixed
+pipelines. Each is compared with redis-server with the same options.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +20,7 @@ from tests.support.wire import request
 from .measure import CLIENTS, SETTINGS, Plan, Row, Sample, in_turns, run
 from .workloads import BY_NAME, RANDOM, Workload
 
-#: Throughput beside redis-server that is promised in each condition, by pipeline depth.
+#: Target throughput relative to redis-server in each condition, by pipeline depth.
 LEAST: Final = {1: 0.9, 16: 1.1}
 _WRITES: Final = tuple(BY_NAME[name] for name in ("set", "incr", "hset", "lpush"))
 _BOTH: Final = (BY_NAME["set"], BY_NAME["get"])
@@ -29,7 +30,7 @@ _MIXED: Final = (("GET", "k"), ("SET", "k", "v"), ("HSET", "h", "f", "v"), ("LPU
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """What servers are like, and what they are asked."""
+    """A server configuration and its workload."""
 
     name: str
     workloads: tuple[Workload, ...]
@@ -88,7 +89,7 @@ def _mixed(plan: Plan, tell: Callable[[str], None]) -> list[Row]:
 
 
 def _send_mixed(server: Server, depth: int, clients: int, count: int) -> Sample:
-    """Each client has one pipeline under way. What they send is made before, for the server is to be measured."""
+    """Each client has one pipeline in flight. Requests are built in advance, so that only the server is measured."""
     requests = [_MIXED[number % len(_MIXED)] for number in range(depth * len(_MIXED))]
     batches = [requests[start : start + depth] for start in range(0, len(requests), depth)]
     data = [b"".join(request(*words) for words in batch) for batch in batches]
@@ -123,7 +124,7 @@ def _read_lines(sock: socket.socket, count: int) -> None:
 
 
 def missed(rows: Sequence[Row]) -> list[str]:
-    """One sentence for each promise that isn't kept."""
+    """One sentence for each missed target."""
     return [
         f"{row.test}, depth {row.depth}: {row.ratio:.2f} of redis-server's throughput, promised {LEAST[row.depth]}"
         for row in rows

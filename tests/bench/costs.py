@@ -1,7 +1,7 @@
-"""What one operation costs as the data grows: flat or logarithmic wherever Redis says so.
+"""How the cost of an operation grows with the data. It must be constant or logarithmic where it is in Redis.
 
-In process, since the order of growth is asked for and not the speed: one engine for each size, one batch of operations
-after the other, of which the quickest counts.
+This runs in process, since only the order of growth matters. Each size has its own engine, and the fastest batch
+counts.
 """
 
 from __future__ import annotations
@@ -22,15 +22,17 @@ Words = list[bytes]
 SIZES: Final = (1_000, 30_000, 1_000_000)
 BATCH: Final = 100  # operations that are timed together
 ROUNDS: Final = 7
-#: How much dearer an operation may be on the largest data than on the smallest: caches are missed and a logarithm
-#: grows, but anything linear would be dearer by hundreds.
+#: Allowed slowdown from the smallest to the largest data. It leaves room for cache misses and logarithms; a linear
+#: operation would be hundreds of times slower.
 MOST: Final = 60.0
 
 
 @dataclass(frozen=True, slots=True)
 class Cost:
-    """One operation: the data that it needs, and the request for each call, of so many elements. Those that take
-    elements away come after the others, lest these find nothing where there was little."""
+    """An operation: the data it needs, and its request for a given size.
+
+    Removals come last, so that they do not empty the small data sets.
+    """
 
     name: str
     needs: str
@@ -47,7 +49,7 @@ class Row:
 
     @property
     def growth(self) -> float:
-        """Largest over smallest, of the data."""
+        """The cost on the largest data divided by that on the smallest."""
         return self.times[max(self.times)] / self.times[min(self.times)]
 
 
@@ -64,14 +66,14 @@ class Subject:
         self._filled: set[str] = set()
 
     def need(self, kind: str) -> None:
-        """Have data of this kind."""
+        """Create this kind of data if it is missing."""
         if kind not in self._filled:
             self._filled.add(kind)
             for start in range(0, self.size, 1000):
                 self.run(_FILL[kind](range(start, min(start + 1000, self.size))))
 
     def run(self, requests: Sequence[Words]) -> None:
-        """Carry out requests. Raises RuntimeError for an error among the replies."""
+        """Run requests. Raises RuntimeError for an error among the replies."""
         self.engine.begin(BEGIN)
         self.engine.run(self.session, list(requests))
         replies = self.session.out[:]
@@ -346,7 +348,7 @@ def measure(sizes: Sequence[int] = SIZES, tell: Callable[[str], None] = lambda l
         for cost in sorted(COSTS, key=lambda cost: cost.takes):
             subject.need(cost.needs)
             gc.collect(0)
-            gc.disable()  # as on a node, where what lives long is not walked
+            gc.disable()  # as on a node, where long-lived objects are not scanned
             try:
                 times[cost.name][size] = subject.time(cost)
             finally:

@@ -22,7 +22,7 @@ ROUNDS: Final = 5
 
 @dataclass(frozen=True, slots=True)
 class Price:
-    """SET by so many clients at one pipeline depth, ``durability local`` and ``quorum``."""
+    """SET from a number of clients at one pipeline depth, ``durability local`` and ``quorum``."""
 
     clients: int
     depth: int
@@ -36,7 +36,7 @@ class Price:
 
 
 def compare(plan: Plan, tell: Callable[[str], None]) -> list[Price]:
-    """One client waits for each answer, and shows what that takes; then the usual number of them."""
+    """Measure a single client for latency, then the usual number for throughput."""
     prices = []
     with (
         cluster(Node, 1) as [primary],
@@ -59,7 +59,7 @@ def compare(plan: Plan, tell: Callable[[str], None]) -> list[Price]:
 
 
 def _join(primary: Server, client: Client, replica: Client) -> None:
-    """Have a node copy the only primary."""
+    """Have a node replicate the only primary."""
     name = client.must("CLUSTER", "MYID")
     assert isinstance(name, bytes)
     replica.must("CLUSTER", "MEET", primary.host, primary.port)
@@ -75,7 +75,7 @@ def _switch(client: Client, replica: Client, durability: str) -> None:
 
 
 def missed(prices: Sequence[Price]) -> list[str]:
-    """One sentence for each promise that is not kept."""
+    """One sentence for each missed target."""
     return [
         f"depth {price.depth}: durability by quorum leaves {price.share:.2f} of SET, promised {LEAST[price.depth]:.2f}"
         for price in prices

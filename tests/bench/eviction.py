@@ -1,7 +1,7 @@
-"""Giving up keys: how good the choice is, whether memory stays under its limit, and what that costs.
+"""Eviction: hit rates, adherence to the memory limit, and CPU cost.
 
-The hit rates are those of a cache in front of something slow, on one and the same zipfian trace for both servers, which
-hold equally many keys: a GET, and after a miss a SET.
+Hit rates come from a cache-aside workload (GET, then SET on a miss). Both servers get the same Zipf trace and hold the
+same number of keys.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from .measure import SETTINGS, Plan, Sample, median, run
 from .memory import resident, send
 from .workloads import RANDOM, Workload
 
-#: Keys that there are in the trace, and that a cache holds; requests; and what each access of rank n is as likely as.
+#: Keys in the trace, keys in the cache, requests, and the Zipf exponent.
 KEYS: Final = 100_000
 HELD: Final = 10_000
 REQUESTS: Final = 400_000
@@ -37,16 +37,16 @@ SAMPLES: Final = 10
 VALUE: Final = b"v" * 100
 #: Requests that are sent together.
 _CHUNK: Final = 50
-#: After so many of these the limit is moved, by so much for each key too many.
+#: The limit is adjusted after this many batches, by this many bytes per surplus key.
 _STEADY: Final = 20
 _KEY_BYTES: Final = 200
-#: Both may differ by what chance does.
+#: Tolerance for random variation.
 CHANCE: Final = 0.005
 
 #: Of memory: the limit, and by how much it may be exceeded.
 LIMIT: Final = 100 * 2**20
 MOST_OVER: Final = 0.05
-#: The share of the throughput that is left while every write gives up a key, and where the limit is far away.
+#: Minimum share of throughput while every write evicts a key, and with a limit that is never reached.
 LEAST_EVICTING: Final = 0.5
 LEAST_BOOKED: Final = 0.75
 ROUNDS: Final = 3
@@ -66,7 +66,7 @@ class Hits:
 
 @dataclass(frozen=True, slots=True)
 class Fullness:
-    """The most that was used under full write load, by the node's own account and by the growth of its process."""
+    """Peak memory under full write load, as the node reports it and as process growth."""
 
     limit: int
     used: int
@@ -75,7 +75,7 @@ class Fullness:
 
 @dataclass(frozen=True, slots=True)
 class Price:
-    """SET at one pipeline depth: without a limit, with one that is far away, and while each SET gives up a key."""
+    """SET at one pipeline depth: without a limit, with one that is never reached, and while each SET evicts a key."""
 
     server: str
     depth: int
@@ -85,7 +85,7 @@ class Price:
 
     @property
     def left(self) -> float:
-        """What giving up keys leaves of the throughput where the server is what limits it: by CPU time."""
+        """The share of throughput that remains during eviction, by server CPU time."""
         return self.free.cpu_us / self.evicting.cpu_us
 
     @property
@@ -107,7 +107,7 @@ def trace(requests: int, keys: int, seed: int = 1) -> list[int]:
 
 
 def hit_rates(scale: int, tell: Callable[[str], None]) -> list[Hits]:
-    """Play the trace to both servers under both policies; everything is a ``scale``-th."""
+    """Play the trace to both servers under both policies; all sizes are divided by ``scale``."""
     asked = trace(REQUESTS // scale, KEYS // scale)
     found = []
     for policy in ("allkeys-lru", "allkeys-lfu"):
@@ -119,8 +119,10 @@ def hit_rates(scale: int, tell: Callable[[str], None]) -> list[Hits]:
 
 
 def _play(server: Server, name: str, policy: str, asked: Sequence[int], held: int) -> Hits:
-    """The second half of the trace counts; the first one fills the cache. The limit is moved all the time so that so
-    many keys are held: what a key takes is each server's own."""
+    """The first half of the trace fills the cache and the second is measured.
+
+    Key sizes differ between servers, so the limit is adjusted continuously to hold a fixed number of keys.
+    """
     half, hits = len(asked) // 2, 0
     sizes: list[int] = []
     with server.client() as client, socket.create_connection((server.host, server.port)) as sock:
@@ -170,7 +172,7 @@ def _used(client: Client) -> int:
 
 
 def fullness(scale: int, tell: Callable[[str], None]) -> Fullness:
-    """Write four times as much as there is room for, as fast as it goes, and look at the memory meanwhile."""
+    """Write four times the limit at full speed, and sample the memory."""
     limit = LIMIT // scale
     tell(f"memory at full write load, limit {limit >> 20} MB")
     with Node(**SETTINGS, maxmemory=limit, maxmemory_policy="allkeys-lru") as server, server.client() as client:
@@ -240,7 +242,7 @@ def _prices(kind: type[Server], plan: Plan, tell: Callable[[str], None]) -> list
 
 
 def missed(hits: Sequence[Hits], full: Fullness, costs: Sequence[Price]) -> list[str]:
-    """One sentence for each promise that is not kept."""
+    """One sentence for each missed target."""
     complaints = []
     for policy in dict.fromkeys(each.policy for each in hits):
         rates = {each.server: each.rate for each in hits if each.policy == policy}

@@ -1,4 +1,4 @@
-"""How long tests wait for what they test with: a client in their process, a node, a cluster, and the plugin itself."""
+"""Start-up times of the test fixtures: an in-process client, a node, a cluster, and the plugin itself."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ print(json.dumps(times))
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """One row, in seconds; ``most`` and ``most_next``: what is promised."""
+    """One row, in seconds; ``most`` and ``most_next``: the targets."""
 
     what: str
     first: float
@@ -89,14 +89,14 @@ def measure(tell: Callable[[str], None]) -> list[Wait]:
 
 
 def as_table(rows: Sequence[Wait]) -> str:
-    """For people, in milliseconds."""
+    """A text table, in milliseconds."""
     lines = [f"{'milliseconds':46} {'first':>8} {'next':>8}"]
     lines += [f"{row.what:46} {row.first * 1000:8.1f} {row.following * 1000:8.1f}" for row in rows]
     return "\n".join(lines)
 
 
 def missed(rows: Sequence[Wait]) -> list[str]:
-    """The promises that were not kept."""
+    """The missed targets."""
     return [
         f"{row.what}: {took * 1000:.1f} ms ({which}), promised {most * 1000:g}"
         for row in rows

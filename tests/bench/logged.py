@@ -1,5 +1,4 @@
-"""What the log of writes costs: SET on a node with ``appendonly yes`` and ``appendfsync everysec`` beside one without,
-and the same of redis-server."""
+"""The cost of the AOF: SET with ``appendfsync everysec`` and without an AOF, on a node and on redis-server."""
 
 from __future__ import annotations
 
@@ -21,7 +20,7 @@ ROUNDS: Final = 5
 
 @dataclass(frozen=True, slots=True)
 class Cost:
-    """SET at one pipeline depth, without and with a log."""
+    """SET at one pipeline depth, without and with an AOF."""
 
     server: str
     depth: int
@@ -30,8 +29,7 @@ class Cost:
 
     @property
     def share(self) -> float:
-        """How much of its throughput the log costs where the server is what limits it: by CPU time, which what else the
-        machine does at the time changes least."""
+        """The share of throughput that the AOF costs, by server CPU time, which other load affects least."""
         return 1.0 - self.without.cpu_us / self.with_log.cpu_us
 
 
@@ -58,7 +56,7 @@ def _costs(kind: type[Server], plan: Plan, tell: Callable[[str], None]) -> list[
 
 
 def missed(costs: Sequence[Cost]) -> list[str]:
-    """One sentence for each depth at which the node's log costs too much."""
+    """One sentence for each depth at which the node's AOF costs too much."""
     return [
         f"depth {cost.depth}: the log costs {cost.share:.0%} of SET, promised {MOST:.0%} at most"
         for cost in costs

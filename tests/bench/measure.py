@@ -1,4 +1,4 @@
-"""One run of redis-benchmark against one server, and many of them against two in turns."""
+"""Runs redis-benchmark against one server, or alternately against two."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from .workloads import LIST_LENGTH, Workload
 CLIENTS = 50
 KEYSPACE = 100_000
 RUN_LIMIT = 300.0  # seconds until one run of redis-benchmark counts as hung
-DOUBT = 3  # times as many rounds for what seems to miss a promise: noise goes, slowness stays
+DOUBT = 3  # factor for extra rounds when a target seems missed, to rule out noise
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,8 +71,7 @@ def in_turns(
 ) -> tuple[Sample, Sample]:
     """The medians of both servers. ``least``: the ratio of throughput under which more rounds are measured.
 
-    Each is measured and at once the other, and who begins changes from round to round: what the machine does meanwhile
-    hits both.
+    The servers are measured back to back, in alternating order, so that other load affects both equally.
     """
     taken: dict[Server, list[Sample]] = {ours: [], theirs: []}
     for turn in range(DOUBT * rounds):
@@ -87,7 +86,8 @@ def side_by_side(
     workloads: Sequence[Workload], plan: Plan, least: float, tell: Callable[[str], None]
 ) -> tuple[list[Row], list[str]]:
     """Measures both servers as ``in_turns`` does, all tests in each round, and returns the rows and the names of the
-    tests that the node doesn't know."""
+    tests that the node doesn't support.
+    """
     with Node(**SETTINGS) as ours, Redis(**SETTINGS) as theirs:
         servers: tuple[Server, Server] = (ours, theirs)
         if plan.pin:
@@ -121,7 +121,7 @@ def _row(workload: Workload, depth: int, ours: Sequence[Sample], theirs: Sequenc
 def run(
     server: Server, workload: Workload, depth: int, plan: Plan, keyspace: int = KEYSPACE, clients: int = CLIENTS
 ) -> Sample:
-    """One run of redis-benchmark. Raises RuntimeError with what it said if it fails."""
+    """One run of redis-benchmark. Raises RuntimeError with its output if it fails."""
     count = plan.count(workload, depth)
     command = ["taskset", "-c", "1"] if plan.pin else []
     command += ["redis-benchmark", "-h", server.host, "-p", str(server.port), "--csv"]
@@ -148,7 +148,7 @@ def _knows(server: Server, workload: Workload) -> bool:
 
 
 def prepare(server: Server, workloads: Iterable[Workload]) -> None:
-    """Every round begins with the same data: none, but the list for LRANGE if nothing else pushes."""
+    """Reset the data before a round: empty, except for LRANGE's list if no other test pushes."""
     names = {workload.name for workload in workloads}
     with server.client() as client:
         client.must("FLUSHALL")
@@ -157,6 +157,6 @@ def prepare(server: Server, workloads: Iterable[Workload]) -> None:
 
 
 def median(samples: Iterable[Sample]) -> Sample:
-    """Of throughput and of CPU time, each for itself."""
+    """The separate medians of throughput and CPU time."""
     taken = list(samples)
     return Sample(statistics.median(s.rps for s in taken), statistics.median(s.cpu_us for s in taken))

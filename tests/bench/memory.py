@@ -20,14 +20,14 @@ from .measure import SETTINGS
 Words = tuple[bytes, ...]
 
 CHUNK: Final = 500  # requests in one pipeline
-#: Seconds until a node has surely packed what lies idle, and that must not matter to Redis.
+#: Seconds to wait for a node to pack idle collections. Redis is not affected.
 REST_SECONDS: Final = 5.0
 REST_LIMIT: Final = 60.0
 
 
 @dataclass(frozen=True, slots=True)
 class Data:
-    """So many elements in all, made by ``requests(scale)``; the node may take ``most`` times the memory of Redis."""
+    """A data set, created by ``requests(scale)``; the node may take ``most`` times the memory of Redis."""
 
     name: str
     most: float
@@ -111,7 +111,7 @@ def compare(wanted: Sequence[Data], tell: Callable[[str], None]) -> list[Growth]
 
 
 def missed(rows: Iterable[Growth]) -> list[str]:
-    """One sentence for each promise that isn't kept."""
+    """One sentence for each missed target."""
     return [
         f"memory: {row.name} take {row.ratio:.2f} times Redis's, promised {row.most} at most"
         for row in rows
@@ -131,7 +131,7 @@ def _growth(server: Server, one: Data) -> float:
     time.sleep(0.5)
     before = resident(server.pid)
     send(server, one.requests())
-    # Idle collections are packed little by little: wait until that has an end.
+    # Idle collections are packed gradually: wait until that finishes.
     waited, last = REST_SECONDS, 0
     time.sleep(REST_SECONDS)
     while (now := resident(server.pid)) != last and waited < REST_LIMIT:

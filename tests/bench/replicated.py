@@ -1,5 +1,6 @@
-"""What a replica costs: SET on a primary with one beside a primary without, how far the replica is behind when it is
-over, and how long a full synchronisation takes; each beside the same of redis-server."""
+"""The cost of replication on a node and on redis-server: SET with and without a replica, the lag after a run, and the
+time of a full sync.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +21,9 @@ from .workloads import BY_NAME
 
 #: The share of its throughput that a primary may lose.
 MOST: Final = 0.2
-#: A full synchronisation takes at most so many times redis-server's time.
+#: Time limit of a full sync, as a multiple of redis-server's time.
 MOST_RATIO: Final = 4.0
-#: The replica has caught up so many seconds after the last write of a run.
+#: Seconds allowed for the replica to catch up after a run.
 MOST_LAG: Final = 2.0
 KEYS: Final = 500_000
 ROUNDS: Final = 5
@@ -42,7 +43,7 @@ class Cost:
 
     @property
     def share(self) -> float:
-        """How much of its throughput a replica costs where the primary is what limits it: by CPU time."""
+        """The share of throughput that a replica costs, by the primary's CPU time."""
         return 1.0 - self.alone.cpu_us / self.followed.cpu_us
 
 
@@ -86,7 +87,7 @@ def _costs(kind: type[Server], plan: Plan, tell: Callable[[str], None]) -> list[
 
 
 def _seconds_behind(primary: Client, replica: Client) -> float:
-    """How long it takes until the replica is where the primary is now."""
+    """Seconds until the replica reaches the primary's current offset."""
     started = time.monotonic()
     wanted = int(replication(primary)["master_repl_offset"])
     wait_for(lambda: int(replication(replica)["slave_repl_offset"]) >= wanted, 60)
@@ -117,7 +118,7 @@ def full_syncs(keys: int, rounds: int, tell: Callable[[str], None]) -> list[Full
 
 
 def missed(costs: Sequence[Cost], syncs: Sequence[FullSync]) -> list[str]:
-    """One sentence for each promise that is not kept."""
+    """One sentence for each missed target."""
     complaints = [
         f"depth {cost.depth}: a replica costs {cost.share:.0%} of SET, promised {MOST:.0%} at most"
         for cost in costs

@@ -44,7 +44,7 @@ class Cost:
 
 
 def compare(plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
-    """Measure both servers in turns."""
+    """Measure both servers alternately."""
     with Node(**SETTINGS) as ours, Redis(**SETTINGS) as theirs:
         servers: tuple[Server, Server] = (ours, theirs)
         for server in servers:
@@ -67,7 +67,7 @@ def compare(plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
 
 
 def cache_bytes(tell: Callable[[str], None]) -> float:
-    """Resident bytes of a node for each script that SCRIPT LOAD has brought."""
+    """Resident bytes per script loaded with SCRIPT LOAD."""
     tell(f"scripts: {CACHED} in the cache")
     with Node(**SETTINGS) as node, node.client() as client:
         client.must("EVAL", "return 1", 0)

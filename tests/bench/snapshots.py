@@ -1,5 +1,6 @@
-"""What snapshots cost: CPU time of saving and loading beside redis-server's on the same keys, with a log as well, and
-what clients feel of a snapshot in the background."""
+"""The CPU time of saving and loading snapshots and AOFs compared with redis-server, and client latency during a
+background save.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +19,9 @@ from tests.support.wire_replies import Verbatim
 
 from .measure import SETTINGS
 
-#: Saving and loading take at most so many times redis-server's CPU time.
+#: CPU limit for saving and loading, as a multiple of redis-server's.
 MOST_RATIO: Final = 1.5
-#: 999 of 1000 requests during a snapshot in the background take at most so long, in milliseconds.
+#: Limit for the p99.9 latency during a background save, in milliseconds.
 MOST_MS: Final = 10.0
 KEYS: Final = 500_000
 KEYS_IN_BACKGROUND: Final = 1_000_000
@@ -53,7 +54,7 @@ class Felt:
 
 
 def mixed(count: int, seed: int = 7) -> Iterator[list[Word]]:
-    """Commands that make so many keys: half of them strings, the rest small collections of every type."""
+    """Commands that create the given number of keys: half of them strings, the rest small collections of every type."""
     rng = random.Random(seed)
 
     def word(length: int) -> str:
@@ -100,7 +101,7 @@ def compare(count: int, rounds: int, tell: Callable[[str], None]) -> list[Work]:
             _fill(server, count, tell)
             tell("saving")
             saved[server] = statistics.median(_save(server) for _ in range(rounds))
-        # Redis's file is what both load: its keys come in no order of slots.
+        # Both load Redis's file, whose keys are not ordered by slot.
         shutil.copy(theirs.directory / _DUMP, ours.directory / _DUMP)
         loaded = {server: statistics.median(_load(server, tell) for _ in range(rounds)) for server in (theirs, ours)}
         again = statistics.median(_save(ours) for _ in range(rounds))
@@ -112,7 +113,7 @@ def compare(count: int, rounds: int, tell: Callable[[str], None]) -> list[Work]:
 
 
 def compare_logs(count: int, rounds: int, tell: Callable[[str], None]) -> Work:
-    """Let both servers load the log that redis-server has written of the same keys; the medians."""
+    """Let both servers load the AOF that redis-server has written of the same keys; the medians."""
     settings: dict[str, OptionValue] = {**SETTINGS, "appendonly": "yes", "auto_aof_rewrite_percentage": 0}
     with Redis(**settings) as theirs, Node(**settings) as ours:
         _fill(theirs, count, tell)
@@ -142,7 +143,7 @@ def _save(server: Server) -> float:
 
 
 def _load(server: Server, tell: Callable[[str], None], name: str = _DUMP) -> float:
-    """CPU seconds of a start with the file, or the folder of a log, less those of one without."""
+    """CPU seconds of a start with the file, or an AOF directory, minus those of one without."""
     tell(f"{type(server).__name__.lower()} loads")
     file, aside = server.directory / name, server.directory / "aside"
     server.kill()
@@ -150,7 +151,7 @@ def _load(server: Server, tell: Callable[[str], None], name: str = _DUMP) -> flo
     server.start()
     empty = server.cpu_seconds()
     server.kill()
-    shutil.rmtree(file, ignore_errors=True)  # who keeps a log has begun one
+    shutil.rmtree(file, ignore_errors=True)  # a server with appendonly has created a new one
     aside.rename(file)
     server.start()
     with server.client(timeout=120) as client:
@@ -159,7 +160,7 @@ def _load(server: Server, tell: Callable[[str], None], name: str = _DUMP) -> flo
 
 
 def feel(count: int, tell: Callable[[str], None]) -> Felt:
-    """Ask a node of so many keys one thing after the other, at rest and while it saves in the background."""
+    """Measure the latency of sequential requests, at rest and during a background save."""
     with Node(**(SETTINGS | {"enable_debug_command": "yes"})) as node, node.client(timeout=120) as client:
         tell(f"{count} keys, and a snapshot of them in the background")
         client.must("DEBUG", "POPULATE", count)
@@ -189,7 +190,7 @@ def _is_saving(client: Client) -> bool:
 
 
 def percentile(times: list[float], per_mille: int) -> float:
-    """The time that so many of a thousand requests did not exceed."""
+    """The latency at a quantile given in thousandths."""
     return sorted(times)[min(len(times) - 1, len(times) * per_mille // 1000)]
 
 
@@ -204,7 +205,7 @@ def as_table(works: list[Work], felt: Felt) -> str:
 
 
 def missed(works: list[Work], felt: Felt) -> list[str]:
-    """One sentence for each promise that isn't kept."""
+    """One sentence for each missed target."""
     complaints = [
         f"snapshots: to {work.name} takes {work.ratio:.2f} times Redis's CPU time, promised {MOST_RATIO:g} at most"
         for work in works

@@ -1,9 +1,8 @@
-"""How long another client waits for its reply while very much is deleted or ends: never longer than a moment.
+"""Client latency during mass deletion and expiry.
 
-A thread asks PING over and over on a connection of its own, and keeps the longest wait, while a real node frees a
-collection of ten million elements, or a million keys end in the same second. A busy machine makes a client wait by
-itself, as is seen in a while before, in which nothing happens; so what counts is how long the node was on a processor
-during one wait. Where it is allowed, both have the machine to themselves meanwhile (real-time priority).
+A thread sends PING continuously and records the longest wait while a node frees a collection of ten million elements,
+or a million keys expire in one second. A busy machine causes waits too, as an idle baseline shows, so the result is the
+node's CPU time during a single wait. Both processes get real-time priority where permitted.
 """
 
 from __future__ import annotations
@@ -23,13 +22,13 @@ from tests.support.wire_replies import Reply
 from .measure import SETTINGS
 from .memory import Words, send
 
-#: Elements of a collection that is deleted, and keys that end together.
+#: Elements of a collection that is deleted, and keys that expire together.
 ELEMENTS: Final = 10_000_000
 KEYS: Final = 1_000_000
 #: The longest that a client may wait, in milliseconds.
 MOST_MS: Final = 10.0
 QUIET_SECONDS: Final = 2.0
-#: Between two requests of the other client: at real-time priority a processor that is never idle is taken away.
+#: Pause between PINGs. The kernel throttles real-time processes that never idle.
 PAUSE_SECONDS: Final = 0.0005
 LIMIT_SECONDS: Final = 300.0
 AT_ONCE: Final = 1000  # elements in one request
@@ -37,8 +36,9 @@ AT_ONCE: Final = 1000  # elements in one request
 
 @dataclass(frozen=True, slots=True)
 class Stall:
-    """The longest waits of the other client, in milliseconds: before, and meanwhile; the most that the node worked
-    during one of those; and the seconds until all was freed."""
+    """The longest wait in milliseconds before and during the work, the node's highest CPU time within one wait, and the
+    seconds until everything was freed.
+    """
 
     name: str
     quiet_ms: float
@@ -57,7 +57,7 @@ class Pinger(threading.Thread):
         self._worst = (0.0, 0.0)
 
     def run(self) -> None:
-        """Ask and ask."""
+        """Send PINGs until stopped."""
         with self._server.client() as client:
             while not self._ended.is_set():
                 worked = worked_seconds(self._server.pid)
@@ -71,19 +71,19 @@ class Pinger(threading.Thread):
                 time.sleep(PAUSE_SECONDS)
 
     def worst_ms(self) -> tuple[float, float]:
-        """The longest wait since the last call, and the most that the node worked during one."""
+        """The longest wait since the last call, and the node's highest CPU time during one."""
         (waited, worked), self._worst = self._worst, (0.0, 0.0)
         return waited * 1000, worked * 1000
 
     def end(self) -> None:
-        """Stop asking."""
+        """Stop sending."""
         self._ended.set()
         self.join()
 
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """Data, a request with which they begin to go, and what tells that they are gone."""
+    """The data, the request that starts its removal, and the check that it is gone."""
 
     name: str
     data: Callable[[int], Iterator[Words]]
@@ -138,7 +138,7 @@ def _read_stream(count: int) -> Iterator[Words]:
 
 
 def _ending_hash(count: int) -> Iterator[Words]:
-    """A hash whose fields all have a time."""
+    """A hash whose fields all have a TTL."""
     for start in range(0, count // 10, AT_ONCE):
         numbers = [b"field:%d" % number for number in range(start, start + AT_ONCE)]
         yield b"HSET", b"big", *(word for field in numbers for word in (field, b"x"))
@@ -146,7 +146,7 @@ def _ending_hash(count: int) -> Iterator[Words]:
 
 
 def _ending_fields(count: int) -> Iterator[Words]:
-    """Fields of one hash whose time is over when the last of them has come, or soon after."""
+    """Fields of one hash that expire soon after the last is written."""
     yield b"DEBUG", b"SET-ACTIVE-EXPIRE", b"0"
     at = b"%d" % (int(time.time() * 1000) + int(count * 0.03) + 5000)
     for start in range(0, count, AT_ONCE):
@@ -165,7 +165,7 @@ def _keys(count: int) -> Iterator[Words]:
 
 
 def _ending_keys(count: int) -> Iterator[Words]:
-    """Keys whose time is over when the last of them has come, or soon after."""
+    """Keys that expire soon after the last is written."""
     yield b"DEBUG", b"SET-ACTIVE-EXPIRE", b"0"
     at = b"%d" % (int(time.time() * 1000) + int(count * 0.03) + 5000)
     for number in range(count):
@@ -173,7 +173,7 @@ def _ending_keys(count: int) -> Iterator[Words]:
 
 
 def cases(elements: int = ELEMENTS, keys: int = KEYS) -> list[Case]:
-    """What is deleted or ends."""
+    """The deletion and expiry cases."""
     over: Words = (b"SET", b"big", b"x", b"PX", b"50")
     return [
         Case("UNLINK a set", _set, (b"UNLINK", b"big"), _freed, elements),
@@ -207,13 +207,13 @@ def measure(wanted: Sequence[Case], tell: Callable[[str], None]) -> list[Stall]:
 
 @contextmanager
 def undisturbed(*pids: int) -> Iterator[None]:
-    """Real-time priority for these processes and this one, where the system allows it; as it was, afterwards."""
+    """Give these processes and this one real-time priority temporarily, where permitted."""
     before = {pid: (os.sched_getscheduler(pid), os.sched_getparam(pid)) for pid in (0, *pids)}
     try:
         for pid in before:
             os.sched_setscheduler(pid, os.SCHED_FIFO, os.sched_param(1))
     except PermissionError:
-        pass  # then others may be in the way, and are seen in the columns of the clock
+        pass  # other load may then show in the wall time columns
     try:
         yield
     finally:

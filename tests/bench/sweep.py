@@ -25,7 +25,7 @@ _COUNT: Final = 2000
 _SLOW: Final = frozenset({"INFO", "SORT", "GEOSEARCH", "BITCOUNT"})
 _SLOW_COUNT: Final = 400
 
-#: Commands that applications live on.
+#: The commands that applications use most.
 EVERYDAY: Final = frozenset(Path(__file__).with_name("everyday.txt").read_text().split())
 
 #: One request a line; ``_`` stands for a space inside a word, ``#`` for a number that is new in each request.
@@ -160,7 +160,7 @@ def _prepare_recent(client: Client) -> None:
 
 
 def missed(costs: Sequence[Cost]) -> list[str]:
-    """One sentence for each promise that isn't kept."""
+    """One sentence for each missed target."""
     complaints = [
         f"{cost.request}: {cost.ratio:.1f} times redis-server's CPU, promised {cost.most} at most"
         for cost in costs

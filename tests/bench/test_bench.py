@@ -1,4 +1,4 @@
-"""The bench judges as it promises, and asks the right questions."""
+"""Tests of the benchmark's workloads and verdicts."""
 
 from __future__ import annotations
 
@@ -113,8 +113,10 @@ def test_very_many_commands_that_take_too_long_are_a_missed_promise() -> None:
 
 
 def test_no_operation_grows_with_the_data() -> None:
-    """Generous: what is linear would be a hundred times dearer on a hundred times as much. Neighbours that are busy
-    make one or another dear for a moment, and not again."""
+    """The margin is generous: a linear operation would be a hundred times slower.
+
+    Slowdowns from other load do not repeat.
+    """
     missed = [costs.missed(costs.measure((1_000, 30_000)))]
     while missed[-1] and len(missed) < 3:
         missed.append(costs.missed(costs.measure((1_000, 30_000))))

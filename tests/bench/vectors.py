@@ -15,7 +15,7 @@ ELEMENTS: Final = 5_000
 SEARCHES: Final = 2_000
 #: Dimensions, and options of VADD.
 FORMS: Final = ((100, ()), (768, ()), (100, ("NOQUANT",)), (768, ("BIN",)))
-#: Up to so many times redis-server's CPU time, and so much less of the nearest.
+#: Limits: CPU time as a multiple of redis-server's, and the allowed loss of recall.
 MOST: Final = {"VADD": 2.5, "VSIM": 1.5}
 LESS: Final = 0.02
 
@@ -39,7 +39,7 @@ class Row:
 
 
 def _vectors(random: Random, dimension: int) -> Iterator[bytes]:
-    """Vectors around a hundred centres, as those of texts are."""
+    """Vectors around a hundred centres, like text embeddings."""
     centres = [[random.gauss(0, 1) for _ in range(dimension)] for _ in range(100)]
     while True:
         yield singles(random.gauss(middle, 1.0) for middle in random.choice(centres)).tobytes()
@@ -76,7 +76,7 @@ def compare(elements: int, tell: Callable[[str], None]) -> list[Row]:
 
 
 def as_table(rows: Sequence[Row]) -> str:
-    """For people: ours / redis-server's."""
+    """A text table: ours / redis-server's."""
     lines = [f"{'vector sets, microseconds of CPU':34} {'VADD':>13} {'VSIM':>13} {'recall':>15}"]
     for row in rows:
         add, search = (f"{getattr(row.ours, what):.0f} / {getattr(row.theirs, what):.0f}" for what in ("add", "search"))
@@ -85,7 +85,7 @@ def as_table(rows: Sequence[Row]) -> str:
 
 
 def missed(rows: Sequence[Row]) -> list[str]:
-    """The promises that were not kept."""
+    """The missed targets."""
     complaints = []
     for row in rows:
         for name, ours, theirs in (

@@ -1,4 +1,4 @@
-"""What it costs a node to be watched: CPU time, and the longest step, for which clients wait."""
+"""The cost of monitoring a node: CPU time, and the longest step that blocks clients."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from tests.support.engine_client import EngineClient
 from tests.support.painted_cluster import paint, thirty_shards
 
 ROUNDS: Final = 200
-#: A node in use knows so many commands.
+#: The number of distinct commands on a typical node.
 COMMANDS: Final = 40
-#: Clients may wait so long for a step, in microseconds.
+#: Limit for one step, in microseconds.
 STEP_MOST: Final = 2000.0
 
 
@@ -33,7 +33,7 @@ class Work:
 
 
 def measure(tell: Callable[[str], None]) -> list[Work]:
-    """Each work ``ROUNDS`` times, on an engine whose commands have taken all kinds of time."""
+    """Run each task ``ROUNDS`` times, on an engine with widely spread command latencies."""
     engine = EngineClient().engine
     paint(engine, thirty_shards())
     for command in list(TABLE.values())[:COMMANDS]:
@@ -75,13 +75,13 @@ def _timed(name: str, work: Callable[[], Iterator[object]]) -> Work:
 
 
 def as_table(works: Sequence[Work]) -> str:
-    """For people."""
+    """The results as a text table."""
     rows = [f"{work.name:<54} {work.whole:>9.0f} {work.step:>13.0f}" for work in works]
     return "\n".join([f"{'microseconds of CPU':<54} {'whole':>9} {'longest step':>13}", *rows])
 
 
 def missed(works: Sequence[Work]) -> list[str]:
-    """What clients would wait for too long."""
+    """The steps that exceed the limit."""
     return [
         f"{work.name}: a step of {work.step:.0f} us, promised {STEP_MOST:.0f} at most"
         for work in works

@@ -1,7 +1,7 @@
 """Access control beside redis-server 7.0 and valkey-server 9.1: rules, what they make, and what they allow.
 
-What 7.2 changed is compared with Valkey: the words of refusals, and that the command rules of a user stay in their
-order (7.0 rewrites them). Only Redis tells of ``sanitize-payload``; only Valkey has databases in its rules.
+What 7.2 changed is compared with Valkey: the denial messages, and that the command rules of a user stay in their order
+(7.0 rewrites them). Only Redis reports ``sanitize-payload``; only Valkey has databases in its rules.
 """
 
 from __future__ import annotations
@@ -126,7 +126,7 @@ def rule(rng: Random) -> str:
 
 
 def _plain(reply: Any, valkey: bool) -> Any:
-    """A reply without what one of the servers has of its own."""
+    """A reply without server-specific parts."""
     if isinstance(reply, Refusal):
         return reply.text
     if reply in (NULL_ARRAY, None):
@@ -137,7 +137,7 @@ def _plain(reply: Any, valkey: bool) -> Any:
 
 
 def _user(reply: Any, valkey: bool, sanitized: bool) -> Any:
-    """What GETUSER tells, by name. ``sanitized``: one server does not say so of each user."""
+    """GETUSER's fields by name. ``sanitized``: one server does not report that flag for every user."""
     if not isinstance(reply, list):
         return reply
     told = dict(zip(reply[::2], reply[1::2], strict=True))
@@ -151,7 +151,7 @@ def _user(reply: Any, valkey: bool, sanitized: bool) -> Any:
 
 
 def differences(server: Server, seed: int) -> Iterator[str]:
-    """What a user of random rules is told and allowed differently by the server and by us."""
+    """The differences between the server and us for a user with random rules."""
     rng = Random(seed)
     valkey = isinstance(server, Valkey)
     ours = EngineClient()
@@ -186,7 +186,7 @@ def test_random_users_are_those_of_valkey(valkey_process: Valkey, seed: int) -> 
     assert list(differences(valkey_process, seed)) == []
 
 
-# ---- what a client meets
+# ---- the client's view
 
 
 def _met(server: Server, requests: Sequence[str]) -> list[Any]:

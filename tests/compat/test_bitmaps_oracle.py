@@ -1,4 +1,4 @@
-"""Bitmaps and bitfields beside redis-server 7.0, and beside valkey-server 9.1 for what is younger."""
+"""Bitmaps and bitfields beside redis-server 7.0, and beside valkey-server 9.1 for newer behaviour."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ EVERYTHING = r"""
     GET f
 """
 
-#: 7.0 looks for the key before it looks at the words behind it; 7.2 and later the other way round.
+#: 7.0 looks up the key before it parses the arguments; 7.2 and later do the reverse.
 WORDS_FIRST = """
     BITCOUNT none x y
     BITCOUNT none 0 1 FOO

@@ -16,7 +16,7 @@ from tests.support.processes import Node, Server, wait_for
 from tests.support.wire import Client, Word
 from tests.support.wire_replies import Refusal
 
-#: Words that filters may be asked with; ``$one`` and its like are ids, or the port, filled in for each server.
+#: Filter arguments. ``$one`` and similar are replaced by each server's IDs or port.
 WORDS: dict[str, tuple[str, ...]] = {
     "ID": ("$one", "$two", "$one $two", "$asker", "999", "0", "-1"),
     "TYPE": ("normal", "PUBSUB", "replica", "slave", "primary", "ghost"),
@@ -84,7 +84,7 @@ class Crowd:
 
 @contextmanager
 def crowds(*servers: Server) -> Iterator[list[Crowd]]:
-    """The same crowd at each server."""
+    """The same set of connections on each server."""
     with ExitStack() as stack:
         yield [Crowd(server, stack) for server in servers]
 
@@ -117,7 +117,7 @@ def test_the_newer_filters_choose_as_in_valkey(valkey: Valkey, node: Node, seed:
 
 
 def _redis_has_its_own_way(words: list[str]) -> bool:
-    """A list of ids alone: Redis passes over those that cannot be, and has another text for what is none."""
+    """For a bare ID list, Redis skips impossible IDs and has a different error for non-numbers."""
     return words[0].upper() == "ID" and (
         len(words) == 2 or not any(word.upper() in (*WORDS, *NOT) for word in words[2:])
     )
@@ -176,7 +176,7 @@ DONE: tuple[tuple[str | int, ...], ...] = (
 
 
 def last_requests(server: Server) -> list[tuple[str, str]]:
-    """Flags and command of one client after each thing that it does; the last one has to wait, as INFO says too."""
+    """A client's flags and last command after each request. The last request blocks, which INFO shows too."""
     with server.client() as looker, server.client() as other:
         number = other.must("CLIENT", "ID")
 

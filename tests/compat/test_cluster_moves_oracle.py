@@ -1,4 +1,4 @@
-"""Two nodes that know each other, and slots on their way between them, beside redis-server 7.0."""
+"""Slot migration between two nodes, compared with redis-server 7.0."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""CLUSTERSCAN answers as valkey-server 9.1 does, and its walk meets every key of all nodes."""
+"""CLUSTERSCAN answers as valkey-server 9.1 does, and a full scan returns every key of all nodes."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def test_a_walk_goes_from_node_to_node_and_meets_every_key(pairs: tuple[Side, Si
         for key in keys:
             owner(key).must("SET", key, 1)
         cursor, met, steps = b"0", [], 0
-        while steps == 0 or key_slot(cursor) <= 16000:  # nobody has the slots behind
+        while steps == 0 or key_slot(cursor) <= 16000:  # higher slots are unassigned
             cursor, found = owner(cursor).must("CLUSTERSCAN", cursor, "COUNT", 200)
             met += found
             steps += 1

@@ -1,6 +1,6 @@
 """The table of commands against redis-server 7.0's: arity, flags, keys, categories, tips, groups, syntax.
 
-``commands-7.0.tsv`` is the frozen truth, ``commands-later.tsv`` tells of what came after it.
+``commands-7.0.tsv`` is the recorded reference; ``commands-later.tsv`` lists later additions.
 """
 
 from __future__ import annotations
@@ -192,7 +192,7 @@ def test_a_command_is_declared_as_in_redis(name: str) -> None:
 @pytest.mark.parametrize("name", sorted(SERVER_COMMANDS.keys() & LATER.keys() - ROWS.keys()))
 def test_a_command_that_came_later_is_declared_as_there(name: str) -> None:
     row, ours = LATER[name], described(SERVER_COMMANDS[name])
-    # The rows of Valkey tell no more than the arity, if that.
+    # Valkey's rows have at most the arity.
     columns = (
         ("arity", "flags", "acl_categories", "group", "since", "syntax") if row["server"] == "redis" else ("arity",)
     )

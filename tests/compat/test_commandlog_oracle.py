@@ -1,4 +1,4 @@
-"""COMMANDLOG beside valkey-server: what is noted, with which sizes, and how it is asked for."""
+"""COMMANDLOG compared with valkey-server: the entries, their sizes, and the queries."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def servers() -> Iterator[tuple[Node, Valkey]]:
 
 
 def noted(server: Server, story: Story, request: int = MEGABYTE, reply: int = MEGABYTE) -> dict[str, list[Noted]]:
-    """The sizes and words that a story leaves in the logs, the oldest first."""
+    """The sizes and words that a scenario leaves in the logs, the oldest first."""
     with server.client() as client, server.client() as other:
         other.must("FLUSHALL")
         options = ("commandlog-request-larger-than", request, "commandlog-reply-larger-than", reply)
@@ -38,7 +38,7 @@ def noted(server: Server, story: Story, request: int = MEGABYTE, reply: int = ME
         for kind in ("large-request", "large-reply"):
             entries = other.must("COMMANDLOG", "GET", -1, kind)
             assert isinstance(entries, list)
-            # What the other client says is about the log itself.
+            # The other client's commands only query the log.
             own = [entry for entry in reversed(entries) if entry[5] == b"teller" and entry[3][0] != b"CLIENT"]
             found[kind] = [(entry[2], entry[3]) for entry in own]
         return found
@@ -131,7 +131,7 @@ def test_0_is_every_one_and_minus_1_none(servers: tuple[Node, Valkey]) -> None:
 
 
 def test_what_a_transaction_answers_is_noted_part_by_part(servers: tuple[Node, Valkey]) -> None:
-    """Valkey adds the sizes of what stands before a reply in the transaction to it; ours are those of each reply."""
+    """Valkey includes the earlier replies of the transaction in each size; we count each reply separately."""
 
     def story(client: Client, other: Client) -> None:
         client.must("SET", "a", "x" * MEGABYTE)

@@ -66,7 +66,7 @@ def _no_include(pattern: str) -> list[tuple[str, str]]:
 
 
 def _parts(text: str) -> tuple[list[str], list[str]]:
-    """The lines up to the signature, and those behind it in any order, for Redis writes them in a hash table's."""
+    """The lines up to the signature, and those after it unordered, because Redis writes them in hash table order."""
     lines = [KEPT_BY_US.get(line, line) for line in text.split("\n") if line not in ONLY_REDIS]
     cut = lines.index(SIGNATURE) if SIGNATURE in lines else len(lines)
     return lines[:cut], sorted(lines[cut:])

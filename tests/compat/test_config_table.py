@@ -86,7 +86,7 @@ LATER = {
     "metrics-port": "shardkv",
     "lua-memory-limit": "shardkv",
 }
-# What a row says otherwise than the table, and why.
+# Defaults that differ from the recorded table, with the reason.
 DIFFERENT_DEFAULT = {
     "dir": "the node puts the folder it runs in here, for this package knows of none",
     "cluster-replica-validity-factor": "a replica that lacks more than a node timeout of writes is not to take over",

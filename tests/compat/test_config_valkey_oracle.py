@@ -1,4 +1,4 @@
-"""The options of Valkey 9: known here, each with the value that it has there, so that its files start a node."""
+"""Valkey 9's options and their default values are accepted, so that its config files can start a node."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from shardkv.config.conffile import words_of
 from shardkv.config.quoting import quote, to_text
 from tests.support.oracle import SETTINGS, Valkey
 
-#: What stands in no configuration file: switches for Valkey's own tests.
+#: Switches for Valkey's own tests, which config files do not contain.
 OF_ITS_TESTS = {"enable-debug-assert"}
 
 

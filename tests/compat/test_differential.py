@@ -1,4 +1,4 @@
-"""The differential machine in the form that every commit is held to: few sequences, the same each time.
+"""A short, fixed run of the differential machine for every commit.
 
 ``python -m tests.compat.machine`` searches with new ones.
 """

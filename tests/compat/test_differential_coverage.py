@@ -1,4 +1,4 @@
-"""What the differential machine draws: every command with each of its options, and all of them to some effect."""
+"""The differential machine generates every command with each option, and each succeeds at least once."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ PROFILES = pytest.mark.parametrize("profile", [*redis_profiles(), valkey_profile
 
 
 def tokens(grammar: Sequence[Arg]) -> Iterator[bytes]:
-    """The words of a command that stand for themselves."""
+    """The literal tokens of a command."""
     for arg in grammar:
         if arg.token is not None:
             yield arg.token.upper().encode()
@@ -53,7 +53,7 @@ def test_every_command_is_answered_with_more_than_errors(profile: Profile) -> No
 
 
 def _play(side: InProcess, drawn: Drawn, effects: Counter[str]) -> None:
-    """Count the requests of a sequence that are not refused, those that wait among them."""
+    """Count the requests of a sequence that succeed or block."""
     side.begin(drawn.setup, IDS)
     waiting = dict.fromkeys(WORKERS, False)
     for step in drawn.steps:

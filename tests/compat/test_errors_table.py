@@ -1,6 +1,6 @@
 """The text of every error, row by row as ``errors-7.0.tsv`` has it: measured on redis-server 7.0.
 
-The rows of a context are one conversation: each finds what those before it have left.
+The rows of a context run in order and share their state.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import pytest
 from tests.support.engine_client import EngineClient, decode_all
 from tests.support.wire_replies import Refusal
 
-#: What the rows of a context find, one request a line.
+#: The set-up of each context, one request per line.
 SETUPS: Final[dict[str, str]] = {
     "standalone": """
         SET s v
@@ -35,7 +35,7 @@ SETUPS: Final[dict[str, str]] = {
     "requirepass set, multi >10 args": "",
     "requirepass": "",
 }
-#: Contexts that need more than one engine, or an area with tests of its own: where their texts are held.
+#: Contexts that need more than one engine, or an area with tests of its own: where their texts are tested.
 ELSEWHERE: Final[dict[str, str]] = {
     "cluster": "tests/compat: the oracle in cluster mode",
     "EVAL": "scripting",
@@ -53,9 +53,9 @@ ELSEWHERE: Final[dict[str, str]] = {
     "user u": "tests/compat/test_acl_oracle.py",
     "ACL DRYRUN": "tests/compat/test_acl_oracle.py",
 }
-#: Rows of which the blanks do not part words.
+#: Rows whose arguments contain spaces.
 WORDS: Final[dict[str, list[str]]] = {"CLIENT SETNAME a b": ["CLIENT", "SETNAME", "a b"]}
-#: Rows that a later version or we ourselves answer differently, with why.
+#: Rows that a later version or we ourselves answer differently, with the reason.
 CHANGED: Final[dict[str, tuple[str, str]]] = {
     "nosuchcmd": ("ERR unknown command 'nosuchcmd'", "8.8 mentions no arguments where there are none"),
     "CONFIG SET notify-keyspace-events Q": (
@@ -88,7 +88,7 @@ ROWS: Final = _rows()
 
 
 def _conversation(context: str, rows: Sequence[dict[str, str]]) -> dict[int, str]:
-    """What a client is answered, by the row's place among ``rows``."""
+    """The replies, by index in ``rows``."""
     kv = EngineClient()
     kv.engine.config.assign(kv.engine.config.options["enable-debug-command"], "yes")
     if context.startswith("requirepass"):

@@ -1,6 +1,6 @@
-"""What clients, listeners and the log are told when memory is full, as by redis-server.
+"""Replies, notifications and propagation at the memory limit, compared with redis-server.
 
-With ``maxmemory 1`` memory is out on both sides, whatever each takes for itself.
+With ``maxmemory 1`` both servers are over the limit, whatever their overhead.
 """
 
 from __future__ import annotations
@@ -217,4 +217,4 @@ def test_what_is_given_up_is_logged_alike(redis_kind: type[Redis], lazy: str) ->
     begin, *given_up, end = propagated
     assert logged[0] == [b"SELECT", b"0"]
     assert (begin, end) == (logged[1], logged[-1])
-    assert sorted(given_up) == sorted(logged[2:-1]) == [[verb, b"a"], [verb, b"b"]]  # which comes first is chance
+    assert sorted(given_up) == sorted(logged[2:-1]) == [[verb, b"a"], [verb, b"b"]]  # the order is random

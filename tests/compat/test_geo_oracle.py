@@ -1,4 +1,4 @@
-"""Geography beside redis-server 7.0: scores, digits, and the order in which a search meets what it finds."""
+"""Geospatial commands compared with redis-server 7.0: scores, digits and result order."""
 
 from __future__ import annotations
 

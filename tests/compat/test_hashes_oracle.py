@@ -181,7 +181,7 @@ HSCAN new 0 NOVALUES MATCH x
 """
 # Where valkey-server 9.1 has texts of its own, redis-server 7.4 and 8.0 are followed (tests/spec/test_hashes.py has
 # ours): a number of fields that does not fit, a missing FIELDS, contradicting options, negative times. redis-server
-# also refuses times from 2^46 milliseconds on, judges the type before the numbers, and rounds HEXPIRETIME up.
+# also refuses times from 2^46 milliseconds on, checks the type before the numbers, and rounds HEXPIRETIME up.
 
 
 def test_every_command_answers_as_in_redis(oracle: Redis) -> None:

@@ -44,7 +44,7 @@ OURS: Final = {
     "master_link_up_since_seconds": "Redis 8.2",
     "total_disconnect_time_sec": "Redis 8.2",
 }
-#: Fields of states that an engine by itself is not in. ``test_info_states_oracle`` brings servers into them.
+#: Fields of states that a lone engine is never in. ``test_info_states_oracle`` covers them.
 OF_STATES: Final = {
     "the log of writes, switched on": (
         "aof_current_size aof_base_size aof_pending_rewrite aof_buffer_length aof_pending_bio_fsync aof_delayed_fsync"

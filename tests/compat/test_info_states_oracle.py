@@ -1,5 +1,6 @@
-"""INFO beside redis-server in every state that brings fields of its own: which there are, and what those say that the
-same story makes the same."""
+"""Compares INFO with redis-server in every state that adds fields: their names, and the values that the same scenario
+should make equal.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +54,7 @@ def names(fields: Fields) -> dict[str, list[str]]:
 
 @contextmanager
 def alone(make: Make, **options: OptionValue) -> Iterator[Client]:
-    """A server by itself."""
+    """A standalone server."""
     with make(**(SETTINGS | options)) as server, server.client() as client:
         yield client
 
@@ -87,7 +88,7 @@ def syncing(make: Make) -> Iterator[Client]:
 
 @contextmanager
 def logging(make: Make) -> Iterator[Client]:
-    """A server with a log of writes."""
+    """A server with an AOF."""
     with alone(make, appendonly="yes") as client:
         client.must("SET", "a", 1)
         yield client
@@ -164,13 +165,13 @@ def test_so_has_one_that_loads(redis_kind: type[Redis], tmp_path: Path) -> None:
         assert names(info(ours))["Persistence"] == wanted
 
 
-#: Fields that must say the same after the same story.
+#: Fields that must be equal after the same scenario.
 SAME: Final = {
     "Server": "redis_mode arch_bits configured_hz",
     "Clients": "connected_clients cluster_connections blocked_clients tracking_clients clients_in_timeout_table",
     "Memory": "maxmemory maxmemory_policy number_of_cached_scripts number_of_functions number_of_libraries "
     "active_defrag_running mem_cluster_links mem_clients_slaves mem_replication_backlog",
-    # rdb_changes_since_last_save: that a key has expired is a change here, and none in Redis.
+    # rdb_changes_since_last_save: an expiry counts as a change here, but not in Redis.
     "Persistence": "loading async_loading rdb_bgsave_in_progress rdb_last_bgsave_status "
     "rdb_current_bgsave_time_sec rdb_saves rdb_last_load_keys_expired rdb_last_load_keys_loaded aof_enabled "
     "aof_rewrite_in_progress aof_rewrite_scheduled aof_last_rewrite_time_sec aof_last_bgrewrite_status "
@@ -198,7 +199,7 @@ REQUESTS: Final[tuple[tuple[str | int, ...], ...]] = (
 
 
 def told(make: Make) -> tuple[dict[str, str], list[str], dict[str, str]]:
-    """A story of all kinds of requests: the fields that it makes equal, the counts of commands, those of errors."""
+    """Run a mixed scenario. Returns the comparable fields, the command counts and the error counts."""
     with ExitStack() as stack:
         server = stack.enter_context(make(**SETTINGS))
         client, other, third, fourth, fifth = (stack.enter_context(server.client()) for _ in range(5))
@@ -259,7 +260,7 @@ def told(make: Make) -> tuple[dict[str, str], list[str], dict[str, str]]:
 def test_the_same_story_makes_the_same_numbers(redis_kind: type[Redis]) -> None:
     theirs, ours = told(redis_kind), told(Node)
     for fields, _, _ in (theirs, ours):
-        del fields["keyspace_hits"]  # 7.2 and later look once more for the keys of those who wait
+        del fields["keyspace_hits"]  # 7.2 and later look up the keys of blocked clients again
     if not holds("a wait that ends with an error is counted as a call", redis_kind):
         for fields, counts, _ in (theirs, ours):
             del fields["total_commands_processed"]

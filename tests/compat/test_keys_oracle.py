@@ -317,7 +317,7 @@ def test_a_whole_scan_meets_the_same_keys(redis_process: Redis, names: set[bytes
 
 
 def scanned(kv: EngineClient, pattern: bytes) -> set[str]:
-    """The keys that a whole walk meets."""
+    """The keys returned by a full scan."""
     met: set[str] = set()
     cursor = "0"
     while True:

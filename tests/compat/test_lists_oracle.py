@@ -1,4 +1,4 @@
-"""Lists beside redis-server 7.0, and beside valkey-server 9.1 for what is younger."""
+"""Lists beside redis-server 7.0, and beside valkey-server 9.1 for newer behaviour."""
 
 from __future__ import annotations
 
@@ -201,7 +201,7 @@ def test_lists_answer_as_redis_does(oracle: Redis, script: str) -> None:
 
 
 def test_blocking_pops_that_find_something_answer_as_redis_does(oracle: Redis) -> None:
-    # A wait that times out is seen in the specifications: here the clock of our engine stands still.
+    # Timeouts are tested in tests/spec, because our engine's clock is frozen here.
     waits = [line for line in BLOCKING.splitlines() if "0.01" not in line]
     agree(oracle, "\n".join(waits))
 
@@ -254,7 +254,7 @@ def steps(element: SearchStrategy[bytes]) -> SearchStrategy[list[Request]]:
 
 
 def ending(requests: list[Request]) -> list[Request]:
-    """The same, and at the end a look at all of it."""
+    """The same, followed by a read of all the data."""
     return [*requests, [b"LRANGE", b"l", b"0", b"-1"], [b"LRANGE", b"m", b"0", b"-1"]]
 
 
@@ -267,7 +267,7 @@ def test_any_sequence_leaves_the_same_lists_as_redis(
 
 
 def growing(element: SearchStrategy[bytes]) -> SearchStrategy[list[Request]]:
-    """Sequences that take nothing: where a list shrinks, Redis asks besides how it happens to be cut into nodes."""
+    """Sequences without removals. When a list shrinks, Redis's encoding also depends on its node layout."""
     return st.lists(
         st.one_of(
             several(b"LPUSH", element),
@@ -286,7 +286,7 @@ def encodings(requests: list[Request]) -> list[Request]:
 
 @given(requests=growing(SHORT | LONG))
 def test_a_growing_list_has_the_encodings_of_the_younger_server(
-    _valkey_process: Valkey,  # noqa: PT019  # of the session: hypothesis wants no other
+    _valkey_process: Valkey,  # noqa: PT019  # hypothesis needs session scope
     requests: list[Request],
 ) -> None:
     assert not differences(_valkey_process, encodings(ending(requests)))

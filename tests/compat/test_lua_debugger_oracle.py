@@ -1,4 +1,4 @@
-"""The debugger of scripts: what redis-cli --ldb shows of a session is what it shows with redis-server."""
+"""redis-cli --ldb shows the same output with a node as with redis-server."""
 
 from __future__ import annotations
 

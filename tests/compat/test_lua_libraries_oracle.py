@@ -32,7 +32,7 @@ def compare(world: LuaWorld, oracle: Redis, bodies: list[bytes]) -> None:
         assert mine == other, body
 
 
-# ---- what is written down
+# ---- fixed cases
 
 
 @pytest.mark.parametrize("library", ["cjson", "cmsgpack", "struct", "bit", "math"])
@@ -63,7 +63,7 @@ def test_the_tables_have_the_same_members(world: LuaWorld, redis88: Redis) -> No
     compare(world, redis88, bodies)
 
 
-# ---- what is drawn
+# ---- generated cases
 
 numbers = st.one_of(
     st.integers(-(2**60), 2**60).map(float),

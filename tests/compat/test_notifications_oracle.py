@@ -37,7 +37,7 @@ def _requests(text: str) -> list[Words]:
 
 ROWS: Final = _rows()
 
-#: Rows that tell in words what is done, and where they are proven.
+#: Rows that are described in prose, and the tests that cover them.
 IN_WORDS: Final = {
     "(active expire after 30 ms)": "below",
     "GET k (lazy expire)": "below",
@@ -45,13 +45,13 @@ IN_WORDS: Final = {
     "RESTORE k3 5000 <dump>": "tests/spec/test_dump.py",
     "CONFIG SET maxmemory 1 (eviction)": "tests/spec/test_eviction.py, tests/compat/test_eviction_oracle.py",
 }
-#: What has to be there before a row that says nothing of it: the library of the row before.
+#: Implicit set-up of a row: the library loaded by the previous one.
 LIBRARY: Final = (
     "FUNCTION",
     "LOAD",
     "#!lua name=l1\nredis.register_function('f1',function(k,a) return redis.call('set',k[1],a[1]) end)",
 )
-#: What a row's command propagates since Redis 7.2, as a regular expression, with why.
+#: What a row's command propagates since Redis 7.2, as a regular expression, with the reason.
 PROPAGATED: Final[dict[str, tuple[str, str]]] = {
     "SPOP s 2": (r"SREM s [a-e] [a-e]", "one SREM for many members; chance picks them"),
     "XREADGROUP GROUP g c1 STREAMS x >": (
@@ -60,7 +60,7 @@ PROPAGATED: Final[dict[str, tuple[str, str]]] = {
         "XCLAIM does not carry entries-read, so the group's position is sent as well",
     ),
 }
-#: The events of a row, by its setup and command, since Redis 7.2, with why.
+#: The events of a row, by its setup and command, since Redis 7.2, with the reason.
 EVENTS_NOW: Final[dict[tuple[str, str], tuple[list[str], str]]] = {
     (
         "XADD x 1-1 f v ; XGROUP CREATE x g 0 ; XREADGROUP GROUP g c1 STREAMS x > ; XDEL x 1-1",
@@ -94,7 +94,7 @@ def _set_up(kv: EngineClient, row: dict[str, str]) -> None:
 
 
 def _listening() -> tuple[EngineClient, EngineClient]:
-    """A client, and another that hears every keyspace event."""
+    """A client, and another that receives every keyspace event."""
     kv = EngineClient()
     kv("CONFIG", "SET", "notify-keyspace-events", "AEmn")
     ear = kv.other(resp3=True)
@@ -141,7 +141,7 @@ def test_no_row_is_left_out_for_want_of_a_command() -> None:
     assert set(EVENTS_NOW) <= {(row["setup"], row["command"]) for row in ROWS}
 
 
-# ---- the rows that are told in words
+# ---- rows described in prose
 
 
 def test_a_key_that_is_found_expired_makes_its_event_before_the_miss() -> None:

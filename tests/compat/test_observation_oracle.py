@@ -46,7 +46,7 @@ MONITOR
 DISCARD
 """
 
-#: What a client does while another one looks on, in one pipeline.
+#: A pipeline that one client sends while another runs MONITOR.
 SEEN = [
     (b"SET", b"a", b"1"),
     (b"MULTI",),

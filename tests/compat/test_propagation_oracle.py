@@ -1,4 +1,4 @@
-"""What a sequence of random commands becomes: our propagated stream against the log of a redis-server, word by word."""
+"""Compares our replication stream with redis-server's AOF for random command sequences."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ LOGGED: Final[dict[str, OptionValue]] = {
 
 
 class Telling(InProcess):
-    """Our engine, with what it propagates written down as a log would have it, SELECT included."""
+    """Our engine, with its propagated commands recorded as in an AOF, including SELECT."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -59,10 +59,10 @@ class Telling(InProcess):
 
 
 class Logging(Process):
-    """A server that logs, and the part of its log that a sequence has made."""
+    """A server with an AOF, and the part of it that a sequence wrote."""
 
     def begin(self, setup: Setup, ids: Sequence[bytes]) -> None:
-        """Beyond this the log is the sequence's."""
+        """Mark the start of a sequence in the AOF."""
         super().begin(setup, ids)
         self.settle()
         self._from = self._log().stat().st_size
@@ -85,7 +85,7 @@ class Logging(Process):
         return found
 
 
-# ---- what is equal though it differs
+# ---- equivalent streams
 
 
 def _same_word(ours: bytes, theirs: bytes) -> bool:
@@ -111,9 +111,12 @@ def _same(ours: Words, theirs: Words) -> bool:
 
 
 def _plain(stream: Sequence[Words]) -> list[Words]:
-    """A stream without what is there for other reasons: transactions are opened out, since one of two commands here may
-    be one of one there, and where databases change is told by the commands between. A field that keeps its time is set
-    by HSETEX in Redis 8, by HSET and HPEXPIREAT here."""
+    """Normalize a stream.
+
+    MULTI and EXEC are dropped, since one side may need two commands where the other needs one, and SELECT matters only
+    through the commands it applies to. A field that keeps its TTL is set by HSETEX in Redis 8, and by HSET and
+    HPEXPIREAT here.
+    """
     found: list[Words] = []
     for words in stream:
         name = words[0].upper()
@@ -128,15 +131,18 @@ def _plain(stream: Sequence[Words]) -> list[Words]:
         if name == b"HPEXPIREAT" and found and found[-1] == [b"HSET", words[1], words[-1], found[-1][-1]]:
             continue
         if name == b"SREM" and found and found[-1][:2] == words[:2]:
-            found[-1] = found[-1] + words[2:]  # 7.0 says the members that SPOP took one by one
+            found[-1] = found[-1] + words[2:]  # 7.0 propagates SPOP's members one by one
             continue
         found.append(words)
     return found
 
 
 def _is_streamed_elsewise(profile: Profile, step: Step) -> bool:
-    """Whether a request is known to become something else there: no server tells its replicas of a string that BITFIELD
-    has only made longer, and Valkey stores nothing whose time has passed."""
+    """Whether a request is known to be propagated differently.
+
+    The other servers do not replicate a BITFIELD that only extends a string, and Valkey does not store already expired
+    values.
+    """
     if step.words[0].upper() == b"BITFIELD" and b"FAIL" in map(bytes.upper, step.words):
         return True
     return profile.name == "valkey" and says_a_past_time(step.words[0].decode("latin-1").upper(), step.words)
@@ -172,7 +178,7 @@ def test_random_commands_become_the_same_stream(profile: Profile) -> None:
             if failure is not None or parted != sum(
                 count for name, count in game.counted.items() if name.startswith("difference")
             ):
-                continue  # where the replies differ the streams may
+                continue  # different replies may give different streams
             whole += 1
             difference = _difference(_plain(ours.stream), _plain(theirs.stream))
             if difference:

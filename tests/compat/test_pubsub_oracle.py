@@ -53,8 +53,7 @@ def _differences(server: Server, theirs: dict[str, Client], script: str, cast: C
         if words == [b"-"]:
             theirs.pop(name).close()
             root.engine.leave(ours.pop(name).session)
-            # The server sees the end of a connection in its own time, but before what another connection asks for after
-            # it has.
+            # The server notices a disconnect asynchronously; a round trip on another connection waits for that.
             first.must("PING")
             continue
         ours[name].send(*words)
@@ -230,7 +229,7 @@ def test_every_connection_reads_what_redis_sends_it(oracle: Redis, script: str, 
 
 
 # Redis 7.0 puts a message that a client sends to itself before its own reply, and so into the midst of an EXEC; from
-# 7.2 on, and here, it comes behind.
+# 7.2 on, and here, it comes after the reply.
 TO_ONESELF = """
     a SUBSCRIBE x y
     a PUBLISH x one
@@ -466,8 +465,8 @@ def test_every_cache_is_told_what_redis_tells_it(oracle: Redis, script: str, cas
     agree(oracle, script, cast)
 
 
-# Redis writes the nil of a flush as the tracked connection would read it, though it goes to another one; here it is nil
-# to whom it reaches.
+# Redis encodes a flush's nil in the tracked connection's protocol even if it is redirected. We use the receiver's
+# protocol.
 REDIRECTED_FLUSH = """
     b SUBSCRIBE any
     a CLIENT TRACKING ON REDIRECT $b

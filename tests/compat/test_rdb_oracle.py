@@ -30,7 +30,7 @@ FAR = 9_999_999_999_999  # Unix milliseconds
 
 
 def fill(do: Do) -> None:
-    """Keys of every type, in every encoding, at the edges of their forms."""
+    """Keys of every type, in every encoding, at the encodings' limits."""
     for number in (0, 12, 127, 128, -128, -129, 32768, -(2**31), 2**31, 2**63 - 1):
         do("SET", f"integer {number}", number)
     for name, text in {"empty": "", "zero": "01", "short": "hello", "long": "ab" * 500, "runs": "x" * 70000}.items():
@@ -83,12 +83,12 @@ def digests(client: Any, *keys: bytes) -> list[str]:
     return [str(digest) for digest in client.must("DEBUG", "DIGEST-VALUE", *keys)]
 
 
-#: What XINFO STREAM FULL tells that is no matter of the format: how nodes are laid out, and what 7.0 does not know.
+#: XINFO STREAM FULL fields that the format does not determine: the node layout, and fields that 7.0 lacks.
 _LAYOUT = (b"radix-tree-keys", b"radix-tree-nodes", b"active-time", b"lag", *NEW_FIELDS)
 
 
 def told(reply: Any) -> Any:
-    """A reply of XINFO without what two sound servers may differ in."""
+    """An XINFO reply without the fields that may legitimately differ."""
     if not isinstance(reply, list):
         return reply
     found, skip = [], False
@@ -102,7 +102,7 @@ def told(reply: Any) -> Any:
     return found
 
 
-#: Keys whose digests tell of scores, which shorter digits make others.
+#: Keys whose digests depend on how scores are formatted.
 SCORED = (b"zset", b"long zset")
 
 
@@ -282,7 +282,7 @@ def test_a_file_with_the_last_use_of_keys_is_read_by_redis(redis: Redis) -> None
 
 
 def test_elements_that_servers_disagree_on_are_written_so_that_all_read_them(oracle: Redis, valkey: Valkey) -> None:
-    """Before Redis 8.8 a listpack's element of 16383 bytes has its size behind it in three bytes, then in two."""
+    """The back-length of a 16383-byte listpack element takes three bytes before Redis 8.8, and two since."""
     kv = an_engine()
     word = "q" * (16383 - 5)
     for option in ("hash-max-listpack-value", "zset-max-listpack-value"):
@@ -312,7 +312,7 @@ def test_redis_check_rdb_finds_our_files_sound(tmp_path: Path) -> None:
     assert "RDB looks OK" in done.stdout
 
 
-#: Valkey's digests tell of the times of fields, and have scores in another notation.
+#: Valkey's digests include field TTLs, and format scores differently.
 _OTHER_DIGESTS = (b"timed", *SCORED)
 
 

@@ -33,13 +33,13 @@ def _rows() -> list[tuple[str, str]]:
     return [(row["setup"], row["command"]) for row in rows]
 
 
-#: Rows that name what no request says (a dump, a library's line ends), or draw members by chance. And XREADGROUP: we
-#: also tell replicas where the group stands (XGROUP SETID ENTRIESREAD), which redis-server 7.0 leaves out.
+#: Rows with placeholders (a dump, a library's newlines) or random members. Also XREADGROUP: we replicate the group's
+#: position (XGROUP SETID ENTRIESREAD), which redis-server 7.0 omits.
 LEFT_OUT: Final = re.compile(r"<dump>|active expire|lazy expire|FUNCTION|FCALL|SPOP s 2|maxmemory|PX 30|g c1 STREAMS")
 
 
 class Follower:
-    """A connection that a server takes for a replica's; what it streams is gathered."""
+    """A fake replica that collects the replication stream."""
 
     def __init__(self, server: Server) -> None:
         self.client = server.client()
@@ -187,7 +187,7 @@ def test_a_replica_without_its_primary_answers_as_redis_does(both: tuple[Server,
         with server.client() as client:
             client.must("CONFIG", "SET", "replica-serve-stale-data", stale)
             client.must("REPLICAOF", "127.0.0.1", 1)
-            wait_for(lambda client=client: replication(client)["master_link_status"] == "down")  # type: ignore[misc]  # mypy knows no default of a lambda
+            wait_for(lambda client=client: replication(client)["master_link_status"] == "down")  # type: ignore[misc]  # mypy cannot infer it
             answers.append([(question, client.raw(*question.split())) for question in OF_A_REPLICA[1:]])
             role = client.must("ROLE")
             assert role[:3] == [b"slave", b"127.0.0.1", 1]
@@ -212,7 +212,7 @@ def test_writes_are_refused_without_enough_replicas_as_by_redis(both: tuple[Serv
 
 
 def test_a_replica_that_asks_for_answers_is_cut_off_as_by_redis(both: tuple[Server, Server]) -> None:
-    """They would stand in its stream."""
+    """The replies would corrupt its replication stream."""
     asked = ("PING", "GET k", "SET k v", "NOSUCH", "SUBSCRIBE c", "MULTI", "REPLCONF nonsense x", "BLPOP k 0")
     for server in both:
         for question in asked:
@@ -287,7 +287,7 @@ def test_a_writable_replica_keeps_its_own_times(both: tuple[Server, Server]) -> 
             client.must("FLUSHALL")
             client.must("SET", "own", "value", "PX", 50)
             assert replication(client, "stats")["slave_expires_tracked_keys"] == "1"
-            wait_for(lambda client=client: client("DBSIZE") == 0, 10)  # type: ignore[misc]  # mypy knows no default of a lambda
+            wait_for(lambda client=client: client("DBSIZE") == 0, 10)  # type: ignore[misc]  # mypy cannot infer it
             client.must("CONFIG", "SET", "replica-read-only", "yes")
             client.must("REPLICAOF", "NO", "ONE")
 
@@ -301,7 +301,7 @@ def test_fields_of_info_are_those_of_redis(both: tuple[Server, Server]) -> None:
             client.must("REPLICAOF", "NO", "ONE")
             with server.client() as replica:
                 _become(replica)
-                wait_for(lambda client=client: "slave0" in replication(client), 5)  # type: ignore[misc]  # mypy knows no default of a lambda
+                wait_for(lambda client=client: "slave0" in replication(client), 5)  # type: ignore[misc]  # mypy cannot infer it
                 fields[-1].append(_known(client))
     assert fields[0] == fields[1]
 

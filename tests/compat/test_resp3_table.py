@@ -15,7 +15,7 @@ from tests.compat.machine.older import OLDER
 from tests.compat.machine.replies import UNORDERED, WALKS, equal
 from tests.support.engine_client import EngineClient, decode
 
-#: What each row finds.
+#: The data that each row starts with.
 SETUP: Final = """
     SET k v
     SET n 5
@@ -29,7 +29,7 @@ SETUP: Final = """
     GEOADD geo 13.361389 38.115556 p
     PFADD hll a
 """
-#: Commands whose values are their server's own, or drawn by lot: of these only the kinds are compared.
+#: Commands with server-specific or random values; only their reply types are compared.
 OWN_VALUES: Final[dict[str, str]] = {
     "HRANDFIELD": "by lot",
     "SRANDMEMBER": "by lot",

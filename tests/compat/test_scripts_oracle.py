@@ -60,7 +60,7 @@ FAILING = """
 
 
 def test_errors_of_scripts_are_counted_as_by_redis(oracle: Redis) -> None:
-    """As what they say, once, and among the failures of the script."""
+    """Each is counted once under its own code, and as a failed call of the script."""
     ours = EngineClient()
     with oracle.client() as theirs:
         for script in FAILING.split("\n    ")[1:]:

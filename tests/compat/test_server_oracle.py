@@ -1,6 +1,6 @@
 """Connection, server and introspection commands answer as redis-server does, byte for byte.
 
-What each server knows of itself differs; so do the help texts and summaries, which are in our own words.
+Server-specific information differs, as do the help texts and summaries, which are our own.
 """
 
 from __future__ import annotations

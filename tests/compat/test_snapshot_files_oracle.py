@@ -1,4 +1,4 @@
-"""Files that nodes and redis-servers hand each other: whole processes in one folder, one after the other."""
+"""Nodes and redis-servers load each other's files, running in turn in the same directory."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ def test_a_data_set_made_here_is_loaded_by_redis(servers: tuple[Redis, Node]) ->
 
 
 def old_files() -> dict[str, bytes]:
-    """Files as servers of old wrote them, made by hand."""
+    """Constructed files in the formats of old Redis versions."""
     words = [b"field", b"value", b"n", b"12", b"minus", b"-129", b"large", b"%d" % 2**40, b"text", b"x" * 300]
     scores = [b"a", b"-1", b"b", b"0", b"c", b"2.5", b"d", b"70000"]
     row = b"".join(map(plain_string, words))

@@ -97,7 +97,7 @@ EVERYTHING = r"""
     SORT odd
 """
 
-#: Numbers have one way to be written, for what compares equal is met in the order of a hash table.
+#: Each number has one spelling, because ties come in hash table order.
 ELEMENT = st.integers(0, 12).map(lambda number: b"%d" % number)
 WEIGHT = st.sampled_from([b"1", b"2", b"-3", b"0.5", b"text"])
 PATTERN = st.sampled_from([b"w_*", b"h_*->f", b"nothing_*"])

@@ -1,6 +1,6 @@
 """XDELEX, XACKDEL and trims that mind the references of groups answer as redis-server 8.2 does.
 
-One difference is meant: an approximate trim with DELREF or ACKED takes whole nodes here, and nothing there.
+One difference is intended: an approximate trim with DELREF or ACKED takes whole nodes here, and nothing there.
 """
 
 from __future__ import annotations

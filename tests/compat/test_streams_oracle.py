@@ -189,7 +189,7 @@ def test_what_is_newer_than_7_0(valkey: Valkey) -> None:
 
 
 def _random_requests(random: Random) -> list[list[str]]:
-    """A sequence in which ids mostly grow, and some are as odd as they may be."""
+    """A sequence with mostly increasing IDs and some edge cases."""
     clock = 0
 
     def id() -> str:
@@ -245,7 +245,7 @@ _EARLY = re.compile(rb"(consumers\r\n|entries-read\r\n)(?::-?\d+|_|\$-1)\r\n")
 
 
 def _compare(server: Server, seed: int, *, whole: bool) -> None:
-    """One random sequence, with small nodes; ``whole``: with what only servers after 7.0 say."""
+    """One random sequence, with small nodes; ``whole``: include behaviour added after 7.0."""
     random = Random(seed)
     ours = EngineClient(resp3=random.random() < 0.5)
     limits = {"stream-node-max-entries": random.choice([0, 3, 5]), "stream-node-max-bytes": random.choice([0, 64, 150])}
@@ -272,7 +272,7 @@ def _compare(server: Server, seed: int, *, whole: bool) -> None:
 
 @pytest.mark.parametrize("part", range(20))
 def test_random_sequences_on_redis(oracle: Redis, part: int) -> None:
-    # XSETID below a deleted id and consumers of whom only XINFO GROUPS knows are among the named differences.
+    # XSETID below a deleted id and consumers that show only in XINFO GROUPS are among the named differences.
     _compare(oracle, part, whole=False)
 
 

@@ -140,7 +140,7 @@ def a_client(*, resp3: bool = False) -> EngineClient:
 
 
 def _spelled(reply: bytes) -> bytes:
-    """A reply with names of commands in small letters, and as many digits of numbers as all agree on."""
+    """A reply with lower-case command names, and numbers cut to the digits that all servers agree on."""
     if reply[:1] == b"-":
         return re.sub(rb"'V[A-Z]+'", lambda name: name[0].lower(), reply)
     return re.sub(rb"(\$\d+\r\n)?(-?\d+\.\d{12})\d+", lambda number: number[2], reply)
@@ -190,7 +190,7 @@ def _blob(random: Random, dimension: int) -> bytes:
 
 
 def _fill(ours: EngineClient, theirs: Client, random: Random, options: tuple[str, ...]) -> None:
-    """The same 200 elements for both, some of which go again."""
+    """The same 200 elements for both, some of which are then removed."""
     reduced = options[:2] if options[:1] == ("REDUCE",) else ()
     for number in range(200):
         words: list[Word] = ["VADD", "k", *reduced, "FP32", _blob(random, 24), number, *options[len(reduced) :]]

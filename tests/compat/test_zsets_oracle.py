@@ -1,4 +1,4 @@
-"""Sorted sets beside redis-server 7.0, and beside valkey-server 9.1 for what is younger.
+"""Sorted sets beside redis-server 7.0, and beside valkey-server 9.1 for newer behaviour.
 
 Against 7.0 only scores are used that it writes as 7.4 does: 0.1 is ``0.10000000000000001`` there. Against Valkey no
 ZADD has long members behind the first: it looks at all of them when it chooses an encoding, and Redis at the first.
@@ -288,7 +288,7 @@ def request(name: bytes, *words: SearchStrategy[bytes]) -> SearchStrategy[Reques
 
 
 def perhaps(request: SearchStrategy[Request], *options: Request) -> SearchStrategy[Request]:
-    """A request, perhaps with some of these options behind it."""
+    """A request, perhaps with some of these options after it."""
     chosen = st.tuples(*(st.sampled_from([[], option]) for option in options))
     return st.tuples(request, chosen).map(lambda drawn: drawn[0] + [word for option in drawn[1] for word in option])
 
@@ -331,7 +331,7 @@ SEQUENCES = st.lists(
 
 
 def ending(requests: list[Request]) -> list[Request]:
-    """The same, and at the end a look at all of it."""
+    """The same, followed by a read of all the data."""
     return [*requests, *([b"ZRANGE", name, b"0", b"-1", b"WITHSCORES"] for name in (b"z", b"y"))]
 
 

@@ -1,7 +1,7 @@
-"""What versions of redis-server answer otherwise than shardkv, which follows 8.10: each by name, with its reason.
+"""Where each redis-server version differs from shardkv, which follows 8.10. Each case has a name and a reason.
 
-This is the one place that knows. A change stands under the first version that was seen with it: with ``CHANGES`` a
-server of that version or a later one may differ so, with ``BEFORE`` one that is older.
+A change is listed under the first version in which it was observed. ``CHANGES`` apply to that version and later ones,
+``BEFORE`` to older ones.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ def _line_break(case: Case) -> bool:
 
 
 def _revived(case: Case) -> bool:
-    """HEXPIRE and its kin, which found a field that is none any more here."""
+    """The HEXPIRE family found a field that has already expired here."""
     found = leaves(case.ours, case.theirs)
     return "EXPIRE" in case.name and case.name[0] == "H" and bool(found) and all(ours == -2 for ours, _ in found or ())
 
@@ -45,13 +45,13 @@ _TYPES: Final = ((2, 20), (19, 21))
 
 
 def _dumped(case: Case) -> bool:
-    """The same payload under another version and, by that, another checksum; or a type that is younger."""
+    """The same payload under another version and, by that, another checksum; or a newer type."""
     if case.name != "DUMP" or not isinstance(case.ours, bytes) or not isinstance(case.theirs, bytes):
         return False
     return case.ours[:-10] == case.theirs[:-10] or (case.ours[0], case.theirs[0]) in _TYPES
 
 
-#: What 7.0 answers otherwise than the line of compatibility, by request.
+#: Requests to which 7.0 replies differently from the version that we follow.
 SINCE_7_0: Final[Mapping[bytes, str]] = {
     b"CLUSTER MEET 127.0.0.1 x": "7.0 says 'TCP base port'",
     b"CLUSTER MEET 127.0.0.1 99999999999999999999": "7.0 says 'TCP base port'",
@@ -109,7 +109,7 @@ CHANGES: Final[Mapping[Version, tuple[Difference, ...]]] = {
 BEFORE: Final[Mapping[Version, tuple[Difference, ...]]] = {(8, 0): OLDER, (8, 8): BEFORE_8_8}
 
 
-#: What tests ask for by name, and since when it is so.
+#: Named behaviours that tests check for, and the version that introduced each.
 FACTS: Final[Mapping[str, Version]] = {
     "ACL LOG has ids and times": (7, 2),
     "users are said to sanitize payloads": (8, 0),
@@ -120,7 +120,7 @@ FACTS: Final[Mapping[str, Version]] = {
     "maxmemory has 63 bits": (8, 0),
 }
 
-#: Fields and sections of INFO that are younger than 7.4, and that we do not have.
+#: Fields and sections of INFO that are newer than 7.4, and that we do not have.
 NEW_IN_INFO: Final = frozenset(
     (
         *("Keysizes", "Threads"),
@@ -132,7 +132,7 @@ NEW_IN_INFO: Final = frozenset(
     )
 )
 
-#: Their module names them in capitals, and keeps their arity to itself.
+#: Their module reports upper-case names and no arity.
 VECTOR_SETS: Final = frozenset(
     (
         *("vadd", "vcard", "vdim", "vemb", "vgetattr", "vinfo", "vismember", "vlinks", "vrandmember", "vrange", "vrem"),
@@ -152,7 +152,7 @@ DESCRIBED_BEFORE: Final[Mapping[Version, frozenset[str]]] = {
     (7, 2): frozenset({"zrank", "zrevrank"}),  # WITHSCORE
     (8, 0): frozenset(
         (
-            # whom a client of a cluster asks, and how it makes one reply of theirs
+            # request and response policy tips
             *("acl|setuser", "acl|deluser", "acl|save", "client|setname", "client|setinfo", "config|rewrite"),
             *("config|resetstat", "latency|reset", "msetnx", "randomkey", "scan"),
             # called by scripts
@@ -162,7 +162,7 @@ DESCRIBED_BEFORE: Final[Mapping[Version, frozenset[str]]] = {
     ),
 }
 DESCRIBED_SINCE: Final[Mapping[Version, frozenset[str]]] = {
-    # tell of the cluster while they load, here as in Valkey
+    # allowed during loading, here as in Valkey
     (7, 0): frozenset(f"cluster|{told}" for told in ("info", "nodes", "slots", "shards", "myid")),
     (8, 0): frozenset({"cluster|myshardid"} | VECTOR_SETS),
     (8, 4): frozenset({"cluster|syncslots"}),  # between nodes, in a protocol of our own
@@ -170,7 +170,7 @@ DESCRIBED_SINCE: Final[Mapping[Version, frozenset[str]]] = {
 
 
 def holds(fact: str, server: Server | type[Server]) -> bool:
-    """Whether it is so with this redis-server."""
+    """Whether this redis-server has the named behaviour."""
     kind = server if isinstance(server, type) else type(server)
     return issubclass(kind, Redis) and kind.version() >= FACTS[fact]
 
@@ -190,7 +190,7 @@ def changes(version: Version) -> tuple[Difference, ...]:
 
 
 def meant(server: Server, words: Sequence[bytes], ours: bytes, theirs: bytes) -> bool:
-    """Whether the replies of both to a request, as they came over the wire, differ only as they are meant to."""
+    """Whether two raw replies to a request differ only in intended ways."""
     if isinstance(server, Redis) and server.version() < (7, 4) and b" ".join(words) in SINCE_7_0:
         return True
     one, other = (replies[0] if len(replies) == 1 else replies for replies in map(decode_all, (ours, theirs)))

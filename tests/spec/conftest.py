@@ -1,4 +1,4 @@
-"""What specifications are written with: an engine in this process and its clients."""
+"""Fixtures for the specifications: an in-process engine and its clients."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Users and their rights, as clients and operators see them."""
+"""Users and their permissions, as clients and operators see them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ SETUSER = "ERR Error in ACL SETUSER modifier "
 
 
 def as_user(kv: EngineClient, *rules: str, name: str = "ada") -> EngineClient:
-    """A client that has come in as a user of these rules."""
+    """A client authenticated as a user with these rules."""
     kv("ACL", "SETUSER", name, "reset", "on", "nopass", *rules)
     client = kv.other()
     client("AUTH", name, "any")
@@ -128,7 +128,7 @@ def test_acl_pubsub_default_decides_on_the_channels_of_new_users() -> None:
     assert kv("ACL", "LIST")[0] == "user ada off sanitize-payload &* -@all (&* -@all +get)"
 
 
-# ---- coming in
+# ---- authentication
 
 
 def test_a_user_comes_in_by_any_of_their_passwords(kv: EngineClient) -> None:

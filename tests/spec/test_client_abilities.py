@@ -80,12 +80,12 @@ def test_who_said_nothing_needs_a_cluster_for_readonly(kv: EngineClient) -> None
         kv("READONLY")
 
 
-# ---- bringing data in
+# ---- import mode
 
 
 @pytest.fixture
 def source(kv: EngineClient) -> Iterator[EngineClient]:
-    """A client that brings data in, beside ``kv``, which does not."""
+    """An import source; ``kv`` is an ordinary client."""
     kv("CONFIG", "SET", "import-mode", "yes")
     client = kv.other()
     assert client("CLIENT", "IMPORT-SOURCE", "ON") == "OK"
@@ -101,7 +101,7 @@ def test_only_who_brings_data_in_sees_what_has_expired(kv: EngineClient, source:
     assert source("TTL", "n") == 0
     assert source("INCR", "n") == 2
     assert source("KEYS", "*") == ["n"]
-    assert kv("INCR", "n") == 1  # a write of others does away with it
+    assert kv("INCR", "n") == 1  # another client's write deletes it
 
 
 def test_a_time_that_has_passed_is_kept(kv: EngineClient, source: EngineClient) -> None:

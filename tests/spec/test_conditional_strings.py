@@ -1,4 +1,4 @@
-"""Strings that are set or deleted only if they are what the client believes."""
+"""Conditional writes and deletes of strings."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def test_msetex_reaches_replicas_as_what_they_know(kv: EngineClient) -> None:
 
 
 def test_msetex_sets_also_what_has_expired_already(kv: EngineClient) -> None:
-    """Who listens hears of it."""
+    """Subscribers are notified."""
     told = kv.events()
     assert kv("MSETEX", 1, "a", "1", "EXAT", 1) == 1
     assert told == [("new", "a"), ("expire", "a"), ("set", "a")]

@@ -1,4 +1,4 @@
-"""What a request took is free when it has its reply: nothing waits for the garbage collector."""
+"""Requests leave no reference cycles for the garbage collector."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ FAILING = {
 @pytest.mark.parametrize("requests", FAILING.values(), ids=FAILING)
 def test_errors_leave_no_cycles(kv: EngineClient, requests: list[tuple[str | int, ...]]) -> None:
     kv("SET", "a", "1")
-    kv.pipeline(*requests)  # what is made once
+    kv.pipeline(*requests)  # warm up one-time allocations
     gc.collect()
     gc.disable()
     try:

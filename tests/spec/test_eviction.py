@@ -1,4 +1,4 @@
-"""Memory that is limited: what is given up, what is refused, and who is told."""
+"""The memory limit: eviction, OOM errors and notifications."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.laws.test_lane import LaneClient
 from tests.support.engine_client import EngineClient, decode_all, refused
 
 OUT = "OOM command not allowed when used memory > 'maxmemory'."
-#: More than a node without keys takes, tables for the use of each key included.
+#: More than an empty node uses, including the per-key access tables.
 ROOM = 4 * 2**20
 VALUE = "x" * 200
 
@@ -36,7 +36,7 @@ def told(kv: EngineClient, section: str, field: str) -> str:
 
 
 def books_are_true(kv: EngineClient) -> bool:
-    """Whether what was accounted change by change is what counting finds; about so, where there are collections."""
+    """Whether the incremental accounting matches a full recount; approximately, for collections."""
     accounting = kv.engine.memory.accounting
     assert accounting is not None
     accounting.count(lambda: False)
@@ -155,7 +155,7 @@ def test_giving_up_stops_after_a_while_and_goes_on_later(kv: EngineClient) -> No
     kv("CONFIG", "SET", "maxmemory-eviction-tenacity", 0)
     fill(kv, 3000)
     kv("CONFIG", "SET", "maxmemory", 1)
-    kv("SET", "k", "v")  # room is being made, which is good enough
+    kv("SET", "k", "v")  # accepted while eviction is in progress
     assert 0 < kv("DBSIZE") < 3001
     assert int(told(kv, "stats", "current_eviction_exceeded_time")) >= 0
     kv("CONFIG", "SET", "maxmemory-eviction-tenacity", 100)
@@ -250,7 +250,7 @@ def test_room_is_made_before_a_pipeline_of_writes() -> None:
     assert books_are_true(kv)
 
 
-# ---- who is told
+# ---- notifications and propagation
 
 
 def test_what_is_given_up_is_propagated_key_by_key(kv: EngineClient) -> None:

@@ -105,7 +105,7 @@ def test_a_library_that_is_none_changes_nothing(kv: EngineClient, code: str, err
 
 def test_loading_takes_half_a_second_at_most() -> None:
     kv = EngineClient(config=Config())
-    kv.engine.stopwatch = iter(range(10**9)).__next__  # a second at each look
+    kv.engine.stopwatch = iter(range(10**9)).__next__  # one second per reading
     with refused("ERR Error registering functions: ERR FUNCTION LOAD timeout"):
         kv("FUNCTION", "LOAD", "#!lua name=a\nwhile true do end")
     assert kv("EVAL", "return 1", 0) == 1
@@ -150,7 +150,7 @@ def test_a_call_that_makes_no_sense(kv: EngineClient, words: tuple[str | int, ..
         kv("FCALL", *words)
 
 
-# ---- telling
+# ---- introspection
 
 
 def test_list_tells_of_libraries_and_functions(kv: EngineClient) -> None:
@@ -196,7 +196,7 @@ def test_a_slow_function_is_told_of_and_ended_by_function_kill() -> None:
     assert replies[3] == b"+OK\r\n"
 
 
-# ---- going
+# ---- deletion
 
 
 def test_delete_and_flush(kv: EngineClient) -> None:

@@ -1,4 +1,4 @@
-"""Geography, as a client sees it."""
+"""Geospatial commands, as a client sees them."""
 
 from __future__ import annotations
 

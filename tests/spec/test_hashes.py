@@ -298,7 +298,7 @@ MANY = 5000
 
 
 def expire_many(kv: EngineClient, alive: int) -> None:
-    """A hash of so many fields that live, and very many whose time has passed."""
+    """A hash with the given number of live fields and many expired ones."""
     for start in range(0, MANY, 1000):
         fields = [f"due:{number}" for number in range(start, start + 1000)]
         kv("HSET", "h", *(word for field in fields for word in (field, "x")))

@@ -1,4 +1,4 @@
-"""XREADGROUP's CLAIM: what others have left lying comes first."""
+"""XREADGROUP's CLAIM: idle pending entries come before new ones."""
 
 from __future__ import annotations
 

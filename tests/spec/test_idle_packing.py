@@ -1,4 +1,4 @@
-"""Collections that nobody uses are packed, and those in use are not."""
+"""Idle collections are packed, and those in use are not."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.support.engine_client import EngineClient
 
 
 def rest(kv: EngineClient, resting: IdlePacking) -> int:
-    """Walk to the end; in how many steps of one portion."""
+    """Run a full packing pass, one batch per step, and return the number of steps."""
     steps = 1
     while resting.step(kv.now, lambda: True):
         steps += 1

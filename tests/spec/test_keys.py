@@ -1,4 +1,4 @@
-"""Keys of any type: there or not, renamed, copied, moved."""
+"""Generic key commands: existence, renaming, copying and moving."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def test_a_moved_key_is_in_one_database_only(kv: EngineClient) -> None:
 
 
 class Cluster:
-    """As much of a cluster port as makes a node one of a cluster."""
+    """A minimal cluster port that puts the engine in cluster mode."""
 
     def __init__(self) -> None:
         self.machine = self
@@ -109,7 +109,7 @@ class Cluster:
 
 
 def test_a_cluster_keeps_keys_in_their_database(kv: EngineClient) -> None:
-    kv.engine.cluster = Cluster()  # type: ignore[assignment]  # as much of one as is needed here
+    kv.engine.cluster = Cluster()  # type: ignore[assignment]  # a partial stand-in
     kv("SET", "k", "v")
     with refused("ERR MOVE is not allowed in cluster mode"):
         kv("MOVE", "k", 1)

@@ -1,4 +1,4 @@
-"""Large values are freed in steps, and what is freed is gone at once for everybody who asks."""
+"""Large values are freed incrementally, but their keys disappear at once."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ MANY = 3 * SMALL
 
 
 def always() -> bool:
-    """A step that has no time: it does one portion."""
+    """An exhausted time budget: a step frees one batch."""
     return True
 
 
 def never() -> bool:
-    """A step that has all the time."""
+    """An unlimited time budget."""
     return False
 
 
@@ -86,7 +86,7 @@ def test_an_overwritten_value_is_freed_too(kv: EngineClient, fill: Callable[[Eng
     assert kv.db.freeing.freed == 1
 
 
-#: Every way to put something in the place of a value, or to take it away. ``other`` is a string, ``few`` a set.
+#: Every way to overwrite or delete a value. ``other`` is a string, ``few`` a set.
 OVER: tuple[tuple[Word, ...], ...] = (
     ("DEL", "big"),
     ("UNLINK", "big"),

@@ -1,4 +1,4 @@
-"""MIGRATE, as a client sees it; the way to the other node is the test's."""
+"""MIGRATE, as a client sees it; the test plays the target."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def shipment(kv: EngineClient) -> Shipment:
 
 
 def land(kv: EngineClient, outcome: Outcome) -> None:
-    """It has come back from the target."""
+    """Deliver the target's replies."""
     kv.world.landed(outcome)
     kv.settle()
 

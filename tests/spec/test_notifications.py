@@ -1,4 +1,4 @@
-"""Keyspace events, as a subscriber hears them."""
+"""Keyspace events, as a subscriber receives them."""
 
 from __future__ import annotations
 

@@ -8,7 +8,7 @@ from tests.support.engine_client import BEGIN, EngineClient, refused
 
 
 class SlowClock:
-    """A stopwatch whose every look costs as many seconds as it is told."""
+    """A stopwatch that advances by a configurable amount at each reading."""
 
     def __init__(self, engine_client: EngineClient) -> None:
         self.seconds = 0.0

@@ -1,4 +1,4 @@
-"""SAVE, BGSAVE, LASTSAVE and DEBUG RELOAD as a client sees them, and writes that could not be made to last."""
+"""SAVE, BGSAVE, LASTSAVE and DEBUG RELOAD as a client sees them, and writes that could not be persisted."""
 
 from __future__ import annotations
 

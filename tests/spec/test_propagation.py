@@ -1,4 +1,4 @@
-"""What replicas and the log get of a request that did more than one thing: all of it, in order, as one."""
+"""A request with several effects is propagated completely, in order and atomically."""
 
 from __future__ import annotations
 

@@ -10,7 +10,7 @@ from tests.support.engine_client import EngineClient, refused
 
 
 def whole_scan(kv: EngineClient, *options: str | int) -> list[str]:
-    """All keys of one walk from start to end."""
+    """All keys of a full scan."""
     met: list[str] = []
     cursor = "0"
     while True:

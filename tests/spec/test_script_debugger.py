@@ -15,7 +15,7 @@ def request(*words: str) -> bytes:
 
 
 class Talk:
-    """A client that says what it was told to say, and then is gone."""
+    """A client that sends scripted commands and then disconnects."""
 
     def __init__(self, *pieces: bytes) -> None:
         self.pieces = list(pieces)

@@ -1,4 +1,4 @@
-"""Scripts: EVAL and its kin, SCRIPT, the ``redis`` table, what is propagated, and how long a script may run."""
+"""Scripts: the EVAL family, SCRIPT, the ``redis`` table, what is propagated, and how long a script may run."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def sha(script: str) -> str:
 
 
 def place(script: str, line: int = 1) -> str:
-    """What stands behind an error that a script has raised."""
+    """The location suffix of a script error."""
     return f" script: {sha(script)}, on @user_script:{line}."
 
 
@@ -271,7 +271,7 @@ def test_a_first_line_that_is_none(kv: EngineClient, line: str, error: str) -> N
         kv("EVAL", line, 0)
 
 
-# ---- rights
+# ---- permissions
 
 
 def test_a_script_may_do_what_its_caller_may(kv: EngineClient, other: EngineClient) -> None:
@@ -289,11 +289,11 @@ def test_a_script_may_do_what_its_caller_may(kv: EngineClient, other: EngineClie
 
 @pytest.fixture
 def hasty() -> EngineClient:
-    """A client of an engine that calls a script slow at once."""
+    """A client of an engine that treats a script as busy at once."""
     config = Config()
     config.set([(b"busy-reply-threshold", b"1")])
     client = EngineClient(config=config)
-    client.engine.stopwatch = iter(range(10**9)).__next__  # a second at each look
+    client.engine.stopwatch = iter(range(10**9)).__next__  # one second per reading
     return client
 
 
@@ -342,7 +342,7 @@ def test_a_script_that_catches_errors_is_ended_too(hasty: EngineClient, script: 
 
 
 def test_a_script_leaves_nothing_behind_wherever_it_is_ended(hasty: EngineClient) -> None:
-    """Be it while its reply is put into words."""
+    """Even while its reply is being encoded."""
     other = hasty.other()
     script = "local t = {} for i = 1, 30000 do t[i] = {i} end return t"
     looks = killed = last = 0
@@ -363,7 +363,7 @@ def test_a_script_leaves_nothing_behind_wherever_it_is_ended(hasty: EngineClient
 
 
 def test_a_script_is_ended_only_while_it_runs(hasty: EngineClient) -> None:
-    """Not while its arguments are brought to it: that would end the next one as well."""
+    """Not while its arguments are passed in, which would also kill the next script."""
     other = hasty.other()
     hasty.world.meanwhile = lambda: other.send("SCRIPT", "KILL")
     arguments = ["x"] * 300_000

@@ -100,7 +100,7 @@ def test_swapdb_names_the_index_that_is_wrong(kv: EngineClient) -> None:
         kv("SWAPDB", 0, 16)
 
 
-# ---- time and end
+# ---- TIME and SHUTDOWN
 
 
 def test_time_is_seconds_and_microseconds(kv: EngineClient) -> None:

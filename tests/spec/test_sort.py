@@ -115,7 +115,7 @@ def test_the_slot_of_a_pattern() -> None:
 
 
 class _Anything:
-    """A cluster side that nobody asks anything."""
+    """A cluster port that is never called."""
 
     def __getattr__(self, name: str) -> Any:
         raise AssertionError(name)

@@ -21,7 +21,7 @@ def filled(kv: EngineClient) -> EngineClient:
 
 
 def got(client: EngineClient) -> Any:
-    """What a client that waited was sent."""
+    """The output of a blocked client."""
     return plain(decode(client.taken()))
 
 
@@ -31,7 +31,7 @@ def pending(kv: EngineClient) -> list[Any]:
 
 
 def group(kv: EngineClient) -> dict[str, Any]:
-    """What XINFO GROUPS tells of the only group."""
+    """The XINFO GROUPS entry of the only group."""
     (fields,) = kv("XINFO", "GROUPS", "x")
     return dict(zip(fields[::2], fields[1::2], strict=True))
 
@@ -249,7 +249,7 @@ def test_the_pending_entries_of_a_deleted_consumer_go_with_it(filled: EngineClie
     assert pending(filled) == []
 
 
-# ---- what is known about a stream
+# ---- XINFO
 
 
 def test_the_lag_of_a_group_is_what_it_has_not_read(filled: EngineClient) -> None:
@@ -382,7 +382,7 @@ def test_a_key_of_another_type_wakes_nobody_but_spoils_the_reading_of_the_others
     waiting.send("XREAD", "BLOCK", 0, "STREAMS", "x", "y", "9-9", "0")
     kv("SET", "y", "text")
     assert waiting.taken() == b""
-    kv("XADD", "x", "1-1", "a", 1)  # not behind 9-9, but all are looked at
+    kv("XADD", "x", "1-1", "a", 1)  # not after 9-9, but all blocked readers are checked
     assert waiting.taken() == b"-WRONGTYPE Operation against a key holding the wrong kind of value\r\n"
 
 

@@ -151,7 +151,7 @@ def test_a_broadcast_outlives_the_client_that_was_to_be_woken_for_it(kv: EngineC
     for client in (first, second):
         client("CLIENT", "TRACKING", "ON", "BCAST")
     kv.engine.run(kv.session, [[b"SET", b"a", b"1"]])
-    kv.world.woken.clear()  # the node has not come to it yet
+    kv.world.woken.clear()  # the node has not handled it yet
     kv.engine.leave(first.session)
     kv.settle()
     assert told(second) == [["a"]]

@@ -1,4 +1,4 @@
--- Bodies of functions, one a line; what comes of each must be what redis-server says.
+-- One function body per line. Each result must match redis-server's.
 return bit.tobit(0xffffffff), bit.tobit(2^31), bit.tobit(-2^31-1), bit.tobit(1.5), bit.tobit(2.5), bit.tobit(-1.5), bit.tobit(2^53+1), bit.tobit(1e20), bit.tobit(1/0), bit.tobit(0/0), bit.tobit('12'), bit.tobit('0x10'), bit.tobit(-0.5), bit.tobit(2^51), bit.tobit(2^52+12345), bit.tobit(-2^52-12345), bit.tobit(2^40+3.5)
 return bit.band(1), bit.band(7,3,1), bit.bor(1,2,4), bit.bxor(0xff,0x0f), bit.bnot(0), bit.bnot(0xffffffff)
 return bit.band()

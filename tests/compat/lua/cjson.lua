@@ -1,4 +1,4 @@
--- Bodies of functions, one a line; what comes of each must be what redis-server says.
+-- One function body per line. Each result must match redis-server's.
 return tostring(cjson.null)
 return type(cjson.null)
 return {cjson.null, 1}

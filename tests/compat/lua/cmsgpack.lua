@@ -1,4 +1,4 @@
--- Bodies of functions, one a line; what comes of each must be what redis-server says.
+-- One function body per line. Each result must match redis-server's.
 return cmsgpack.pack()
 return cmsgpack.pack(nil)
 return cmsgpack.pack(1,2,'x',true,false,nil,1.5,-1,-33,128,256,65536,2^32,2^53,-129,-32769,-2^31-1,-2^53,2^63,2^64,-2^63,1e300,0.1,1/0,-1/0,1e-45,1e-46,3.4e38,3.5e38,1e-310,-0.5)

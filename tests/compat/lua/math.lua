@@ -1,4 +1,4 @@
--- Each line is the body of a function; what it gives, here and there, is compared to the last digit.
+-- One function body per line. The results on both servers are compared exactly.
 math.randomseed(42) return math.random(1000000), math.random(), math.random(5, 9), math.random(-5, 5)
 math.randomseed(-42) return math.random(), math.random(1000000)
 math.randomseed(3.7) return math.random(1000)

@@ -1,4 +1,4 @@
--- Bodies of functions, one a line; what comes of each must be what redis-server says.
+-- One function body per line. Each result must match redis-server's.
 return struct.pack('x')
 return struct.pack('bBhHlLTiI', 1,2,3,4,5,6,7,8,9)
 return struct.pack('>bBhHlLTiI', -1,-2,-3,-4,-5,-6,-7,-8,-9)

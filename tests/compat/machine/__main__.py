@@ -16,7 +16,7 @@ PROFILES = {profile.name: profile for profile in (*redis_profiles(), redis88_pro
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Plays the profiles in turn; returns 1 when a difference was met that is not on the list."""
+    """Runs the profiles in turn; returns 1 on an unlisted difference."""
     parser = argparse.ArgumentParser(prog="python -m tests.compat.machine", description=__doc__)
     parser.add_argument("--minutes", type=float, default=1.0, help="how long, for all profiles together (1)")
     parser.add_argument("--seed", type=int, help="of the sequences; a new one each time if it is not given")

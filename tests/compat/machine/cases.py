@@ -1,4 +1,4 @@
-"""What a difference is: between two replies, or in what is told of the keys."""
+"""Types that describe differences in replies and keyspace events."""
 
 from __future__ import annotations
 
@@ -15,15 +15,17 @@ from .replies import canonical, leaves, number
 #: Channel and payload of a key event.
 Event: TypeAlias = tuple[bytes, bytes]
 
-#: Stands before the words of a request that was answered late.
+#: The prefix of a request that blocked before it got its reply.
 WAITED: Final = b"waited:"
 
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """Two replies that are not equal. ``name`` is the command's in upper case; for what is looked at between the
-    commands it is that of the inspector's, or ``events``. The words of a request that had waited begin with
-    ``WAITED``; the replies are lists then, for there may be none."""
+    """Two unequal replies.
+
+    ``name`` is the upper-case name of the command or the inspector's command, or ``events``. For a request that
+    blocked, the words start with ``WAITED`` and the replies are lists, which may be empty.
+    """
 
     name: str
     words: tuple[bytes, ...]
@@ -32,7 +34,7 @@ class Case:
 
     @property
     def waited(self) -> bool:
-        """Whether these are replies to a request that had waited."""
+        """Whether these are replies to a request that blocked."""
         return self.words[:1] == (WAITED,)
 
     @property
@@ -53,9 +55,12 @@ class Case:
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """A difference that is meant: between replies (``fits``), or between key events (``forgives``: this one does not
-    count, given the words of requests that were refused or are ``telling``). With ``parts`` the data differ from here
-    on, and the sequence ends; a difference that fits ``after`` is meant only behind a telling request, and ends it."""
+    """An intended difference.
+
+    ``fits`` matches replies. ``forgives`` excuses a keyspace event, given the requests that were rejected or matched
+    ``telling``. With ``parts`` the data diverges, which ends the sequence. A case that matches ``after`` is accepted
+    only after a ``telling`` request, and also ends it.
+    """
 
     name: str
     reason: str
@@ -67,7 +72,7 @@ class Difference:
 
 
 def texts(*pairs: tuple[str, str]) -> Callable[[Case], bool]:
-    """Errors of which only the text is another: pairs of patterns for ours and theirs."""
+    """Errors that differ only in text: pairs of patterns for ours and theirs."""
 
     def fits(case: Case) -> bool:
         one = case
@@ -80,12 +85,12 @@ def texts(*pairs: tuple[str, str]) -> Callable[[Case], bool]:
 
 
 def encoded(ours: bytes, theirs: bytes) -> Callable[[Case], bool]:
-    """The same value, held in another way."""
+    """The same value in a different encoding."""
     return lambda case: case.name == "OBJECT|ENCODING" and case.ours == ours and case.theirs == theirs
 
 
 def only_invalidations(case: Case) -> bool:
-    """Whether nothing differs but what clients that cache are told."""
+    """Whether only invalidation messages differ."""
 
     def rest(messages: Any) -> list[Any]:
         return [one for one in messages if not invalidates(one)] if isinstance(messages, list) else [messages]
@@ -94,14 +99,14 @@ def only_invalidations(case: Case) -> bool:
 
 
 def invalidates(message: Any) -> bool:
-    """Whether this is what a client that caches is told."""
+    """Whether this is an invalidation message."""
     if isinstance(message, Push):
         return message[0] == b"invalidate" or b"__redis__:invalidate" in message.items
     return isinstance(message, list) and message[:2] == [b"message", b"__redis__:invalidate"]
 
 
 def same_scores(case: Case, *, signed_zero: bool = True) -> bool:
-    """Whether replies differ in the digits of numbers only. ``signed_zero``: 0 and -0 are two."""
+    """Whether replies differ in the digits of numbers only. ``signed_zero``: 0 and -0 differ."""
     if not case.name.startswith(("Z", "BZ", "GEO", "messages")):
         return False
     found = leaves(canonical(case.name, case.ours), canonical(case.name, case.theirs))
@@ -116,7 +121,7 @@ def _same_number(ours: Any, theirs: Any, signed_zero: bool) -> bool:
 
 
 def event_of(event: Event) -> tuple[bytes, bytes]:
-    """The event and the key, whichever of the two channels told it."""
+    """The event and the key, from either notification channel."""
     channel, payload = event
     kind, _, rest = channel.partition(b"__:")
     return (payload, rest) if kind.startswith(b"__keyspace") else (rest, payload)

@@ -1,4 +1,4 @@
-"""What the machine keeps in mind of its clients, and which requests it leaves out for what they would do there."""
+"""Tracks the state of the test clients, and skips requests that cannot be compared in that state."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from shardkv.declaration.flags import Flags
 
 from .replies import WALKS
 
-#: What a range by name means is only said where all scores are equal.
+#: Lexicographic ranges are defined only if all scores are equal.
 LEX: Final = frozenset({"ZRANGEBYLEX", "ZREVRANGEBYLEX", "ZLEXCOUNT", "ZREMRANGEBYLEX"})
-#: Not inside MULTI: the next reply hangs on what this one drew or where its walk stands, words are referred to twice
-#: while they are queued, or there may be two replies to one command.
+#: Not sent inside MULTI: later replies depend on a random choice or a cursor, queued arguments have an extra reference,
+#: or the command may reply twice.
 ALONE: Final = WALKS | {"SPOP", "OBJECT|REFCOUNT", "CLIENT|TRACKING"}
 SUBSCRIBING: Final = frozenset({"SUBSCRIBE", "UNSUBSCRIBE", "PSUBSCRIBE", "PUNSUBSCRIBE", "SSUBSCRIBE", "SUNSUBSCRIBE"})
 #: Commands after which there may be keys in other databases.
@@ -26,19 +26,19 @@ class Worker:
     """What is known of one of the two clients."""
 
     queue: list[tuple[str, list[bytes]]] | None = None
-    waiting: str = ""  #: the command that it waits in
+    waiting: str = ""  #: the command it is blocked in
     waits_with: list[bytes] = field(default_factory=list)  #: and the words of that request
     subscribed: bool = False
-    tracked: bool = False  #: it may be told of keys that it has read
+    tracked: bool = False  #: it may receive invalidations
     elsewhere: bool = False  #: it may have selected another database
 
     @property
     def hears(self) -> bool:
-        """Whether more than replies may come to a client."""
+        """Whether the client may receive pushes."""
         return self.subscribed or self.tracked
 
     def follow(self, name: str, words: list[bytes], reply: bytes) -> None:
-        """Learn from a request and the bytes it was answered with."""
+        """Update the state from a request and its raw reply."""
         if may_wait(name) and not reply:
             self.waiting, self.waits_with = name, words
         if name in SUBSCRIBING:
@@ -61,27 +61,27 @@ class Worker:
         if self.waiting:
             return True
         if name == "PSUBSCRIBE" and b"*" in words:
-            return True  # it would hear of keys, amid the replies to its own commands
+            return True  # notifications would be mixed with its replies
         if self.queue is None:
             return False
-        # In the midst of an EXEC, redis-server 7.0 sends messages to oneself.
+        # redis-server 7.0 delivers a client's own messages in the middle of an EXEC reply.
         to_oneself = name in ("PUBLISH", "SPUBLISH") and self.subscribed
         return name in ALONE or name in SUBSCRIBING or to_oneself or (name == "XADD" and b"*" in words)
 
 
 def may_wait(name: str) -> bool:
-    """Whether this command may answer later."""
+    """Whether this command may block."""
     command = TABLE.get(name.lower())
     return command is not None and bool(command.flags & Flags.BLOCKING)
 
 
 def by_name(name: str, words: Sequence[bytes]) -> bool:
-    """Whether a request is about a range of members by their names."""
+    """Whether a request uses a lexicographic range."""
     return name in LEX or (name in ("ZRANGE", "ZRANGESTORE") and b"BYLEX" in map(bytes.upper, words))
 
 
 def name_of(words: Sequence[bytes]) -> str:
-    """The name of a request's command as the table has it, in upper case; a walk without values has one of its own."""
+    """The upper-case table name of a request's command. A scan with NOVALUES gets its own name."""
     first = words[0].decode("latin-1").upper() if words else ""
     if first == "HSCAN" and b"NOVALUES" in map(bytes.upper, words):
         return "HSCAN NOVALUES"

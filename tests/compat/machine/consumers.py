@@ -1,4 +1,4 @@
-"""XINFO of two servers of which one knows consumers that the other has not met yet."""
+"""Compares XINFO replies of servers that create consumers at different times."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _TIMES: Final = (b"idle", b"inactive", b"seen-time", b"active-time")
 
 
 def consumers_apart(case: Case) -> bool:
-    """Ours knows consumers, with nothing pending, that theirs does not, and tells of each when it was active."""
+    """Ours has extra consumers with no pending entries, and reports active times."""
     if case.name == "XGROUP|CREATECONSUMER":
         return bool(case.ours == 0 and case.theirs == 1)
     if not case.name.startswith("XINFO|"):
@@ -27,7 +27,7 @@ def consumers_apart(case: Case) -> bool:
 
 
 def lag_apart(case: Case) -> bool:
-    """Nothing but the lag of groups differs, and how many entries they are said to have read."""
+    """Only the groups' lag and entries-read differ."""
     return case.name.startswith("XINFO|") and near(_without(case.ours, _READ), _without(case.theirs, _READ))
 
 
@@ -64,7 +64,7 @@ def _without(reply: Any, names: tuple[bytes, ...]) -> Any:
 
 
 def _without_consumers(reply: Any) -> Any:
-    """What XINFO tells, but for consumers that have nothing pending, for their number, for times, and for the lag."""
+    """An XINFO reply without consumers that have nothing pending, consumer counts, times and lag."""
     pairs = _pairs(reply)
     if pairs is not None:
         return {name: _without_consumers(value) for name, value in pairs if _counts(name, value)}

@@ -20,19 +20,19 @@ from .replies import WALKS, equal
 from .sequences import Drawn, Step, shown
 from .sides import WORKERS, Side, now
 
-#: After so many steps encodings and digests of the keys named are compared; at the end those of all keys.
+#: Encodings and digests of the used keys are compared at this step interval, and of all keys at the end.
 LOOK_EVERY: Final = 8
 POOL: Final = frozenset(ALL_KEYS)
 #: Commands that may be answered with several replies, or amid messages.
 SEVERAL: Final = SUBSCRIBING | {"PUBLISH", "SPUBLISH", "CLIENT|TRACKING"}
-#: Commands that may give a key or a field a moment to live, and the seconds after which it is over.
+#: Commands that may set a very short TTL, and the seconds to wait for it to expire.
 TIMED: Final = frozenset(("INCREX", "MSETEX", "SET", "PSETEX", "PEXPIRE", "GETEX", "HPEXPIRE", "HSETEX", "HGETEX"))
 PASSING: Final = 0.023
 
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """Where the two sides parted."""
+    """Where the two sides diverged."""
 
     case: Case
     at: int  #: index of the step
@@ -56,7 +56,7 @@ def _kind(reply: Any) -> str:
 
 
 class _Parted(Exception):
-    """The data differ as they are meant to; nothing after this can be compared."""
+    """The data has diverged as intended; nothing after this can be compared."""
 
 
 class _Unequal(Exception):
@@ -66,7 +66,7 @@ class _Unequal(Exception):
 
 @dataclass
 class Contest:
-    """Two sides, and the differences that are meant. ``counted`` counts commands, errors and differences met."""
+    """Two sides, and the intended differences. ``counted`` counts commands, errors and differences met."""
 
     ours: Side
     theirs: Side
@@ -79,11 +79,11 @@ class Contest:
         self.ours.begin(drawn.setup, self.theirs.ids)
         self._data = Data(self.ours, self.theirs, self.differences, self._compare)
         self._workers = {client: Worker() for client in WORKERS}
-        self._named: set[bytes] = set()  # keys of the pool that were named since the last look
+        self._named: set[bytes] = set()  # keys used since the last comparison
         self._scattered = False
         self._lets_pass = False
-        self._fleeting = False  # there may be keys whose time has passed, which a random pick would find by chance
-        self._told: set[str] = set()  # names of differences that a request was telling for
+        self._fleeting = False  # expired keys may exist, which a random pick could hit
+        self._told: set[str] = set()  # differences whose ``telling`` matched a request
         at = 0
         try:
             for at, step in enumerate(drawn.steps):
@@ -126,7 +126,7 @@ class Contest:
         if waits:
             self._late()
         if name == "SPOP" and ours != theirs and len(words) > 1:
-            # Both have drawn by lot, so what is left differs.
+            # Each side chose at random, so the remainders differ.
             self._play(Step(step.client, (b"DEL", words[1])))
 
     def _names_mean_something(self, worker: Worker, words: Sequence[bytes]) -> bool:
@@ -135,7 +135,7 @@ class Contest:
         return self._data.has_one_score(words[2 if name_of(words) == "ZRANGESTORE" else 1])
 
     def _judge(self, name: str, words: list[bytes], worker: Worker, ours: bytes, theirs: bytes) -> None:
-        """What a request and its replies say of the events to come."""
+        """Record what a request and its replies imply for later events."""
         if theirs.startswith(b"-"):
             self.counted["errors"] += 1
         requests = worker.queue if name == "EXEC" and worker.queue is not None else [(name, words)]
@@ -149,7 +149,7 @@ class Contest:
                 raise _Parted
 
     def _late(self) -> None:
-        """What the clients got beside the replies to their own requests."""
+        """Compare what the clients received apart from direct replies."""
         for client, worker in self._workers.items():
             ours, theirs = self.ours.heard(client), self.theirs.heard(client)
             name, words = "messages", [WAITED]
@@ -175,7 +175,7 @@ class Contest:
     def _compare_reply(self, name: str, words: list[bytes], client: int, first: Any, second: Any) -> None:
         if name in WALKS and isinstance(first, list) and isinstance(second, list):
             if words[1 if name == "SCAN" else 2] != b"0":
-                return  # a cursor that nobody gave
+                return  # not a cursor that a server returned
             first, second = [self._walked(side, client, words, reply) for side, reply in self._sides(first, second)]
         queue = self._workers[client].queue
         amid = isinstance(second, list) and any(map(invalidates, second))
@@ -195,7 +195,7 @@ class Contest:
         return (self.ours, first), (self.theirs, second)
 
     def _walked(self, side: Side, client: int, words: list[bytes], reply: list[Any]) -> list[Any]:
-        """A walk to its end: the last cursor and all that was met."""
+        """Run a scan to its end. Returns the last cursor and all items."""
         place = 1 if name_of(words) == "SCAN" else 2
         cursor, items = reply
         for _ in range(1000):
@@ -207,7 +207,7 @@ class Contest:
         return [cursor, items]
 
     def _look(self, keys: Sequence[bytes]) -> bool:
-        """Compare the data, and what was said of them; whether all digests were equal."""
+        """Compare the data and the notifications. Returns whether all digests were equal."""
         self._named.clear()
         for side in (self.theirs, self.ours):
             side.settle()
@@ -222,7 +222,7 @@ class Contest:
         return equal_digests
 
     def _compare(self, name: str, words: Sequence[bytes], ours: Any, theirs: Any) -> None:
-        # "messages": either may have stood behind a request that waited.
+        # "messages": either may have been queued after a blocked request.
         if name in ("CLIENT|GETREDIR", "CLIENT|TRACKINGINFO", "messages") and self.ours.ids != self.theirs.ids:
             ours = _with_their_ids(ours, dict(zip(map(int, self.ours.ids), map(int, self.theirs.ids), strict=True)))
         if equal(name, ours, theirs):
@@ -248,7 +248,7 @@ def _with_their_ids(reply: Any, ids: Mapping[int, int]) -> Any:
 
 
 def _made_id(name: str, words: Sequence[bytes], reply: bytes) -> bytes | None:
-    """The id that the other side made of its clock, if this is what the request asked for."""
+    """The stream ID that the other side generated, if the request asked for one."""
     match = search(rb"\$\d+\r\n((\d+)-\d+)\r\n", reply)
     if name != "XADD" or b"*" not in words or match is None or abs(int(match[2]) - now()) > 60_000:
         return None
@@ -265,6 +265,6 @@ def _with_id(name: str, words: list[bytes], reply: bytes) -> list[bytes]:
 
 
 def _moment(name: str, words: Sequence[bytes], reply: bytes) -> int:
-    """When the other side ran a command: as the id that it made tells, else now."""
+    """When the other side ran a command: the time in its generated ID, or else now."""
     made = _made_id(name, words, reply)
     return now() if made is None else int(made.partition(b"-")[0])

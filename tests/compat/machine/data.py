@@ -1,4 +1,4 @@
-"""What two sides hold and tell of their keys: encodings, digests, key events."""
+"""Compares the encodings, digests and keyspace events of the two sides."""
 
 from __future__ import annotations
 
@@ -22,17 +22,17 @@ WHOLE: Final = ((b"DEBUG", b"DIGEST"), (b"DBSIZE",))
 
 @dataclass
 class Data:
-    """The inspectors and listeners of both sides. ``compare`` raises for what is not equal and not meant to differ."""
+    """The inspectors and listeners of both sides. ``compare`` raises for unintended differences."""
 
     ours: Side
     theirs: Side
     differences: Sequence[Difference]
     compare: Compare
-    #: Words of requests since the last look that were refused, that wait, or that a difference calls telling.
+    #: Words of the requests since the last comparison that were rejected, blocked or matched ``telling``.
     suspects: list[bytes] = field(default_factory=list)
 
     def ask(self, *requests: Sequence[bytes]) -> tuple[list[Any], list[Any]]:
-        """What the inspectors are answered, ours and theirs."""
+        """Send requests to both inspectors and return the replies."""
         theirs = self.theirs.ask_all(requests)
         self.ours.at(now())
         ours = self.ours.ask_all(requests)
@@ -40,7 +40,7 @@ class Data:
 
     def look(self, keys: Sequence[bytes]) -> bool:
         """Compare encodings and digests of these keys; whether all digests were equal."""
-        # Encodings first: to ask for one ends a key whose time has passed.
+        # Encodings first, because that lookup deletes an expired key.
         ours, theirs = self.ask(*((b"OBJECT", b"ENCODING", key) for key in keys), (b"DEBUG", b"DIGEST-VALUE", *keys))
         for key, own, other in zip(keys, ours, theirs, strict=False):
             self.compare("OBJECT|ENCODING", [key], own, other)
@@ -59,8 +59,11 @@ class Data:
             self.compare(words[-1].decode(), [*words, *note], own, other)
 
     def _compare_value(self, key: bytes) -> None:
-        """Two digests of a value that differ; the case's words tell the key, and what of it digests may differ by:
-        ``scores`` or ``times`` (of fields) if these are equal."""
+        """Report unequal digests.
+
+        The case's words name the key, plus ``scores`` or ``times`` (of fields) if those are equal and may merely be
+        hashed differently.
+        """
         scores = (b"ZRANGE", key, b"0", b"-1", b"WITHSCORES")
         own, other = self.ask((b"DEBUG", b"DIGEST-VALUE", key), scores, (b"HGETALL", key))
         words = [key]
@@ -85,7 +88,7 @@ class Data:
         return not isinstance(reply, list) or len(set(reply[1::2])) <= 1
 
     def listen(self) -> None:
-        """Compare what was told of the keys since the last time."""
+        """Compare the keyspace events since the last call."""
         ours, theirs = self.ours.heard(LISTENER), self.theirs.heard(LISTENER)
         if ours != theirs:
             self.compare("events", self.suspects, self._events(ours), self._events(theirs))
@@ -105,7 +108,7 @@ def _event(reply: Any) -> Event:
 
 
 def _in_order(events: list[Event]) -> list[Event]:
-    """Misses in a row come sorted: SORT looks at the members of a set in any order."""
+    """Sort consecutive misses, because SORT visits the members of a set in any order."""
     found: list[Event] = []
     for missed, group in groupby(events, lambda event: b"keymiss" in (event[1], event[0].rpartition(b":")[2])):
         together = list(group)

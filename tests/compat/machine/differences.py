@@ -1,7 +1,7 @@
-"""Where redis-server 7.0 answers differently: each case by name, with its reason, as narrow as it can be said.
+"""Where redis-server 7.0 answers differently: each case by name, with its reason, matched as narrowly as possible.
 
-``REDIS``: what changed between 7.0, which is asked, and 7.4, which is followed. ``OURS``: where we differ from every
-Redis on purpose. What is particular to valkey-server is in ``valkey.py``.
+``REDIS``: what changed between 7.0 (the reference server) and 7.4 (which we follow). ``OURS``: where we differ from
+every Redis on purpose. What is particular to valkey-server is in ``valkey.py``.
 """
 
 from __future__ import annotations
@@ -55,8 +55,10 @@ def _streams(reply: Any) -> list[list[Any]]:
 
 
 def _woken_twice(case: Case) -> bool:
-    """A wait ends with what all of its streams have, not only with what the one has that was added to; and one stream
-    may be named twice, with an id that still waits."""
+    """A woken read returns entries of all its streams, not only the one that woke it.
+
+    A stream may also be named twice, with an ID that has no entries yet.
+    """
     if case.name not in ("XREAD", "XREADGROUP") or not (case.waited and len(case.ours) == 1):
         return False
     ours = _streams(case.ours[0])
@@ -68,7 +70,7 @@ def _woken_twice(case: Case) -> bool:
 
 
 def _first_of_all(case: Case) -> bool:
-    """A wait for several keys ended with one of them, but not with the same; or one has got a wrong type meanwhile."""
+    """A wait for several keys was served from different keys, or one of them changed its type meanwhile."""
     if not case.waited or len(case.ours) != 1:
         return False
     if case.ours[0] == Refusal("WRONGTYPE Operation against a key holding the wrong kind of value"):
@@ -84,7 +86,7 @@ def _first_of_all(case: Case) -> bool:
 
 
 def _woken_for_nothing(case: Case) -> bool:
-    """The other side ended a wait with a stream in which there is nothing."""
+    """The other side woke a reader with an empty result for a stream."""
     if case.name not in ("XREAD", "XREADGROUP") or not case.waited or case.ours != [] or len(case.theirs) != 1:
         return False
     streams = _streams(case.theirs[0])
@@ -251,7 +253,7 @@ REDIS: Final = (
 
 
 def _cut_at_nul(case: Case) -> bool:
-    """The same but for what stands behind a NUL, in a word that the error repeats or in a cursor."""
+    """Equal except for the bytes after a NUL, in a word that the error repeats or in a cursor."""
     if case.name in WALKS and case.our_refusal == "ERR invalid cursor":
         return b"\0" in case.words[1 if case.name == "SCAN" else 2]
     ours = case.our_refusal

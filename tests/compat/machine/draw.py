@@ -1,4 +1,4 @@
-"""From a command's grammar to requests: every option appears, and now and then a word too many, too few, or wrong."""
+"""Generates requests from a command's grammar, covering every option, with occasional extra, missing or wrong words."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from shardkv.declaration.spec import Command
 
 from .pools import EQUAL_SCORES, WILD, scalar
 
-#: How often a request is spoilt on purpose.
+#: How often a request is corrupted on purpose.
 SPOILT = 0.05
 
 #: Commands that make a string long enough for an offset: some are left out that would need a quarter of a gigabyte.
@@ -48,7 +48,7 @@ def _shuffled_options(rng: Random, grammar: Sequence[Arg]) -> list[Arg]:
 
 
 def _spoil(rng: Random, words: list[bytes], fixed: int) -> None:
-    """Change one word, drop one, add one, or say one twice; the name stays."""
+    """Change one word, drop one, add one, or repeat one; the name stays."""
     place = rng.randrange(fixed, len(words) + 1)
     match rng.randrange(4):
         case 0 if place < len(words):
@@ -85,7 +85,7 @@ class _Drawing:
 
     def _reluctance(self, arg: Arg) -> float:
         if arg.token == "BLOCK":
-            return 0.6 if self.command.name == "xreadgroup" else 0.8  # which finds a group to wait in seldom enough
+            return 0.6 if self.command.name == "xreadgroup" else 0.8  # it rarely finds a group to block on
         return 0.8 if arg.name == "limit" else 0.55
 
     def _banned(self, arg: Arg) -> bool:
@@ -98,7 +98,7 @@ class _Drawing:
         return [said]
 
     def _repeats(self, args: Sequence[Arg], place: int) -> int:
-        """How often an argument that may be repeated is."""
+        """The number of repetitions of a repeatable argument."""
         arg = args[place]
         if not arg.many:
             return 1

@@ -11,12 +11,12 @@ from .consumers import lag_apart
 from .differences import LOWEST
 from .replies import WALKS, leaves, number
 
-#: Where the request is carried out by a script, or its reply is one of several.
+#: Where the request is run by a script, or its reply is one of several.
 _ANY: Final = ("EVAL", "EXEC", "FCALL")
 
 
 def digits(case: Case) -> bool:
-    """The same numbers, of which one side says more digits."""
+    """The same numbers, printed with more digits on one side."""
     if not case.name.startswith(("GEO", *_ANY)):
         return False
     found = leaves(case.ours, case.theirs) or ()

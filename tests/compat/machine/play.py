@@ -1,4 +1,4 @@
-"""Many sequences against one server; failures shrunk, each kind told once."""
+"""Runs many sequences against one server. Failures are shrunk, and each kind is reported once."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ LENGTH = 100
 
 @dataclass
 class Report:
-    """What a run has met."""
+    """The results of a run."""
 
     sequences: int = 0
     seconds: float = 0.0

@@ -1,4 +1,4 @@
-"""The words that commands are made of: few of each kind, so that commands meet, with the edges among them."""
+"""Pools of arguments. They are small, so that commands interact, and include edge cases."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from shardkv.declaration.grammar import Arg, Kind
 
 #: A sorted set whose scores are nearly always 0.
 EQUAL_SCORES: Final = b"e1"
-#: The keys by the group of commands that likes them best. A tenth of all picks goes to another group's key.
+#: The preferred keys of each command group. A tenth of all picks goes to another group's key.
 KEYS: Final[Mapping[str, tuple[bytes, ...]]] = {
     "string": (b"s1", b"s2", b"s3"),
     "bitmap": (b"s1", b"b1", b"b2"),
@@ -90,7 +90,7 @@ PATTERNS: Final = (
 CURSORS: Final = (b"0",) * 12 + (b"x", b"", b" 0", b"18446744073709551616")
 TYPES: Final = (b"string", b"list", b"set", b"zset", b"hash", b"stream", b"STRING", b"other", b"")
 CHANNELS: Final = (b"c1", b"c2", b"news", b"", b"__redis__:invalidate")
-#: None that fits the channels of key events, which are heard by the listener and not amid replies.
+#: None matches the notification channels, which only the listener should receive.
 CHANNEL_PATTERNS: Final = (b"c?", b"n*", b"[cn]*", b"news", b"", b"__redis__:i*")
 #: Of keys, for CLIENT TRACKING: some overlap.
 PREFIXES: Final = (b"s", b"s1", b"l", b"h", b"t", b"z", b"x", b"")
@@ -103,15 +103,14 @@ FIELD_TYPES: Final = (
 #: Of arrays. None is huge: Redis's DEBUG DIGEST visits every index below the highest.
 INDEXES: Final = (*(b"%d" % index for index in (*range(8), *range(14), 100, 4095, 4096)), b"-", b"+", b"01")
 SECTIONS: Final = (b"BEFORE", b"AFTER")
-#: So many milliseconds are over before the next request, but not before this one has ended.
+#: A TTL in milliseconds that expires after this request but before the next.
 MOMENT: Final = b"20"
-#: Far enough away that nothing ends while a sequence runs, and each different from all others drawn: two conditions
-#: never hang on the millisecond in which a command came.
+#: TTLs are long enough to outlast a sequence, and all distinct, so that conditions never depend on timing.
 FAR: Final = 100_000
 
 
 def keys_of(group: str) -> tuple[bytes, ...]:
-    """The keys that commands of this group like."""
+    """The preferred keys of a command group."""
     return KEYS.get(group, ALL_KEYS)
 
 

@@ -159,7 +159,7 @@ def redis_profile(kind: type[Redis] = Redis, version: Version = ()) -> Profile:
 
 
 def valkey_profile() -> Profile:
-    """The families in which something is younger than 7.0, with all of their commands."""
+    """The families that changed after 7.0, with all of their commands."""
     groups = {command.group for command in drawn() if _age(command) >= (7, 2)}
     groups |= {"hash", "string", "set", "list", "sorted-set", "stream", "generic", "transactions"}
     commands = tuple(
@@ -175,5 +175,5 @@ def redis88_profile() -> Profile:
 
 
 def redis_profiles() -> list[Profile]:
-    """One for each version of redis-server that can be asked."""
+    """One profile per available version of redis-server."""
     return [redis_profile(kind) for kind in redis_servers().values()]

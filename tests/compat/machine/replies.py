@@ -1,4 +1,4 @@
-"""Replies in a form in which two that mean the same are equal."""
+"""Normalizes replies so that equivalent ones are equal."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ UNORDERED: Final = frozenset(
 )
 #: Commands that answer with pairs, flat in RESP2.
 PAIRED: Final = frozenset({"HGETALL"})
-#: Commands whose answer is drawn by lot: what can be compared is its shape.
+#: Commands with random replies; only the shape is compared.
 RANDOM: Final = frozenset(["SPOP", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER", "RANDOMKEY"])
-#: Commands that walk in steps, by a cursor that each server numbers in its own way.
+#: Scan commands, whose cursors differ between servers.
 WALKS: Final = frozenset(("SCAN", "SSCAN", "HSCAN", "HSCAN NOVALUES", "ZSCAN"))
 #: Commands that leave all channels, one after the other in any order.
 LEAVING: Final = frozenset({"UNSUBSCRIBE", "SUNSUBSCRIBE", "PUNSUBSCRIBE"})
-#: Commands whose numbers hang on the clock.
+#: Commands whose numbers depend on the clock.
 TIMED: Final = frozenset(
     (
         *("TTL", "PTTL", "EXPIRETIME", "PEXPIRETIME", "HTTL", "HPTTL", "HEXPIRETIME", "HPEXPIRETIME"),
@@ -28,7 +28,7 @@ TIMED: Final = frozenset(
 )
 #: How far such numbers may be apart: seconds or milliseconds.
 CLOCKS: Final = 30_000
-#: Numbers below this are no times: the times that are drawn are later.
+#: Smaller numbers are not times; all generated times are larger.
 LATE: Final = 50_000
 #: What XINFO calls the milliseconds since something.
 SINCE: Final = (b"idle", b"inactive")
@@ -61,7 +61,7 @@ def _pairs(reply: Any) -> list[tuple[Any, Any]]:
 
 
 def _shape(reply: Any) -> Any:
-    """What is left of a random reply: how many of which kind."""
+    """The shape of a random reply: its types and lengths."""
     if isinstance(reply, Members):
         return (Members, len(reply.items))
     if isinstance(reply, list):
@@ -70,7 +70,7 @@ def _shape(reply: Any) -> Any:
 
 
 def _walked(name: str, reply: Any) -> Any:
-    """A finished walk: its items in order, each once."""
+    """A finished scan: its distinct items, sorted."""
     cursor, items = reply
     if name == "HSCAN NOVALUES":
         return cursor, sorted(set(items))
@@ -111,7 +111,7 @@ def _is_pending(item: Any) -> bool:
 
 
 def near(ours: Any, theirs: Any) -> bool:
-    """Whether they differ in nothing but in times, or ends of times, that are a little apart."""
+    """Whether they differ only by small amounts in times or TTLs."""
     if isinstance(ours, int) and isinstance(theirs, int) and not isinstance(ours, bool):
         return ours == theirs or (min(ours, theirs) >= LATE and abs(ours - theirs) < CLOCKS)
     if type(ours) is not type(theirs):
@@ -126,7 +126,7 @@ def near(ours: Any, theirs: Any) -> bool:
 
 
 def leaves(ours: Any, theirs: Any) -> list[tuple[Any, Any]] | None:
-    """The pairs of unequal things at the same places, or None when the two have not the same shape."""
+    """The unequal leaves at corresponding positions; None if the shapes differ."""
     if ours == theirs:
         return []
     for kind, parts in ((list, None), (tuple, None), (Members, "items"), (Push, "items"), (Map, "pairs")):
@@ -148,7 +148,7 @@ def _leaves_of(ours: Any, theirs: Any) -> list[tuple[Any, Any]] | None:
 
 
 def number(value: Any) -> float | None:
-    """The number that a double or a string of digits says, None for anything else."""
+    """The value of a double or numeric string; None for anything else."""
     text = value.digits.encode() if isinstance(value, Double) else value
     if not isinstance(text, bytes) or fullmatch(rb"-?(inf|\d+(\.\d+)?(e[+-]?\d+)?)", text) is None:
         return None

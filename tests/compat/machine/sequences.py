@@ -27,7 +27,7 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class Drawn:
-    """What one seed stands for."""
+    """The sequence generated from one seed."""
 
     seed: str
     setup: Setup
@@ -72,7 +72,7 @@ OPTIONS: Final[tuple[Mapping[str, str], ...]] = (
         "set-max-intset-entries": "8",
     },
 )
-#: What clients that cache say; in one of five sequences they say it often.
+#: Client-side caching commands. One sequence in five uses them heavily.
 CACHING: Final = frozenset({"client|tracking", "client|caching", "client|trackinginfo", "client|getredir"})
 EVENTS: Final = ("AKEmn", "AKE", "KEA", "Elg", "")
 

@@ -1,4 +1,4 @@
-"""The two parties that are compared: each takes a request of one of its clients and tells what came back."""
+"""The two sides of a comparison. Each runs a client's request and returns the output."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from tests.support.engine_client import EngineClient
 from tests.support.processes import Server
 from tests.support.wire import Client, request
 
-#: Two clients that draw commands, one that hears of key events, one that looks at the data.
+#: Two clients that send generated commands, one that receives keyspace events, and one that inspects the data.
 WORKERS: Final = (0, 1)
 LISTENER: Final = 2
 INSPECTOR: Final = 3
 EVENTS: Final = b"__*key*__:*"
 #: Redis 8 frees the keys in the background, and answers when that is done.
 FLUSHES: Final = (b"FLUSHALL", b"FLUSHDB")
-#: So long after the last word of it at most.
+#: Maximum wait for a flush after the last output.
 FLUSHED_SECONDS: Final = 3.0
 _ANSWERED: Final = re.compile(rb"(^|\n)[+-]")
 _ID: Final = re.compile(rb"^<id:([01])>$")
@@ -41,16 +41,16 @@ class Side(Protocol):
     ids: list[bytes]  #: of the clients
 
     def begin(self, setup: Setup, ids: Sequence[bytes]) -> None:
-        """No keys, the options of the setup, and all clients as if new: with these ids, if the side can choose."""
+        """Reset the data, options and clients. The clients get these IDs if the side can choose them."""
 
     def ask(self, client: int, words: Sequence[bytes], *, waits: bool) -> bytes:
-        """A request and all that this client got for it: nothing if it waits now. ``waits``: it may."""
+        """Send a request and return the client's output, which is empty if it blocked. ``waits``: it may block."""
 
     def ask_all(self, requests: Sequence[Sequence[bytes]]) -> list[bytes]:
         """The inspector's requests and their replies."""
 
     def heard(self, client: int) -> bytes:
-        """What a client has received since, unasked or late."""
+        """The pushes and delayed replies that a client has received since the last call."""
 
     def settle(self) -> None:
         """Return when all that was sent is done and answered."""
@@ -103,7 +103,7 @@ class InProcess:
         return self.clients[client].taken()
 
     def settle(self) -> None:
-        """Nothing is ever on its way; what is large and gone is freed, for nobody else does it."""
+        """Nothing is ever in flight. Run lazy freeing, since there is no background task."""
         self.inspector.engine.databases.free(lambda: False)
 
     def at(self, milliseconds: int) -> None:
@@ -128,7 +128,7 @@ class Process:
         self.clients = [self.server.client() for _ in range(4)]
         inspector = self.clients[INSPECTOR]
         inspector.must("FLUSHALL")
-        inspector.must("DEBUG", "SET-ACTIVE-EXPIRE", "0")  # or a key would end at any moment
+        inspector.must("DEBUG", "SET-ACTIVE-EXPIRE", "0")  # or keys would expire unpredictably
         for name, value in setup.options.items():
             inspector.must("CONFIG", "SET", name, value)
         for client in self.clients[:INSPECTOR] if setup.resp3 else ():
@@ -164,8 +164,8 @@ class Process:
     def settle(self, length: int = 0) -> None:
         """Return when all that was sent is done and answered.
 
-        A server looks at all its clients in one round and sends what they are owed at its end, so after a second
-        round nothing is on its way any more; a request of more bytes (``length``) than it reads at once takes longer.
+        A server handles all clients in one round and replies at its end, so nothing is in flight after two rounds. A
+        request longer (``length``) than one read takes more rounds.
         """
         for _ in range(2 + length // 8192):
             self.clients[INSPECTOR].must("PING")
@@ -179,7 +179,7 @@ class Process:
 
 
 def received(client: Client) -> bytes:
-    """All bytes that have arrived at a client and were not looked at yet."""
+    """All unread bytes of a client."""
     parts = []
     while client.pending():
         parts.append(client.read_raw())

@@ -1,4 +1,4 @@
-"""Where valkey-server 9.1 went a way of its own, and Redis 8.2 is followed: each case by name, with its reason."""
+"""Where valkey-server 9.1 differs from Redis 8.2, which we follow: each case by name, with its reason."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def _from_the_other_end(case: Case) -> bool:
 
 
 def says_a_past_time(name: str, words: Sequence[bytes]) -> bool:
-    """Whether a request says a time that may have passed."""
+    """Whether a request contains a time that may have passed."""
     if name in ("PEXPIREAT", "EXPIREAT") or b"PXAT" in map(bytes.upper, words):
         return True
     return name in _SETS_TIMES and any(fullmatch(rb"-\d+|0|1", word) for word in words[2:])
@@ -72,7 +72,7 @@ def _odd_numbers(case: Case) -> bool:
     return "float" in case.refusal and any(fullmatch(odd, word) for word in case.words)
 
 
-#: What a key may be called by chance, too.
+#: Option names that can also occur as key names.
 _NAMES_OF_OPTIONS: Final = frozenset({b"FXX", b"FNX", b"EX", b"PX", b"EXAT", b"KEEPTTL"})
 
 VALKEY: Final = (
@@ -108,7 +108,7 @@ VALKEY: Final = (
         "Valkey deletes at once, and tells of an end where Redis tells of a deletion",
         forgives=_ending,
         telling=says_a_past_time,
-        # of keys that nobody has looked for
+        # expired keys that have not been accessed
         after=lambda case: case.name in ("DBSIZE", "DIGEST") or only_invalidations(case),
     ),
     Difference("hashes with times", "Valkey holds them in one way only", encoded(b"listpackex", b"hashtable")),
