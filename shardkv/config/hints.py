@@ -11,7 +11,7 @@ from typing import Final
 NO_BREAK: Final = "\u00a0"
 _ASSIGNMENT: Final = re.compile(r"([A-Za-z][\w-]*)([=:])(.*)", re.DOTALL)
 #: Minimum similarity of a suggested name, from 0 to 1.
-_ALIKE: Final = 0.7
+_MIN_SIMILARITY: Final = 0.7
 
 
 def hint(words: Sequence[str], names: Collection[str]) -> str:
@@ -31,5 +31,5 @@ def hint(words: Sequence[str], names: Collection[str]) -> str:
     if name.lower() in names:
         return ""
     spelt = name.lower().lstrip("-").replace("_", "-")
-    alike = [spelt] if spelt in names else get_close_matches(spelt, names, 1, _ALIKE)
+    alike = [spelt] if spelt in names else get_close_matches(spelt, names, 1, _MIN_SIMILARITY)
     return f"did you mean {alike[0]}?" if alike else ""

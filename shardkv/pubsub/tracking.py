@@ -87,21 +87,21 @@ class InvalidationTable:
 
     # ---- on and off
 
-    def turn_on(self, client: int, wish: Tracking, prefixes: Sequence[bytes]) -> Tracking:
-        """Enable or reconfigure tracking for a client. ``wish`` has the new settings, ``prefixes`` are added to those
+    def turn_on(self, client: int, requested: Tracking, prefixes: Sequence[bytes]) -> Tracking:
+        """Enable or reconfigure tracking for a client. ``requested`` has the new settings, ``prefixes`` are added to those
         it has (none at all: every key).
 
         Returns the resulting settings. Raises ReplyError for incompatible options.
         """
         held = self.clients.get(client)
-        _refuse_mismatch(held, wish, prefixes)
-        if wish.broadcast:
+        _refuse_mismatch(held, requested, prefixes)
+        if requested.broadcast:
             _refuse_overlap(held, prefixes)
         if held is None:
-            held = self.clients[client] = wish
+            held = self.clients[client] = requested
         else:
-            held.redirect, held.noloop, held.broken = wish.redirect, wish.noloop, False
-            held.optin, held.optout = wish.optin, wish.optout
+            held.redirect, held.noloop, held.broken = requested.redirect, requested.noloop, False
+            held.optin, held.optout = requested.optin, requested.optout
         if held.broadcast:
             for prefix in prefixes or (b"",):
                 if prefix not in held.prefixes:
@@ -226,19 +226,19 @@ class InvalidationTable:
         assert all(bool(tracking.prefixes) == tracking.broadcast for tracking in self.clients.values())
 
 
-def _refuse_mismatch(held: Tracking | None, wish: Tracking, prefixes: Sequence[bytes]) -> None:
-    if prefixes and not wish.broadcast:
+def _refuse_mismatch(held: Tracking | None, requested: Tracking, prefixes: Sequence[bytes]) -> None:
+    if prefixes and not requested.broadcast:
         raise ReplyError("ERR PREFIX option requires BCAST mode to be enabled")
-    if held is not None and held.broadcast != wish.broadcast:
+    if held is not None and held.broadcast != requested.broadcast:
         raise ReplyError(
             "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it "
             "with a different mode."
         )
-    if wish.broadcast and (wish.optin or wish.optout):
+    if requested.broadcast and (requested.optin or requested.optout):
         raise ReplyError("ERR OPTIN and OPTOUT are not compatible with BCAST")
-    if wish.optin and wish.optout:
+    if requested.optin and requested.optout:
         raise ReplyError("ERR You can't specify both OPTIN mode and OPTOUT mode")
-    if held is not None and ((wish.optin and held.optout) or (wish.optout and held.optin)):
+    if held is not None and ((requested.optin and held.optout) or (requested.optout and held.optin)):
         raise ReplyError(
             "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it "
             "with a different mode."

@@ -253,10 +253,10 @@ class Debugger:
         if verb in (b"r", b"redis") and rest:
             self._call(rest)
         else:
-            self._tell(verb, rest)
+            self._run_session_command(verb, rest)
         return None
 
-    def _tell(self, verb: bytes, rest: list[bytes]) -> None:
+    def _run_session_command(self, verb: bytes, rest: list[bytes]) -> None:
         """Commands that are about the session itself."""
         if verb in (b"h", b"help"):
             self._logs += _HELP

@@ -133,7 +133,7 @@ class Sandbox:
         self._lua.gccollect()
         self._collect_above = max(COLLECT_ABOVE, 2 * self._lua.get_memory_used())
 
-    def _tidy(self) -> None:
+    def _collect_if_needed(self) -> None:
         """Collect garbage between scripts, if there is a lot."""
         if self._lua.get_memory_used() > self._collect_above:
             self.collect()
@@ -162,7 +162,7 @@ class Sandbox:
         except LuaError as error:
             message = str(error).encode("utf-8", "surrogateescape")
         if message is not None:
-            self._tidy()
+            self._collect_if_needed()
             raise ReplyError("ERR Error registering functions: " + message.decode("utf-8", "surrogateescape"))
 
     def run(self, function: Any, name: str, words: list[bytes], keys: int, resp3: bool) -> Any:
@@ -188,7 +188,7 @@ class Sandbox:
         kind = type(result)
         if kind is bytes or kind is int or result is None:
             return result
-        self._tidy()
+        self._collect_if_needed()
         if result is True:
             return OK
         if kind is float:

@@ -151,7 +151,7 @@ class Crossing:
 
         def entry(*arguments: Any) -> Any:
             if self._bounded and self._used() > self._limit() - RESERVE:
-                return self._scarce(call, arguments)
+                return self._handle_low_memory(call, arguments)
             result = self._perform(call, *arguments)
             if type(result) is bytes and len(result) > _SMALL and not self.afford(len(result)):
                 return self._perform(self._made_room, result)
@@ -202,7 +202,7 @@ class Crossing:
         self.must_afford(len(result))
         return result
 
-    def _scarce(self, call: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
+    def _handle_low_memory(self, call: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
         """Less than the reserve is left."""
         self._runtime.gccollect()
         return self._perform(call, *arguments) if self.afford(0) else self._exhausted()

@@ -32,7 +32,7 @@ local clock, collect, dump = os.clock, collectgarbage, string.dump
 
 local OWN = getinfo(1, "S").source
 -- Internal chunks, which never appear in error locations.
-local HOUSE = {[OWN] = true, ["=crossing"] = true, ["=cjson.lua"] = true, ["=cmsgpack.lua"] = true}
+local INTERNAL = {[OWN] = true, ["=crossing"] = true, ["=cjson.lua"] = true, ["=cmsgpack.lua"] = true}
 local OWN_PREFIX = OWN:sub(2) .. ":"  -- in messages
 local COUNT, COUNT_HEAVY, COUNT_DOOMED = 200, 20, 1
 local HEAVY = 8 * 1024            -- kilobytes in use above which single instructions can be slow
@@ -123,7 +123,7 @@ local function charge(units)
   end
 end
 
---- After a slow command: check the time now, and shorten the current thread's hook interval.
+--- After a slow command: check the time at the next instruction, and more often from then on.
 local function urge()
   heavy, next_look = true, 0
   sethook(hook, "", 1)
@@ -139,7 +139,7 @@ end
 --- The frame to report in an error: the script's, not one of ours or of C.
 local function culprit(level)
   local info = getinfo(level, "Sl")
-  while info and (HOUSE[info.source] or info.what == "C" or info.what == "tail") do
+  while info and (INTERNAL[info.source] or info.what == "C" or info.what == "tail") do
     level = level + 1
     info = getinfo(level, "Sl")
   end

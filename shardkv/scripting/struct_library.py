@@ -225,7 +225,7 @@ def unpack(*arguments: Any) -> tuple[Any, ...]:
     used = len(arguments)
     for step in steps_of(pattern):
         if step.fault is not None:
-            if step.letter not in "iIc":  # for these, C checks the size before the stack
+            if step.letter not in "iIc":  # for these, C rejects the size before it checks the position
                 reading.need(0)
             raise step.fault
         reading.at += step.padding(reading.at)

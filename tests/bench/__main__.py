@@ -186,19 +186,19 @@ def _watching(chosen: argparse.Namespace) -> list[str]:
 #: The tables other than throughput. Each function measures, prints and returns the missed targets.
 TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] = {
     "sweep": ("CPU for a request of each of 160 kinds", _sweep),
-    "conditions": ("with a log, a replica, a memory limit, expiry, large values, many clients", _conditions),
-    "logged": ("what appendonly with everysec costs SET", _logged),
-    "replicated": ("what a replica costs SET, and full synchronisation", _replicated),
-    "durable": ("what durability by quorum costs SET", _durable),
-    "snapshots": ("saving, loading, and what clients feel of BGSAVE", _snapshots),
+    "conditions": ("with an AOF, a replica, a memory limit, expiry, large values, many clients", _conditions),
+    "logged": ("the cost of an AOF with everysec for SET", _logged),
+    "replicated": ("the cost of a replica for SET, and full sync", _replicated),
+    "durable": ("the cost of durability quorum for SET", _durable),
+    "snapshots": ("saving, loading, and client latency during BGSAVE", _snapshots),
     "scripts": ("EVALSHA of a GET, of ten INCRs and of a loop", _scripts),
     "bulk": ("very many commands in one script and in one transaction", _bulk),
     "memory": ("growth of resident memory for the same data", _memory),
     "eviction": ("hit rates, memory at its limit, and what a limit costs SET", _eviction),
-    "costs": ("time an operation as the data grows to a million", _costs),
-    "stalls": ("how long others wait while very much is deleted or expires", _stalls),
+    "costs": ("time per operation as the data grows to a million", _costs),
+    "stalls": ("client latency during mass deletion and expiry", _stalls),
     "rest": ("CPU time of a node and of a cluster that no client uses", _rest),
-    "vectors": ("vector sets: CPU time of VADD and VSIM, and how many of the nearest are found", _vectors),
+    "vectors": ("vector sets: CPU time of VADD and VSIM, and recall", _vectors),
     "modules": ("the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory", _modules),
     "retention": ("time series: memory and waits during ten million TS.ADD with a retention period", _retention),
     "search": ("100,000 documents beside Redis Stack: indexing, twelve queries, memory", _search),
@@ -236,7 +236,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     form = parser.add_mutually_exclusive_group()
     form.add_argument("--json", action="store_true", help="print JSON")
     form.add_argument("--markdown", action="store_true", help="print the README's table")
-    parser.add_argument("--report-only", action="store_true", help="exit with 0 even if a promise is missed")
+    parser.add_argument("--report-only", action="store_true", help="exit with 0 even if a target is missed")
     chosen = parser.parse_args(arguments)
     if unknown := sorted(set(chosen.tests or ()) - set(names)):
         parser.error(f"no such test: {', '.join(unknown)}")

@@ -113,9 +113,8 @@ def _same(ours: Words, theirs: Words) -> bool:
 def _plain(stream: Sequence[Words]) -> list[Words]:
     """Normalize a stream.
 
-    MULTI and EXEC are dropped, since one side may need two commands where the other needs one, and SELECT matters only
-    through the commands it applies to. A field that keeps its TTL is set by HSETEX in Redis 8, and by HSET and
-    HPEXPIREAT here.
+    MULTI and EXEC are dropped, since one side may need two commands where the other needs one. A field that keeps its
+    TTL is set by HSETEX in Redis 8, and by HSET and HPEXPIREAT here.
     """
     found: list[Words] = []
     for words in stream:

@@ -83,7 +83,9 @@ MODULES: Final = (
 CHANGES: Final[Mapping[Version, tuple[Difference, ...]]] = {
     (8, 0): (
         *NEWER,
-        Difference("expired fields", "HEXPIRE revives one that nobody has looked for since", _revived, parts=True),
+        Difference(
+            "expired fields", "HEXPIRE revives an expired field that has not been accessed", _revived, parts=True
+        ),
         Difference(
             "fields whose time has passed",
             "they are there until they are deleted in the background, which the machine keeps from happening",
@@ -92,7 +94,7 @@ CHANGES: Final[Mapping[Version, tuple[Difference, ...]]] = {
         ),
         Difference(
             "trims that mind references",
-            "an approximate one takes nothing, where whole nodes go here",
+            "an approximate trim deletes nothing there, and whole nodes here",
             telling=_minds_references,
             after=lambda case: True,
         ),

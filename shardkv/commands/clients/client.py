@@ -149,7 +149,7 @@ def client_pause(ctx: Context, words: list[bytes]) -> Simple:
     flags=_ADMIN,
     group="connection",
     since="6.2.0",
-    complexity="O(N) Where N is the number of paused clients",
+    complexity="O(N) for N paused clients",
 )
 def client_unpause(ctx: Context) -> Simple:
     """Ends a CLIENT PAUSE and resumes the paused clients."""

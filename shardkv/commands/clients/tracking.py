@@ -33,12 +33,12 @@ _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 def client_tracking(ctx: Context, words: list[bytes]) -> Simple:
     """Enables or disables server-assisted client-side caching for the connection: invalidation messages for the keys
     that it has read."""
-    wish, prefixes = _parse_options(ctx, words)
+    requested, prefixes = _parse_options(ctx, words)
     status = words[2].upper()
     session = ctx.session
     table = ctx.host.messages.tracking
     if status == b"ON":
-        session.tracking = table.turn_on(session.id, wish, prefixes)
+        session.tracking = table.turn_on(session.id, requested, prefixes)
     elif status == b"OFF":
         table.turn_off(session.id)
         session.tracking = None
@@ -52,18 +52,18 @@ def client_tracking(ctx: Context, words: list[bytes]) -> Simple:
 
 def _parse_options(ctx: Context, words: list[bytes]) -> tuple[Tracking, list[bytes]]:
     """Parse the options after ON or OFF. Raises ReplyError."""
-    wish = Tracking()
+    requested = Tracking()
     prefixes: list[bytes] = []
     options = iter(words[3:])
     for option in map(bytes.upper, options):
         if option == b"BCAST":
-            wish.broadcast = True
+            requested.broadcast = True
         elif option == b"OPTIN":
-            wish.optin = True
+            requested.optin = True
         elif option == b"OPTOUT":
-            wish.optout = True
+            requested.optout = True
         elif option == b"NOLOOP":
-            wish.noloop = True
+            requested.noloop = True
         else:
             given = next(options, None)
             if given is None or option not in (b"REDIRECT", b"PREFIX"):
@@ -71,8 +71,8 @@ def _parse_options(ctx: Context, words: list[bytes]) -> tuple[Tracking, list[byt
             if option == b"PREFIX":
                 prefixes.append(given)
             else:
-                wish.redirect = _redirect(ctx, given, wish.redirect)
-    return wish, prefixes
+                requested.redirect = _redirect(ctx, given, requested.redirect)
+    return requested, prefixes
 
 
 def _redirect(ctx: Context, given: bytes, before: int) -> int:

@@ -40,7 +40,7 @@ def exec_(ctx: Context) -> Reply:
     flags=_OPEN,
     group="transactions",
     since="2.0.0",
-    complexity="O(N), when N is the number of queued commands",
+    complexity="O(N) for N queued commands",
 )
 def discard(ctx: Context) -> Simple:
     """Discards a transaction: its queued commands and the watched keys."""

@@ -54,14 +54,14 @@ class Outcome:
 
 
 @dataclass(frozen=True, slots=True)
-class _Wish:
+class _Options:
     keys: tuple[bytes, ...]
     copy: bool
     replace: bool
     login: tuple[bytes, ...]
 
 
-def _wish(words: list[bytes]) -> _Wish:
+def _parse_options(words: list[bytes]) -> _Options:
     """The options. Raises ReplyError."""
     keys: tuple[bytes, ...] = (words[3],)
     copy = replacing = False
@@ -87,7 +87,7 @@ def _wish(words: list[bytes]) -> _Wish:
         else:
             raise SyntaxFault
         at += 1
-    return _Wish(tuple(dict.fromkeys(keys)), copy, replacing, login)
+    return _Options(tuple(dict.fromkeys(keys)), copy, replacing, login)
 
 
 def _key_positions(words: list[bytes]) -> list[int]:
@@ -141,17 +141,17 @@ def _key_positions(words: list[bytes]) -> list[int]:
 )
 def migrate(ctx: Context, words: list[bytes]) -> Reply:
     """Moves keys to another node, or copies them there."""
-    wish = _wish(words)
+    parsed = _parse_options(words)
     timeout = parse_int(words[5])
     database = parse_int(words[4])
     port = parse_int(words[2])
     verb = b"RESTORE-ASKING" if ctx.host.cluster is not None else b"RESTORE"
-    tail = (b"REPLACE",) if wish.replace else ()
+    tail = (b"REPLACE",) if parsed.replace else ()
     keys: list[bytes] = []
     requests: list[tuple[bytes, ...]] = []
     packing = Packing.of(ctx.host.config)
     db = ctx.db
-    for name in wish.keys:
+    for name in parsed.keys:
         held = ctx.peek(name) if db.expiring else db.get(name)
         if held is not None:
             expires_at = db.expiry(name) if db.expiring else None
@@ -167,27 +167,27 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
         port,
         database,
         (timeout if timeout > 0 else _DEFAULT_TIMEOUT) / 1000,
-        wish.login,
+        parsed.login,
         tuple(keys),
         tuple(requests),
     )
     ctx.host.migrating_keys.transfers += 1
-    return _carry_now(ctx, shipment, wish) if ctx.inside else _send_off(ctx, shipment, wish)
+    return _transfer_synchronously(ctx, shipment, parsed) if ctx.inside else _start_transfer(ctx, shipment, parsed)
 
 
-def _carry_now(ctx: Context, shipment: Shipment, wish: _Wish) -> Reply:
+def _transfer_synchronously(ctx: Context, shipment: Shipment, parsed: _Options) -> Reply:
     """Transfer synchronously, to keep a transaction or script atomic. This blocks the node, as MIGRATE does in
     Redis.
     """
     if ctx.host.cluster is not None:
         ctx.host.cluster.settle()  # the migrating state must be on disk before a key is deleted
-    reply = _settle(ctx, shipment, wish, ctx.host.world.ship_now(shipment))
+    reply = _finish_transfer(ctx, shipment, parsed, ctx.host.world.ship_now(shipment))
     if isinstance(reply, ReplyError):
         raise reply
     return reply
 
 
-def _send_off(ctx: Context, shipment: Shipment, wish: _Wish) -> Reply:
+def _start_transfer(ctx: Context, shipment: Shipment, parsed: _Options) -> Reply:
     """Start the transfer and block the client until it ends."""
     db, session, words = ctx.db, ctx.session, ctx.words
     reply = ctx.block((), None, lambda ctx: None, ReplyError("IOERR error or timeout reading from target instance"))
@@ -200,7 +200,7 @@ def _send_off(ctx: Context, shipment: Shipment, wish: _Wish) -> Reply:
             port.when_lasting(lambda: landed(outcome))
             return
         ctx.host.migrating_keys.end(db, shipment.keys)
-        answer = ctx.host.apart(db, words, lambda ctx: _settle(ctx, shipment, wish, outcome))
+        answer = ctx.host.apart(db, words, lambda ctx: _finish_transfer(ctx, shipment, parsed, outcome))
         if session.blocked is blocked and blocked is not None:
             ctx.host.waiting.end(session, answer)
 
@@ -211,11 +211,11 @@ def _send_off(ctx: Context, shipment: Shipment, wish: _Wish) -> Reply:
     return reply
 
 
-def _settle(ctx: Context, shipment: Shipment, wish: _Wish, outcome: Outcome) -> Any:
+def _finish_transfer(ctx: Context, shipment: Shipment, parsed: _Options, outcome: Outcome) -> Any:
     """Delete the keys that the target accepted, and return the client's reply."""
     arrived = [name for name, error in zip(shipment.keys, outcome.errors, strict=False) if error is None]
     gone: list[bytes] = []
-    if not wish.copy and outcome.refused is None:
+    if not parsed.copy and outcome.refused is None:
         gone = [name for name in arrived if ctx.delete(name)]
     if gone:
         ctx.replicate(b"DEL", *gone)

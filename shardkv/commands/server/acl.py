@@ -244,7 +244,7 @@ def _shown(entry: Entry, now: int) -> dict[bytes, Any]:
     flags=_ADMIN,
     group="server",
     since="6.0.0",
-    complexity="O(N) with N being the number of entries shown.",
+    complexity="O(N) for N entries returned",
     history={"7.2.0": "Added entry ID, timestamp created, and timestamp last updated."},
     raw=True,  # extra arguments have their own error
 )

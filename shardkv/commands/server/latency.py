@@ -20,7 +20,7 @@ container("LATENCY", group="server", since=_SINCE, doc="A container for latency 
 
 @command("LATENCY LATEST", flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
 def latency_latest(ctx: Context) -> list[Any]:
-    """Returns for each event the time and duration of its latest spike, and its longest spike, in milliseconds."""
+    """Returns each event's latest spike (Unix time and milliseconds) and its longest spike."""
     return [[event.encode("utf-8", "surrogateescape"), *numbers] for event, *numbers in ctx.host.latency.latest()]
 
 

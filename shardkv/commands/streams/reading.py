@@ -239,11 +239,11 @@ def xreadgroup(ctx: Context, words: list[bytes]) -> Any:
         request.deadline,
         lambda ctx: _attempt(ctx, request),
         NullArray,
-        again=_look_again(ctx, request),
+        again=_next_claim_check(ctx, request),
     )
 
 
-def _look_again(ctx: Context, request: _Request) -> int | None:
+def _next_claim_check(ctx: Context, request: _Request) -> int | None:
     """When an entry may have become idle enough to be claimed, in Unix milliseconds; None without CLAIM."""
     assert request.group is not None
     if request.least_idle is None:
@@ -280,7 +280,7 @@ def _attempt(ctx: Context, request: _Request) -> Any:
     propagate_only(ctx)
     reply = _read_group(ctx, request)
     if reply is None and ctx.session.blocked is not None:
-        ctx.session.blocked.again = _look_again(ctx, request)
+        ctx.session.blocked.again = _next_claim_check(ctx, request)
     return reply
 
 

@@ -79,7 +79,7 @@ def groups(products: Singles, size: int) -> Iterator[Singles]:
 
 
 def encode(vector: Singles, coding: int) -> tuple[bytes, float, float]:
-    """Quantize a vector into the fields of a ``Code``. A zero or non-finite norm gives the zero vector."""
+    """Quantize a vector into the fields of a ``Code``. If its norm is zero or overflows, it counts as all zeros."""
     length = single(sqrt(rounded_sum(chain.from_iterable(groups(singles(map(mul, vector, vector)), 4)))))
     if length:
         vector = singles(number / length for number in vector)

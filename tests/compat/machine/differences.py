@@ -129,13 +129,13 @@ _UNBALANCED = "list of streams: for each stream key an ID"
 
 NOT_IN_SCRIPTS: Final = Difference(
     "waits in scripts",
-    "commands that wait may be called by scripts from 7.2 on, and do not wait",
+    "scripts may call blocking commands from 7.2 on, without blocking",
     lambda case: case.name.startswith(("EVAL", "FCALL")) and "command is not allowed from script" in case.refusal,
     parts=True,
 )
 GETKEYS_OF_A_WORD: Final = Difference(
     "GETKEYS of one word",
-    "a command without arguments is looked at from 8.0 on",
+    "a command without arguments is accepted from 8.0 on",
     lambda case: case.name.startswith("COMMAND|GETKEYS") and "wrong number of arguments" in case.refusal,
     parts=True,
 )
@@ -155,13 +155,13 @@ REDIS: Final = (
     ),
     Difference(
         "-0",
-        "and that of members that ZADD is given: a listpack has no -0",
+        "likewise for ZADD, and a listpack has no -0",
         lambda case: same_scores(case, signed_zero=False),
     ),
     Difference("list listpack", "small lists are one listpack from 7.2 on", encoded(b"listpack", b"quicklist")),
     Difference(
         "bits of nothing",
-        "BITCOUNT and BITPOS judge their arguments before they look at the key from 7.2 on",
+        "BITCOUNT and BITPOS validate their arguments before they look at the key from 7.2 on",
         _bits_of_nothing,
     ),
     Difference(
@@ -172,32 +172,39 @@ REDIS: Final = (
     Difference("XREAD +", "the last entry of a stream can be asked for from 7.4 on", _last_entry, parts=True),
     Difference(
         "a wait for streams",
-        "from 7.2 on a command that waited is carried out anew, so that it finds all that is there by then",
+        "from 7.2 on a woken command runs again, so it sees all new entries",
         _woken_twice,
         parts=True,
     ),
     Difference(
-        "a wait for one of several keys", "and takes from the first that has something", _first_of_all, parts=True
+        "a wait for one of several keys",
+        "from 7.2 on a woken command pops from the first non-empty key",
+        _first_of_all,
+        parts=True,
     ),
     Difference(
-        "a wait for nothing", "and does not end if the new entry was trimmed at once", _woken_for_nothing, parts=True
+        "a wait for nothing",
+        "from 7.2 on the client stays blocked if the new entry was trimmed at once",
+        _woken_for_nothing,
+        parts=True,
     ),
     Difference(
         "ZRANK arity",
-        "WITHSCORE is an option from 7.2 on, so that a request of that many words reads its key, which caches hear of",
+        "WITHSCORE is an option from 7.2 on, so that a request of that many words reads its key, which affects "
+        "tracking",
         texts((".*", "ERR wrong number of arguments for 'z(rev)?rank' command")),
         telling=lambda name, words: name in ("ZRANK", "ZREVRANK") and len(words) > 3,
         after=only_invalidations,
     ),
     Difference(
         "caches and who waited",
-        "7.0 does not tell caches what a client that has waited takes from a list, nor keeps in mind what it reads",
+        "7.0 neither invalidates nor tracks the keys that a woken client pops or reads",
         telling=lambda name, words: name in ("BLPOP", "BRPOP", "BLMPOP", "BLMOVE", "BRPOPLPUSH", "XREAD"),
         after=only_invalidations,
     ),
     Difference(
         "end of a group",
-        "7.0 has texts of its own for those who waited in it",
+        "7.0 has different errors for clients blocked on the group",
         texts(
             (
                 "NOGROUP No such key '.*' or consumer group '.*' in XREADGROUP with GROUP option",
@@ -208,12 +215,12 @@ REDIS: Final = (
     ),
     Difference(
         "invalidations to oneself",
-        "as messages: one that was redirected here comes behind the reply from 7.2 on",
+        "like messages, a redirected invalidation comes after the reply from 7.2 on",
         _redirected_to_oneself,
     ),
     Difference(
         "invalidations amid a reply",
-        "and not amid the replies of a transaction, or the parts of one reply",
+        "from 7.2 on they never appear inside a reply or a transaction's replies",
         lambda case: isinstance(case.theirs, list) and any(map(invalidates, case.theirs)),
         parts=True,
     ),
@@ -226,7 +233,7 @@ REDIS: Final = (
     Difference("XSETID", "the largest deleted id is a bound from 7.2 on", _below_deleted, parts=True),
     Difference(
         "types of SCAN",
-        "7.0 looks every key up to learn its type, and so ends those that have expired and tells of a miss",
+        "7.0 looks every key up to learn its type, which deletes expired keys and reports a miss",
         forgives=_looked_up,
         telling=lambda name, words: name == "SCAN" and b"TYPE" in map(bytes.upper, words),
     ),
@@ -236,8 +243,8 @@ REDIS: Final = (
         texts(("ERR timeout is out of range", "ERR timeout is negative")),
     ),
     Difference("endless BLOCK", "7.0 lets milliseconds overflow and waits", _endless, parts=True),
-    Difference("messages to oneself", "they come behind the reply from 7.2 on", _to_oneself),
-    Difference("lag", "what a group behind deleted entries has read was put right in 7.4", lag_apart),
+    Difference("messages to oneself", "they come after the reply from 7.2 on", _to_oneself),
+    Difference("lag", "entries-read of a group with deleted entries was fixed in 7.4", lag_apart),
     Difference(
         "LPOS RANK",
         "the lowest of all integers is refused from 7.2 on",
@@ -245,7 +252,7 @@ REDIS: Final = (
     ),
     Difference(
         "consumers",
-        "from 7.2 on a consumer is there as soon as it is named, and XINFO tells when it was active",
+        "from 7.2 on a consumer exists as soon as it is named, and XINFO reports when it was active",
         consumers_apart,
         forgives=_of_consumers,
     ),
@@ -298,14 +305,14 @@ def _equally_far(case: Case) -> bool:
 OURS: Final = (
     Difference(
         "keys that chance meets",
-        "RANDOMKEY ends those whose time is over, if it meets them; behind a wait its reply is one of several",
+        "RANDOMKEY deletes the expired keys that it hits; after a blocked request its reply is one of several",
         forgives=lambda event, suspects: event_of(event)[0] == b"expired",
         telling=lambda name, words: name == "RANDOMKEY",
         after=lambda case: case.waited,
     ),
     Difference(
         "sets in the order of a table",
-        "a set that is made of others is converted for good once integers alone are too many: by their order",
+        "a combined set becomes a hashtable once it has too many integers, which depends on member order",
         telling=lambda name, words: name in ("SUNIONSTORE", "SDIFFSTORE", "SINTERSTORE"),
         after=lambda case: encoded(b"hashtable", b"listpack")(case) or encoded(b"listpack", b"hashtable")(case),
     ),
@@ -320,7 +327,7 @@ OURS: Final = (
     ),
     Difference(
         "misses of refused requests",
-        "Redis looks some keys up, and tells of a miss, before it finds fault with the options; we look only if we act",
+        "Redis looks some keys up and reports a miss before it rejects the options; we validate first",
         forgives=missed,
     ),
     Difference(
@@ -330,12 +337,12 @@ OURS: Final = (
     ),
     Difference(
         "misses of those who wait",
-        "from 7.2 on a client that is woken in vain looks for all its keys again, and tells; we look for what is new",
+        "from 7.2 on a spuriously woken client looks up all its keys and reports misses; we check only what changed",
         forgives=missed,
     ),
     Difference(
         "growth by BITFIELD",
-        "a string grows even if every operation overflows: Redis tells nobody, not even its replicas; we do",
+        "a string grows even if every operation overflows: Redis neither notifies nor replicates that; we do",
         forgives=lambda event, suspects: event_of(event)[0] == b"setbit" and event_of(event)[1] in suspects,
         telling=lambda name, words: name == "BITFIELD" and b"FAIL" in map(bytes.upper, words),
         after=lambda case: only_invalidations(case) or (case.name == "EXEC" and case.ours is None),
@@ -347,14 +354,14 @@ OURS: Final = (
     ),
     Difference(
         "equal weights",
-        "what BY calls equal comes in the order of the set, which is nobody's promise",
+        "elements with equal BY weights come in set order, which is unspecified",
         _equal_weights,
         parts=True,
         telling=lambda name, words: name == "SORT" and {b"BY", b"STORE"} <= set(map(bytes.upper, words)),
     ),
     Difference(
         "prefixes that overlap",
-        "Redis finds fault with prefixes of one CLIENT TRACKING that overlap, and goes on with OK all the same",
+        "Redis reports overlapping prefixes in CLIENT TRACKING, but then also replies OK",
         lambda case: (
             case.name == "CLIENT|TRACKING" and isinstance(case.ours, list) and case.theirs == [*case.ours, "OK"]
         ),
@@ -377,12 +384,12 @@ OURS: Final = (
     ),
     Difference(
         "idle time of integers",
-        "Redis shares the small ones, so that it tells when any key with the same was last used",
+        "Redis shares small integers, so it reports the last access of any key with that value",
         lambda case: case.name == "OBJECT|IDLETIME" and isinstance(case.ours, int) and isinstance(case.theirs, int),
     ),
     Difference(
         "SORT after an overflow",
-        "where a number before was out of range, Redis takes the next that it sorts by for one",
+        "after an out-of-range number, Redis treats the next sort weight as out of range too",
         lambda case: case.name in ("SORT", "SORT_RO") and not case.our_refusal and "double" in case.refusal,
         parts=True,
     ),
@@ -390,7 +397,7 @@ OURS: Final = (
     Difference("NUL in SORT", "C compares texts up to a NUL; we compare them whole", _alphabet),
     Difference(
         "NUL in names",
-        "C ends a name at NUL and finds no fault with what follows; we do",
+        "C ends a name at NUL and ignores the rest; we validate all of it",
         lambda case: case.name in ("CLIENT|SETNAME", "CLIENT|SETINFO") and b"\0" in case.words[-1],
         parts=True,
     ),

@@ -70,7 +70,10 @@ ALSO_VALKEY: Final = (
     ),
     Difference("odd numbers", "ends of ranges may begin with blanks, and be in base 16", _odd_numbers, parts=True),
     Difference(
-        "cursors", "nothing is a cursor, and so is a negative number; blanks before it are wrong", _cursors, parts=True
+        "cursors",
+        "an empty string and a negative number are valid cursors; leading spaces are not",
+        _cursors,
+        parts=True,
     ),
     Difference(
         "names that SCAN passes over",
@@ -79,7 +82,7 @@ ALSO_VALKEY: Final = (
         telling=lambda name, words: name == "SCAN" and b"MATCH" in map(bytes.upper, words),
         after=lambda case: case.name in ("DIGEST", "DIGEST-VALUE", "DBSIZE"),
     ),
-    Difference("entries read", "a group may be said to have read more than there was", lag_apart),
+    Difference("entries read", "entries-read may exceed the number of entries added", lag_apart),
     Difference(
         "numbers of SORT",
         "blanks may stand before them, and they may be in base 16, but not too large for a double",
@@ -95,11 +98,11 @@ ALSO_VALKEY: Final = (
 )
 OLDER: Final = (
     *ALSO_VALKEY,
-    Difference("digits", "places and the numbers of scripts are said in 17 digits", digits),
-    Difference("sanitize-payload", "ACL says so only of users who were given the word", _without_a_word),
+    Difference("digits", "coordinates and script numbers are printed with 17 digits", digits),
+    Difference("sanitize-payload", "ACL shows the flag only for users that were given it", _without_a_word),
     Difference(
         "texts of scripts",
-        "redis.log and redis.set_repl have other words for their faults",
+        "redis.log and redis.set_repl have different error texts",
         texts(
             ("ERR redis.set_repl\\(\\) requires one (.*)", "ERR redis.set_repl\\(\\) requires two (.*)"),
             ("ERR Invalid log level(.*)", "ERR Invalid debug level(.*)"),
@@ -116,7 +119,7 @@ OLDER: Final = (
             ("ERR (BY|GET) .* denied in Cluster mode .*", "ERR (BY|GET) option of SORT denied in cluster mode .*"),
         ),
     ),
-    Difference("flushes", "who flushes hears that its cache is invalid behind the reply", behind_the_reply),
+    Difference("flushes", "the flushing client gets its invalidation after the reply", behind_the_reply),
     Difference("queued when memory is full", "nothing is queued in MULTI then", _not_queued_when_full),
     Difference(
         "shared integers",
@@ -135,7 +138,7 @@ OLDER: Final = (
     ),
     Difference(
         "SUNSUBSCRIBE",
-        "a client is not sent to the owner of a slot on the move, nor refused while the cluster is down",
+        "a client is not redirected for a migrating slot, nor refused while the cluster is down",
         lambda case: case.name == "SUNSUBSCRIBE" and case.our_refusal[:5] in ("ASK 3", "MOVED", "CLUST"),
     ),
     Difference(
