@@ -57,12 +57,15 @@ def set_bit(data: bytearray, offset: int, bit: int) -> None:
         data[offset >> 3] &= ~mask
 
 
+def count_in_bytes(text: Text, start: int, end: int) -> int:
+    """How many bits are set in ``text[start:end]``."""
+    return sum(int.from_bytes(text[at : min(at + CHUNK, end)], "little").bit_count() for at in range(start, end, CHUNK))
+
+
 def count_bits(text: Text, first: int, last: int) -> int:
     """How many bits are set from bit ``first`` to bit ``last``, both inside the string."""
     start, end = first >> 3, last >> 3
-    total = 0
-    for at in range(start, end + 1, CHUNK):
-        total += int.from_bytes(text[at : min(at + CHUNK, end + 1)], "little").bit_count()
+    total = count_in_bytes(text, start, end + 1)
     before = text[start] >> (8 - (first & 7))
     behind = text[end] & (0x7F >> (last & 7))
     return total - before.bit_count() - behind.bit_count()
@@ -160,6 +163,7 @@ def set_field(data: bytearray, offset: int, width: int, number: int) -> None:
 
 if not TYPE_CHECKING:
     with suppress(ImportError):
+        from .kernels import count_in_bytes as count_in_bytes
         from .kernels import get_field as get_field  # the same, compiled
         from .kernels import set_field as set_field
 

@@ -172,8 +172,7 @@ class Buckets(Generic[V]):
         if index < self._split:
             bits += 1
             index = cursor & ((1 << bits) - 1)
-        after = (_reverse(index, bits) + 1) & ((1 << bits) - 1)
-        return _reverse(after, bits), self._dicts[index]
+        return _next_cursor(index, bits), self._dicts[index]
 
     def choose(self, rng: Random) -> bytes:
         """A random key, each about as likely, in O(1). The mapping must not be empty."""
@@ -224,14 +223,10 @@ def portion(held: dict[bytes, V], cursor: int, count: int) -> tuple[int, dict[by
         return 0, held
     low = (1 << bits) - 1
     index = cursor & low
-    after = (_reverse(index, bits) + 1) & low
-    return _reverse(after, bits), {key: value for key, value in held.items() if crc32(key) & low == index}
+    return _next_cursor(index, bits), {key: value for key, value in held.items() if crc32(key) & low == index}
 
 
-def _reverse(number: int, bits: int) -> int:
-    """``number`` with its low ``bits`` bits in the other order."""
-    result = 0
-    for _ in range(bits):
-        result = result << 1 | number & 1
-        number >>= 1
-    return result
+def _next_cursor(index: int, bits: int) -> int:
+    """Add 1 to a number of ``bits`` bits in reversed order: set its highest zero and clear the ones above it."""
+    zero = 1 << (~index & (1 << bits) - 1).bit_length() >> 1
+    return zero and index & zero - 1 | zero

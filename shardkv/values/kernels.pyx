@@ -14,7 +14,24 @@ ctypedef const unsigned char *Text
 cdef extern from *:
     """
     #define zeros_at_the_end __builtin_ctzll
+
+    #define COUNT_IN_WORDS(name) \\
+        static Py_ssize_t name(const char *text, Py_ssize_t size) { \\
+            Py_ssize_t total = 0; \\
+            unsigned long long word; \\
+            for (; size >= 8; text += 8, size -= 8) memcpy(&word, text, 8), total += __builtin_popcountll(word); \\
+            while (size--) total += __builtin_popcount((unsigned char)*text++); \\
+            return total; \\
+        }
+    COUNT_IN_WORDS(count_portably)
+    #ifdef __x86_64__  /* POPCNT is not in its baseline */
+    __attribute__((target("popcnt"))) COUNT_IN_WORDS(count_by_instruction)
+    #define count_ones (__builtin_cpu_supports("popcnt") ? count_by_instruction : count_portably)
+    #else
+    #define count_ones count_portably
+    #endif
     """
+    Py_ssize_t count_ones(const char *text, Py_ssize_t size) noexcept
     int zeros_at_the_end(uint64) noexcept nogil
 
 # ---- geohashes (geohash.py, geo.py)
@@ -61,7 +78,7 @@ cdef inline uint64 spread(uint64 bits) noexcept nogil:
     return (bits | bits << 1) & 0x5555555555555555ULL
 
 
-cdef inline void locate(double score, double *longitude, double *latitude) noexcept nogil:
+cdef void locate(double score, double *longitude, double *latitude) noexcept nogil:
     """The middle of the cell whose hash is the score, which must be one."""
     cdef uint64 bits = <uint64>score
     cdef double east = <double>squash(bits >> 1), north = <double>squash(bits)
@@ -87,6 +104,11 @@ cdef inline double away_from(double x, double y, double east, double north, doub
     cdef double along = sin((parallel - north) / 2)
     cdef double share = sqrt(along * along + shrink * cos(parallel) * across * across)
     return 2.0 * EARTH_RADIUS * asin(share if share < 1.0 else 1.0)
+
+
+cdef double distance(double x, double y, double other_x, double other_y) noexcept:
+    """The metres between two points."""
+    return away_from(other_x, other_y, x * RADIAN, y * RADIAN, cos(y * RADIAN), INFINITY)
 
 
 def inside(circle, array scores, ids):
@@ -267,7 +289,7 @@ def find_opcode(object data, Py_ssize_t at, Py_ssize_t first, Py_ssize_t index):
 
 
 def common_subsequence(bytes a, bytes b, kind):
-    """The longest common subsequence of two short strings, and its ranges, each a ``kind``, the last first."""
+    """The longest common subsequence of two short strings, and its ranges as ``kind`` (None: omitted), last first."""
     cdef Text one = <Text>PyBytes_AS_STRING(a)
     cdef Text other = <Text>PyBytes_AS_STRING(b)
     cdef Py_ssize_t i, j, at, run = 0, height = PyBytes_GET_SIZE(a), width = PyBytes_GET_SIZE(b) + 1
@@ -298,7 +320,7 @@ def common_subsequence(bytes a, bytes b, kind):
             i -= 1
             j -= 1
             continue
-        if run:
+        if run and kind is not None:
             ranges.append(kind(i, i + run - 1, j, j + run - 1))
             run = 0
         if table[i * width + j - 1] == table[i * width + j]:
@@ -306,12 +328,12 @@ def common_subsequence(bytes a, bytes b, kind):
         else:
             i -= 1
     free(table)
-    if run:
+    if run and kind is not None:
         ranges.append(kind(i, i + run - 1, j, j + run - 1))
     return common, ranges
 
 
-# ---- BITFIELD (bits.py)
+# ---- BITCOUNT and BITFIELD (bits.py)
 
 
 cdef Text text_of(object text, Py_ssize_t *size) except NULL:
@@ -320,6 +342,19 @@ cdef Text text_of(object text, Py_ssize_t *size) except NULL:
         return <Text>PyByteArray_AS_STRING(text)
     size[0] = PyBytes_GET_SIZE(text)
     return <Text>PyBytes_AS_STRING(text)
+
+
+cdef Py_ssize_t popcount(const char *text, Py_ssize_t size) noexcept:
+    return count_ones(text, size)
+
+
+def count_in_bytes(object text, Py_ssize_t start, Py_ssize_t end):
+    """How many bits are set in ``text[start:end]``."""
+    cdef Py_ssize_t size
+    cdef Text data = text_of(text, &size)
+    if not 0 <= start <= end <= size:
+        raise IndexError("the range is outside of the string")
+    return popcount(<const char *>data + start, end - start)
 
 
 def get_field(object text, long long offset, int width, *, bint signed):

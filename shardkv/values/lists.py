@@ -59,6 +59,17 @@ def _integer(element: bytes) -> int | None:
     return number if b"%d" % number == element and -_INT64_END <= number < _INT64_END else None
 
 
+def _positions(items: list[bytes], element: bytes, offset: int) -> Iterator[int]:
+    """The indexes of an element, each plus ``offset``."""
+    place = -1
+    while True:
+        try:
+            place = items.index(element, place + 1)
+        except ValueError:
+            return
+        yield offset + place
+
+
 def _fits(size: int, count: int, fill: int, share: int) -> bool:
     """Whether so many bytes and elements fit in one part of ``share`` of a node."""
     if fill < 0:
@@ -297,8 +308,8 @@ class ListValue(Quicklist):
                 if (start < first) if backwards else (start >= last):
                     return
                 continue
-            places = [start + place for place, item in enumerate(items) if item == element]
-            for place in reversed(places) if backwards else places:
+            places = _positions(items, element, start)
+            for place in reversed(list(places)) if backwards else places:
                 if first <= place < last:
                     yield place
 

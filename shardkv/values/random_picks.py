@@ -43,6 +43,16 @@ def sample(held: Keyed[V], rng: Random, count: int) -> list[bytes]:
     return list(found)
 
 
+def distinct_indexes(size: int, rng: Random, count: int) -> list[int]:
+    """``count`` different random numbers below ``size``."""
+    if count * _SPARSE > size:
+        return rng.sample(range(size), count)
+    found: dict[int, None] = {}
+    while len(found) < count:
+        found[int(rng.random() * size)] = None
+    return list(found)
+
+
 def walk(held: Keyed[V], cursor: int, count: int) -> tuple[int, dict[bytes, V]]:
     """From ``cursor`` (0: the beginning) on until ``count`` pairs were met: the next cursor (0: the end) and the pairs.
 
@@ -54,6 +64,8 @@ def walk(held: Keyed[V], cursor: int, count: int) -> tuple[int, dict[bytes, V]]:
     found: dict[bytes, V] = {}
     while True:
         cursor, bucket = held.step(cursor)
+        if not found and len(bucket) >= count:
+            return cursor, bucket
         found.update(bucket)
         if not cursor or len(found) >= count:
             return cursor, found

@@ -321,6 +321,8 @@ class ZSetValue(Accounted):
             start = self._searched(low)
             return start, max(start, self._searched(high))
         start = next((place for place, (_, member) in enumerate(order) if _is_past(member, low)), size)
+        if high == (None, True):
+            return start, size
         for place in range(start, size):
             if _is_past(order[place][1], high):
                 return start, place

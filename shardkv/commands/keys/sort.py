@@ -161,6 +161,8 @@ def _collated(text: bytes) -> bytes:
 
 def _sorted(ctx: Context, elements: list[bytes], options: _Options) -> list[bytes]:
     """The elements in the order that the options ask for. Raises ReplyError if one is not a number."""
+    if options.alpha and options.by is None and ctx.host.collation is None and 0 not in b"".join(elements):
+        return sorted(elements, reverse=options.descending)
     texts: Sequence[bytes | None] = elements
     if options.by is not None:
         texts = list(map(_lookup(ctx, options.by), elements))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import filterfalse
 from typing import Final
 
 from ...declaration.flags import READ, Flags, KeyUse
@@ -77,8 +78,10 @@ def difference(sets: Sequence[SetValue | None]) -> list[bytes]:
         return []
     others = [held for held in sets[1:] if held is not None]
     if len(first) * len(others) // 2 <= len(first) + sum(map(len, others)):
-        probes = [other.probe() for other in others]
-        return [member for member in first if not any(member in probe for probe in probes)]
+        members = list(first)
+        for other in others:
+            members = list(filterfalse(other.probe().__contains__, members))
+        return members
     left = dict.fromkeys(first)
     for other in others:
         for member in other:

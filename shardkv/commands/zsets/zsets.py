@@ -11,6 +11,7 @@ from ...errors import OutOfRange, ReplyError, SyntaxFault
 from ...resp.numbers import INT64_MAX, format_double, parse_float, parse_signed_count
 from ...resp.replies import NO_REPLY, NullArray, Pairs
 from ...state.context import Context
+from ...values.random_picks import distinct_indexes
 from ...values.zsets import ZSetValue
 from ..keys.element_scan import scan_options
 from ..keys.scan import parse_cursor
@@ -306,7 +307,7 @@ def zrandmember(ctx: Context, words: list[bytes]) -> Any:
         entries = held.entries(0, len(held))[::-1]  # all of them come in Redis's order
     else:
         order = held.order
-        entries = [order[place] for place in rng.sample(range(len(held)), count)]
+        entries = [order[place] for place in distinct_indexes(len(held), rng, count)]
     if with_scores:
         return Pairs([(member, score) for score, member in entries])
     return [member for _, member in entries]

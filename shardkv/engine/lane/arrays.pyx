@@ -416,27 +416,35 @@ cdef int arseek(Lane lane, Request *request) except -1:
     return say_integer(lane, 1)
 
 
+cdef long long delete_range(PyObject *held, long long start, long long end) except -1:
+    """``ArrayValue.delete``, done here if the range lies inside a chunk whose last element stays."""
+    cdef Place place = place_of(held, start)
+    if not step(&place, end):
+        return 0
+    cdef PyObject *indexes = PyList_GET_ITEM(slot_get(held, INDEXES), place.chunk)
+    cdef list values = <list>PyList_GET_ITEM(slot_get(held, CHUNKS), place.chunk)
+    cdef Py_ssize_t at, size = 0, first = place.at - 1, after = count_below(indexes, end + 1)
+    if after == len(values):
+        return (<object>held).delete(start, end)
+    for at in range(first, after):
+        size += len(<bytes>values[at])
+    del (<object>indexes)[first:after], values[first:after]
+    numbers(slot_get(held, FIRSTS))[place.chunk] = numbers(indexes)[0]
+    slot_add(held, SIZE, -size)
+    slot_add(held, COUNT, first - after)
+    return after - first
+
+
 cdef int ardel(Lane lane, Request *request) except -1:
     """Unless the array could become empty."""
     cdef PyObject *held = request.value
-    cdef Place place
     cdef long long index = 0
     cdef int at, deleted = 0
     if not are_indexes(request, 1) or slot_int(held, COUNT) <= request.count - 2:
         return LEFT
     for at in range(2, request.count):
         index_at(request, at, &index)
-        place = place_of(held, index)
-        if not step(&place, index):
-            continue
-        deleted += 1
-        if place.at == 1:  # the first of its chunk
-            (<object>held).delete(index, index)
-            continue
-        slot_add(held, SIZE, -PyBytes_GET_SIZE(place.value))
-        slot_add(held, COUNT, -1)
-        del (<object>PyList_GET_ITEM(slot_get(held, INDEXES), place.chunk))[place.at - 1]
-        del (<object>PyList_GET_ITEM(slot_get(held, CHUNKS), place.chunk))[place.at - 1]
+        deleted += delete_range(held, index, index)
     if deleted:
         lane.changed(request, deleted)
     else:
@@ -451,9 +459,8 @@ cdef int ardelrange(Lane lane, Request *request) except -1:
         return LEFT
     if end - start >= slot_int(request.value, COUNT) - 1:
         return LEFT
-    cdef Place place = place_of(request.value, start)
-    if step(&place, end):
-        deleted = (<object>request.value).delete(start, end)
+    deleted = delete_range(request.value, start, end)
+    if deleted:
         lane.changed(request, deleted)
     else:
         used(lane, request)

@@ -6,6 +6,7 @@ from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_FromStringAnd
 from cpython.object cimport PyObject
 from libc.string cimport memcpy, memset
 
+from ...values.kernels cimport popcount
 from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyLong_CheckExact
 from .core cimport Lane
 from .keyspace cimport miss, used
@@ -52,6 +53,17 @@ cdef int setbit(Lane lane, Request *request) except -1:
     text[0] ^= mark
     lane.changed(request, 1)
     return say_integer(lane, 1 - wanted)
+
+
+cdef int bitcount(Lane lane, Request *request) except -1:
+    """Of a whole string."""
+    cdef char *text
+    cdef Py_ssize_t size
+    if request.count != 2 or request.value == NULL or not reach(request.value, &text, &size) or size > MOST:
+        return LEFT
+    lane.hits += 1
+    used(lane, request)
+    return say_integer(lane, popcount(text, size))
 
 
 cdef int bitpos(Lane lane, Request *request) except -1:
@@ -250,3 +262,4 @@ def install(Lane lane):
     lane.add_path("bitpos", bitpos)
     lane.add_path("bitfield", bitfield)
     lane.add_path("bitop", bitop)
+    lane.add_path("bitcount", bitcount)

@@ -190,6 +190,13 @@ class Nothing:
 cdef Known UNKNOWN = Known(Nothing, CommandStats())
 
 
+cdef inline object subcommand_of(Known known, list words):
+    """The subcommand that a request names, if its container cannot have been unloaded; else None."""
+    if known is UNKNOWN or len(words) < 2 or known.command.module:
+        return None
+    return known.command.subcommands.get(words[1].lower())
+
+
 cdef inline int restart_clocks(Lane lane) except -1:
     """Read the clocks again after time has passed that the next command must not be charged with. No run is open."""
     lane.began = lane.stamp = lane.time()
@@ -551,7 +558,7 @@ cdef class Lane(Keyspace):
         cdef size_t before = self.size
         known = <Known>request.known
         if known.fewest == NEVER:
-            command = self.look_up(words)
+            command = subcommand_of(known, words) or self.look_up(words)
             known = None if command is None else self.known_of(command)
             if known is not None and known.path != NULL and known.fewest <= request.count <= known.most:
                 request.known = <PyObject *>known  # the path of a subcommand looks up its key itself

@@ -3,6 +3,7 @@
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
+from libc.string cimport memcmp
 
 from ...values.lists import HEADER, SAFETY, SIZES, ListValue
 from ...values.quicklist import EMPTY, LIVE, NODE, PACKED_MAX
@@ -157,16 +158,10 @@ cdef inline bint fits(Lane lane, long size, long count) noexcept:
     return size <= SAFE and count <= max(1, fill)
 
 
-cdef int pop(Lane lane, Request *request, bint left) except -1:
-    cdef PyObject *held = request.value
+cdef bytes take_end(Lane lane, PyObject *held, bint left):
+    """Remove and return the first or last element."""
     cdef PyObject *end
     cdef long entry
-    if request.count != 2:
-        return LEFT
-    if held == NULL:
-        return say_nil(lane)
-    if not is_list(held):
-        return LEFT
     end = slot_get(held, FRONT if left else BACK)
     if not PyList_GET_SIZE(end):
         if left:
@@ -175,13 +170,42 @@ cdef int pop(Lane lane, Request *request, bint left) except -1:
             (<object>held)._take_right()
         end = slot_get(held, FRONT if left else BACK)
     element = (<list>end).pop()
-    say_bulk(lane, PyBytes_AS_STRING(<PyObject *>element), PyBytes_GET_SIZE(<PyObject *>element))
     if slot_get(held, NODES) == Py_None:
         entry = entry_size(PyBytes_AS_STRING(<PyObject *>element), PyBytes_GET_SIZE(<PyObject *>element))
         if slot_get(held, WHOLE) == Py_True and slot_int(held, SIZE) >= 0 and entry > 0:
             slot_add(held, SIZE, -entry)
         else:
             (<object>held)._shrink((element,), lane.list_fill)
+    return element
+
+
+cdef inline bint is_live_listpack(PyObject *held) noexcept:
+    """Whether all elements are in the two ends, and their size is known."""
+    return slot_get(held, WHOLE) == Py_True and slot_get(held, PACKED) == Py_None
+
+
+cdef int add_end(Lane lane, PyObject *held, bytes element, bint left) except -1:
+    cdef long entry = entry_size(element, len(element))
+    if entry > 0 and is_live_listpack(held) and fits(lane, slot_int(held, SIZE) + len(element), length(held) + 1):
+        slot_add(held, SIZE, entry)
+        (<list>slot_get(held, FRONT if left else BACK)).append(element)
+    elif left:
+        (<object>held).push_left((element,), lane.list_fill)
+    else:
+        (<object>held).push_right((element,), lane.list_fill)
+    return 0
+
+
+cdef int pop(Lane lane, Request *request, bint left) except -1:
+    cdef PyObject *held = request.value
+    if request.count != 2:
+        return LEFT
+    if held == NULL:
+        return say_nil(lane)
+    if not is_list(held):
+        return LEFT
+    element = take_end(lane, held, left)
+    say_bulk(lane, element, len(element))
     lane.changed(request, 1)
     if not length(held):
         (<object>lane.db).remove(<object>request.key)
@@ -217,7 +241,9 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
         if not is_list(request.value) or lane.accounting != NULL:
             return LEFT
         source = <object>request.value
-        if other.value == request.value:
+        if other.value == request.value and not (
+            is_live_listpack(request.value) and fits(lane, slot_int(request.value, SIZE) + 20, length(request.value))
+        ):  # its encoding may change: an integer is measured by its up to 20 digits
             element = source.rotate(lane.list_fill, from_left=from_left, to_left=to_left)
         else:
             if other.value == NULL:
@@ -227,13 +253,10 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
                 target = <object>other.value
             else:
                 return LEFT
-            element = source.pop_left(lane.list_fill) if from_left else source.pop_right(lane.list_fill)
+            element = take_end(lane, request.value, from_left)
             if made:
                 bear(lane, &other, target)
-            if to_left:
-                target.push_left((element,), lane.list_fill)
-            else:
-                target.push_right((element,), lane.list_fill)
+            add_end(lane, <PyObject *>target, element, to_left)
         used(lane, &other)
         lane.changed(request, 2)
         if not length(request.value):
@@ -392,6 +415,57 @@ cdef int ltrim(Lane lane, Request *request) except -1:
     return say(lane, b"+OK\r\n", 5)
 
 
+cdef inline list end_holding(PyObject *held, long long *index):
+    """The end of a live listpack that has this index, which becomes the position there."""
+    cdef list front = <list>slot_get(held, FRONT)
+    if index[0] < len(front):
+        index[0] = len(front) - 1 - index[0]
+        return front
+    index[0] -= len(front)
+    return <list>slot_get(held, BACK)
+
+
+cdef int lset(Lane lane, Request *request) except -1:
+    """In a listpack that stays one."""
+    cdef PyObject *held = request.value
+    cdef Word *new = &request.word[3]
+    cdef long long index
+    if held == NULL or not is_list(held) or not is_live_listpack(held) or not integer(&request.word[2], &index):
+        return LEFT
+    if index < 0:
+        index += length(held)
+    if not 0 <= index < length(held) or not fits(lane, slot_int(held, SIZE) + new.size, length(held) + 1):
+        return LEFT
+    end = end_holding(held, &index)
+    cdef bytes old = end[index]
+    cdef long added = entry_size(new.text, new.size), removed = entry_size(old, len(old))
+    if added < 0 or removed < 0:
+        return LEFT
+    end[index] = new.text[: new.size]
+    slot_add(held, SIZE, added - removed)
+    lane.changed(request, 1)
+    return say(lane, b"+OK\r\n", 5)
+
+
+cdef int lpos(Lane lane, Request *request) except -1:
+    """In a listpack, without options."""
+    cdef PyObject *held = request.value
+    cdef Word *wanted = &request.word[2]
+    cdef long long index, place
+    cdef bytes element
+    if request.count != 3 or held == NULL or not is_list(held) or not is_live_listpack(held):
+        return LEFT
+    lane.hits += 1
+    used(lane, request)
+    for index in range(length(held)):
+        place = index
+        end = end_holding(held, &place)
+        element = end[place]
+        if len(element) == wanted.size and memcmp(<char *>element, wanted.text, wanted.size) == 0:
+            return say_integer(lane, index)
+    return say_nil(lane)
+
+
 def install(Lane lane):
     """Let the lane answer these commands."""
     lane.add_path("lpush", lpush)
@@ -404,3 +478,5 @@ def install(Lane lane):
     lane.add_path("lrange", lrange)
     lane.add_path("lindex", lindex)
     lane.add_path("ltrim", ltrim)
+    lane.add_path("lset", lset)
+    lane.add_path("lpos", lpos)

@@ -6,11 +6,15 @@ from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_GET_SIZE, PyB
 from cpython.object cimport PyObject
 from libc.string cimport memcpy
 
-from .borrowed cimport PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
+from ...values.kernels import common_subsequence
+from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
 from .core cimport Lane
 from .keyspace cimport miss, used
 from .output cimport LEFT, say_bulk, say_integer
 from .requests cimport Request, integer
+cdef enum:
+    MAX_LCS = 255  #: bytes of each string that LCS compares here
+
 
 cdef bint reach(PyObject *value, char **text, Py_ssize_t *size) except -1:
     """The bytes of a string; False for a number, and for what is no string."""
@@ -73,8 +77,35 @@ cdef int append(Lane lane, Request *request) except -1:
     return say_integer(lane, size + request.word[2].size)
 
 
+cdef inline bint fits_lcs(Request *key) noexcept:
+    return key.value != NULL and PyBytes_CheckExact(key.value) and PyBytes_GET_SIZE(key.value) <= MAX_LCS
+
+
+cdef int lcs(Lane lane, Request *request) except -1:
+    """Without options."""
+    cdef Request other
+    cdef bytes common
+    if request.count != 3 or not fits_lcs(request):
+        return LEFT
+    first = <object>request.value
+    other.key = NULL
+    try:
+        if not lane.seek(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
+            return LEFT
+        if not fits_lcs(&other):
+            return LEFT
+        common = common_subsequence(first, <object>other.value, None)[0]
+        lane.hits += 2
+        used(lane, request)
+        used(lane, &other)
+        return say_bulk(lane, common, len(common))
+    finally:
+        Py_XDECREF(other.key)
+
+
 def install(Lane lane):
     """Let the lane answer these commands."""
     lane.add_path("getrange", getrange)
     lane.add_path("setrange", setrange)
     lane.add_path("append", append)
+    lane.add_path("lcs", lcs)

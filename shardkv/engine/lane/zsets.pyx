@@ -11,7 +11,7 @@ from libc.string cimport memcmp
 from ...values.geohash import LATITUDES, LONGITUDES
 from ...values.geohash import score_of as hash_of
 from ...values.order cimport Order
-from ...values import zsets
+from ...values import random_picks, zsets
 from ...values.zsets import ZSetValue
 from .borrowed cimport (
     Py_None, Py_True, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_DelItem, PyDict_GetItemWithError,
@@ -36,6 +36,7 @@ cdef Py_ssize_t LISTPACK = slot_offset(ZSetValue, b"_listpack")
 cdef Py_ssize_t PACKED = slot_offset(ZSetValue, b"_packed")
 cdef Py_ssize_t COUNT = slot_offset(ZSetValue, b"_count")
 cdef object NO_SCORES = zsets._NO_SCORES, NO_ORDER = zsets._NO_ORDER
+cdef long SPARSE = random_picks._SPARSE
 cdef double WEST = LONGITUDES[0], EAST = LONGITUDES[1], SOUTH = LATITUDES[0], NORTH = LATITUDES[1]
 
 cdef enum:
@@ -577,6 +578,30 @@ cdef int zpopmin(Lane lane, Request *request) except -1:
     return DONE
 
 
+cdef int zrandmember(Lane lane, Request *request) except -1:
+    """A few distinct members of many, drawn as by ``random_picks.distinct_indexes``."""
+    cdef long long count
+    cdef Py_ssize_t place
+    cdef dict places = {}
+    cdef bint scored = request.count == 4 and is_word(&request.word[3], b"WITHSCORES", 10)
+    if request.count != 3 + scored or not integer(&request.word[2], &count) or not 0 < count <= MANY:
+        return LEFT
+    if request.value == NULL or not wake(request.value):
+        return LEFT
+    cdef PyObject *order = slot_get(request.value, ORDERED)
+    if count * SPARSE > size_of(order):
+        return LEFT
+    random = lane.engine.rng.random
+    while len(places) < count:
+        places[<Py_ssize_t>(<double>random() * size_of(order))] = None
+    say_number(lane, c"*", count * (2 if scored and not lane.resp3 else 1))
+    for place in places:
+        say_entries(lane, order, place, place + 1, False, scored)
+    lane.hits += 1
+    used(lane, request)
+    return DONE
+
+
 def install(Lane lane):
     """Let the lane answer these commands."""
     lane.add_path("zcard", zcard)
@@ -594,3 +619,4 @@ def install(Lane lane):
     lane.add_path("zincrby", zincrby)
     lane.add_path("zrem", zrem)
     lane.add_path("zpopmin", zpopmin)
+    lane.add_path("zrandmember", zrandmember)

@@ -1,0 +1,246 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""Paths that read geographic indexes: positions, distances and searches (see ``values.geo``)."""
+
+from cpython.conversion cimport PyOS_double_to_string
+from cpython.mem cimport PyMem_Free
+from libc.math cimport sqrt
+from libc.string cimport memset, strlen
+
+from operator import itemgetter
+
+from ...values.geohash import LATITUDES, LONGITUDES
+from ...values.kernels cimport distance, locate
+from ...values.kernels import score_ranges
+from ...values.zsets import ZSetValue
+from .core cimport Lane
+from .doubles cimport parse_double, say_double
+from .keyspace cimport used
+from .output cimport DONE, LEFT, say_bulk, say_integer, say_number
+from .requests cimport Request, Word, integer, is_word
+
+cdef enum:
+    MAX_CANDIDATES = 4096  #: members in the searched cells; larger searches are timed for the slow log
+
+cdef struct Point:
+    double x, y  #: longitude and latitude
+
+cdef struct Search:
+    Point center
+    double half_width, half_height  #: in metres; both are the radius of a circle
+    double unit  #: in metres; 0 until a shape is given
+    bint has_center, is_box, with_distance, with_hash, with_point
+    int order  #: 1 ascending, -1 descending, 0 none
+    long long count  #: 0 for all
+
+cdef double WEST = LONGITUDES[0], EAST = LONGITUDES[1], SOUTH = LATITUDES[0], NORTH = LATITUDES[1]
+cdef double HASH_END = 2.0 ** 52
+cdef object BY_DISTANCE = itemgetter(0)
+
+
+cdef inline bint is_sorted_set(Request *request) except -1:
+    return request.value != NULL and type(<object>request.value) is ZSetValue
+
+
+cdef inline int hit(Lane lane, Request *request) except -1:
+    lane.hits += 1
+    used(lane, request)
+    return DONE
+
+
+cdef bint decode(object score, Point *point) except -1:
+    """False for a missing score, or one that is not a geohash."""
+    if score is None or not 0 <= <double>score < HASH_END:
+        return False
+    locate(score, &point.x, &point.y)
+    return True
+
+
+cdef bint find_member(Request *request, Word *member, Point *point) except -1:
+    return decode((<object>request.value).scores.get(member.text[: member.size]), point)
+
+
+cdef double parse_unit(Word *name) noexcept:
+    """In metres; 0 if it is unknown."""
+    if is_word(name, b"M", 1):
+        return 1.0
+    if is_word(name, b"KM", 2):
+        return 1000.0
+    if is_word(name, b"FT", 2):
+        return 0.3048
+    return 1609.34 if is_word(name, b"MI", 2) else 0.0
+
+
+cdef int say_point(Lane lane, Point point) except -1:
+    say_number(lane, c"*", 2)
+    say_double(lane, point.x)
+    return say_double(lane, point.y)
+
+
+cdef int say_length(Lane lane, double length) except -1:
+    cdef char *text = PyOS_double_to_string(length, c"f", 4, 0, NULL)
+    try:
+        return say_bulk(lane, text, strlen(text))
+    finally:
+        PyMem_Free(text)
+
+
+cdef int geopos(Lane lane, Request *request) except -1:
+    cdef size_t before = lane.size
+    cdef Point point
+    cdef int i
+    if not is_sorted_set(request):
+        return LEFT
+    say_number(lane, c"*", request.count - 2)
+    for i in range(2, request.count):
+        if not find_member(request, &request.word[i], &point):
+            lane.size = before
+            return LEFT
+        say_point(lane, point)
+    return hit(lane, request)
+
+
+cdef int geodist(Lane lane, Request *request) except -1:
+    cdef Point one, other
+    cdef double unit = parse_unit(&request.word[4]) if request.count == 5 else 1.0
+    if request.count > 5 or not unit or not is_sorted_set(request):
+        return LEFT
+    if not find_member(request, &request.word[2], &one) or not find_member(request, &request.word[3], &other):
+        return LEFT
+    say_length(lane, distance(one.x, one.y, other.x, other.y) / unit)
+    return hit(lane, request)
+
+
+# ---- parsing a search
+
+cdef bint parse_point(Word *words, Point *point) noexcept:
+    if not parse_double(&words[0], &point.x) or not parse_double(&words[1], &point.y):
+        return False
+    return WEST <= point.x <= EAST and SOUTH <= point.y <= NORTH
+
+
+cdef bint parse_shape(Word *words, bint is_box, Search *search) noexcept:
+    """``radius unit`` or ``width height unit``."""
+    cdef double width = 0, height = 0
+    if search.unit or not parse_double(&words[0], &width) or not parse_double(&words[<int>is_box], &height):
+        return False
+    search.is_box, search.unit = is_box, parse_unit(&words[1 + is_box])
+    search.half_width = width * search.unit / (1 + is_box)
+    search.half_height = height * search.unit / (1 + is_box)
+    return search.unit != 0 and width >= 0 and height >= 0
+
+
+cdef int parse_option(Request *request, int at, Search *search) except -1:
+    """How many words the option takes; 0 leaves the request to the plain command."""
+    cdef Word *option = &request.word[at]
+    cdef int left = request.count - at - 1
+    if is_word(option, b"WITHDIST", 8):
+        search.with_distance = True
+    elif is_word(option, b"WITHHASH", 8):
+        search.with_hash = True
+    elif is_word(option, b"WITHCOORD", 9):
+        search.with_point = True
+    elif is_word(option, b"ASC", 3):
+        search.order = 1
+    elif is_word(option, b"DESC", 4):
+        search.order = -1
+    elif is_word(option, b"COUNT", 5) and left:
+        return 2 if integer(option + 1, &search.count) and search.count > 0 else 0
+    elif is_word(option, b"FROMMEMBER", 10) and left and not search.has_center:
+        search.has_center = True
+        return 2 if find_member(request, option + 1, &search.center) else 0
+    elif is_word(option, b"FROMLONLAT", 10) and left > 1 and not search.has_center:
+        search.has_center = True
+        return 3 if parse_point(option + 1, &search.center) else 0
+    elif is_word(option, b"BYRADIUS", 8) and left > 1:
+        return 3 if parse_shape(option + 1, False, search) else 0
+    elif is_word(option, b"BYBOX", 5) and left > 2:
+        return 4 if parse_shape(option + 1, True, search) else 0
+    else:
+        return 0
+    return 1
+
+
+# ---- searching
+
+cdef Py_ssize_t count_below(object order, double score) except -1:
+    if type(order) is not list:
+        return order.bisect_left((score, b""))
+    cdef Py_ssize_t low = 0, high = len(<list>order), middle
+    while low < high:
+        middle = (low + high) >> 1
+        if <double>(<tuple>(<list>order)[middle])[0] < score:
+            low = middle + 1
+        else:
+            high = middle
+    return low
+
+
+cdef inline bint is_in_box(Search *search, Point point) noexcept:
+    return (
+        distance(point.x, point.y, point.x, search.center.y) <= search.half_height
+        and distance(point.x, point.y, search.center.x, point.y) <= search.half_width
+    )
+
+
+cdef list matches(object order, Search *search):
+    """Distance, score and member of each point inside the shape; None leaves the search to the plain command."""
+    cdef double width = search.half_width, height = search.half_height, away
+    cdef double reach = sqrt(width * width + height * height) if search.is_box else width
+    cdef Py_ssize_t start, end
+    cdef Point point
+    cdef list candidates = [], found = []
+    for low, high in score_ranges(search.center.x, search.center.y, reach, width, height):
+        start, end = count_below(order, low), count_below(order, high)
+        if len(candidates) + end - start > MAX_CANDIDATES:
+            return None
+        if start < end:
+            candidates += order[start:end]
+    for score, member in candidates:
+        if not decode(score, &point):
+            return None
+        away = distance(search.center.x, search.center.y, point.x, point.y)
+        if is_in_box(search, point) if search.is_box else away <= reach:
+            found.append((away, score, member))
+    return found
+
+
+cdef int geosearch(Lane lane, Request *request) except -1:
+    """Without ANY."""
+    cdef Search search
+    cdef Point point
+    cdef int at = 2, taken, details
+    if not is_sorted_set(request):
+        return LEFT
+    memset(&search, 0, sizeof(Search))
+    while at < request.count:
+        taken = parse_option(request, at, &search)
+        if not taken:
+            return LEFT
+        at += taken
+    cdef list found = matches((<object>request.value).order, &search) if search.has_center and search.unit else None
+    if found is None:
+        return LEFT
+    if search.order or search.count:
+        found.sort(key=BY_DISTANCE, reverse=search.order < 0)
+    if search.count:
+        del found[search.count:]
+    details = search.with_distance + search.with_hash + search.with_point
+    say_number(lane, c"*", len(found))
+    for away, score, member in found:
+        if details:
+            say_number(lane, c"*", 1 + details)
+        say_bulk(lane, <bytes>member, len(<bytes>member))
+        if search.with_distance:
+            say_length(lane, <double>away / search.unit)
+        if search.with_hash:
+            say_integer(lane, <long long><double>score)
+        if search.with_point and decode(score, &point):
+            say_point(lane, point)
+    return hit(lane, request)
+
+
+def install(Lane lane):
+    """Register the paths."""
+    lane.add_path("geopos", geopos)
+    lane.add_path("geodist", geodist)
+    lane.add_path("geosearch", geosearch)

@@ -1,0 +1,117 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""Paths that inspect, serialize, copy or rename a value as a whole."""
+
+from ...persist.rdb.payload import dump
+from ...values.stored import encoding
+from .borrowed cimport Py_XDECREF, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_CheckExact
+from .core cimport Lane
+from .keyspace cimport used
+from .output cimport DONE, LEFT, say, say_bulk, say_integer, say_nil
+from .requests cimport Request, is_word
+
+cdef enum:
+    MAX_STRING = 16 * 1024  #: bytes; longer strings take time to compress or to free
+
+ctypedef int (*Inspection)(Lane lane, Request *key) except -1
+
+
+cdef inline bint is_short_string(Request *key) noexcept:
+    if key.value == NULL:
+        return False
+    return PyLong_CheckExact(key.value) or (PyBytes_CheckExact(key.value) and PyBytes_GET_SIZE(key.value) <= MAX_STRING)
+
+
+# ---- OBJECT
+
+cdef int inspect(Lane lane, Request *request, Inspection inspection) except -1:
+    cdef Request key
+    key.key = NULL
+    try:
+        if not lane.seek(&key, &request.word[2]):
+            return LEFT
+        return say_nil(lane) if key.value == NULL else inspection(lane, &key)
+    finally:
+        Py_XDECREF(key.key)
+
+
+cdef int say_encoding(Lane lane, Request *key) except -1:
+    cdef bytes name = (<str>encoding(<object>key.value)).encode()
+    return say_bulk(lane, name, len(name))
+
+
+cdef int say_frequency(Lane lane, Request *key) except -1:
+    if not lane.engine.config.maxmemory_policy.endswith("lfu"):
+        return LEFT
+    return say_integer(lane, (<object>lane.db).frequency(<object>key.key))
+
+
+cdef int object_encoding(Lane lane, Request *request) except -1:
+    return inspect(lane, request, say_encoding)
+
+
+cdef int object_freq(Lane lane, Request *request) except -1:
+    return inspect(lane, request, say_frequency)
+
+
+# ---- strings
+
+cdef int dump_(Lane lane, Request *request) except -1:
+    if not is_short_string(request):
+        return LEFT
+    cdef bytes payload = dump(<object>request.value, lane.engine.config)
+    lane.hits += 1
+    used(lane, request)
+    return say_bulk(lane, payload, len(payload))
+
+
+cdef int duplicate(Lane lane, Request *request, bint replace) except -1:
+    """Store the first key's string and expiry time under the second key, and propagate the request."""
+    cdef Request target
+    if not is_short_string(request) or lane.accounting != NULL:
+        return LEFT
+    value = <object>request.value
+    cdef long long expires_at = lane.expiry(request) if request.timed else 0
+    target.key = NULL
+    try:
+        if not lane.seek(&target, &request.word[2]) or (lane.clustered and target.slot != request.slot):
+            return LEFT
+        if target.value != NULL:
+            if not replace or not is_short_string(&target) or <object>target.key == <object>request.key:
+                return LEFT
+        lane.put(&target, value)
+        if request.timed:
+            lane.expire_at(&target, expires_at)
+        elif target.timed:
+            lane.persist(&target)
+        used(lane, &target)
+    finally:
+        Py_XDECREF(target.key)
+    lane.find(request)  # the new key may have moved it
+    lane.dirtied(1)
+    lane.propagate(request.start, request.end - request.start)
+    return DONE
+
+
+cdef int copy(Lane lane, Request *request) except -1:
+    cdef bint replace = request.count == 4 and is_word(&request.word[3], b"REPLACE", 7)
+    if request.count != 3 + replace or not duplicate(lane, request, replace):
+        return LEFT
+    lane.hits += 1
+    used(lane, request)
+    return say_integer(lane, 1)
+
+
+cdef int rename(Lane lane, Request *request) except -1:
+    if not duplicate(lane, request, True):
+        return LEFT
+    lane.remove(request)
+    return say(lane, b"+OK\r\n", 5)
+
+
+def install(Lane lane):
+    """Register the paths."""
+    lane.add_path("object|encoding", object_encoding)
+    lane.add_path("object|freq", object_freq)
+    lane.add_path("dump", dump_)
+    lane.add_path("copy", copy)
+    lane.add_path("rename", rename)

@@ -1,0 +1,5 @@
+"""The kernels that the lane calls directly."""
+
+cdef void locate(double score, double *longitude, double *latitude) noexcept nogil
+cdef double distance(double x, double y, double other_x, double other_y) noexcept
+cdef Py_ssize_t popcount(const char *text, Py_ssize_t size) noexcept

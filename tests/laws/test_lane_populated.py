@@ -1,0 +1,118 @@
+"""The lane equals the plain commands where its paths need existing data, which random histories rarely build."""
+
+from __future__ import annotations
+
+from random import Random
+
+import pytest
+
+from . import test_twins as twins
+from .test_lane import LaneClient
+
+#: In a template, ``$name`` is one of these, ``a|b`` one of the alternatives, and a comma separates words.
+CHOICES = {
+    "set": "ints|wide|words|mixed|large|huge|ints|words|mixed|none|text",
+    "zset": "few|odd|many|long|few|odd|many|none|words",
+    "geo": "places|places|world|world|odd|none|text",
+    "member": "m1|m2|m3|m7|m30|none",
+    "unit": "m|km|km|KM|ft|mi|yd",
+    "length": "0|30|150.5|900|25000|1e300|-1",
+    "detail": "|||WITHDIST|withcoord|WITHHASH|ASC|DESC|COUNT,3|COUNT,0|COUNT,2,ANY|COUNT|FROMMEMBER,m1",
+    "string": "text|number|{text}1|{text}2|other",
+    "element": "1|2|300|-70000|a|b|123456789012345678|9223372036854775807|" + "x" * 700,
+    "index": "0|1|3|-1|-4|40|-40|x",
+    "place": "0|1|2|9|300|510|511|512|513|700|1199|5000",
+}
+TEMPLATES = {
+    "sets": [
+        "SINTER|SUNION|SDIFF $set $set",
+        "SINTER|SUNION|SDIFF $set $set $set",
+        "SINTER|SUNION|SDIFF $set",
+        "SINTERCARD 2|2|2|0|1|3 $set $set ||LIMIT,1",
+    ],
+    "sorted sets": [
+        "ZUNION|ZINTER|ZDIFF 2|2|2|1|3 $zset $zset |WITHSCORES",
+        "ZUNION|ZINTER 2 $zset $zset WEIGHTS 0|-0|1|-2|0.1 0|3|1|inf AGGREGATE SUM|min|MAX|COUNT|no WITHSCORES",
+        "ZUNION|ZINTER|ZDIFF 3 $zset $zset $zset WITHSCORES |||AGGREGATE|WEIGHTS,1,2|AGGREGATE,COUNT",
+        "ZRANDMEMBER $zset $index |WITHSCORES|no",
+    ],
+    "geo": [
+        "GEOPOS $geo $member |m1",
+        "GEODIST $geo $member $member $unit",
+        "GEOSEARCH $geo FROMMEMBER $member BYRADIUS $length $unit $detail $detail $detail",
+        "GEOSEARCH $geo $detail FROMLONLAT 10.5|180|-179.9|181 40|41.25|-85 BYBOX $length $length $unit $detail",
+        "GEOSEARCH $geo FROMMEMBER $member BYBOX $length $length km WITHDIST",
+    ],
+    "scans": [
+        "SSCAN $set $index ||COUNT,200|COUNT,0|MATCH,m1*",
+        "ZSCAN $zset $index ||COUNT,200|COUNT",
+        "HSCAN small|table|timed|text|none $index ||COUNT,200|NOVALUES",
+    ],
+    "keys": [
+        "SET $string $element |PX,5|EX,100",
+        "APPEND $string ab",
+        "COPY $string $string |REPLACE|replace|DB,1",
+        "RENAME|LCS $string $string",
+        "COPY|RENAME text|words text|words",
+        "DUMP|BITCOUNT|OBJECT,ENCODING|object,freq $string",
+    ],
+    "lists": [
+        "LPUSH|RPUSH|LPOS list|queue $element",
+        "LSET list|queue $index $element",
+        "LMOVE list|queue list|queue LEFT|RIGHT LEFT|RIGHT",
+        "OBJECT ENCODING list|queue",
+        "CONFIG SET list-max-listpack-size -1|-1|8|128",
+    ],
+    "arrays": ["ARDEL|ARDELRANGE array $place $place", "ARSET array $place a b c d e f", "ARSCAN array $place $place"],
+    "server": [
+        "TIME|DBSIZE|CLIENT,ID|command,count|RANDOMKEY ||x",
+        "CONFIG GET maxmemory|MAXMEMORY|save|slaveof|include|none|maxc* ||port",
+        "WAIT 0|-1|x 0|5|-1",
+        "SET $string 1 |PX,5",
+    ],
+}
+
+
+def population(rng: Random) -> list[list[bytes]]:
+    """Requests that create each type in each of its forms."""
+
+    def repeated(pattern: str, count: int) -> str:
+        return " ".join(pattern.format(n=n, x=rng.uniform(-85, 85), d=rng.randrange(100)) for n in range(count))
+
+    lines = [
+        "MSET text abcabba number 1234",
+        "SADD ints -3 0 1 2 300",
+        f"SADD wide 1 -3 {-(2**63)} {2**63 - 1}",
+        "SADD words m1 m2 m3",
+        f"SADD mixed m1 1 01 -3 {2**63 - 1}",
+        "SADD large 2 " + repeated("m{n}", 200),
+        "SADD huge 1 " + repeated("m{n}", 1100),
+        "ZADD few 1 m1 1 m10 0.1 m2 10000000 m3 100000000000000 m4",
+        "ZADD odd inf m1 -inf m2 -0 m3 1e300 m7",
+        "ZADD many " + repeated("{x} m{n}", 150),
+        "ZADD long " + repeated("{d} m{n}", 1100),
+        "GEOADD places " + repeated("10.{d} 40.{n} m{n}", 60),
+        "GEOADD world " + repeated("{d} {x} m{n}", 1100),
+        "HSET small a 1 b 2",
+        "HSET table " + repeated("m{n} {d}", 1100),
+        "HSETEX timed PX 15 FIELDS 1 a 1",
+        "ARSET array 0 " + repeated("{n}", 1200),
+    ]
+    return [line.encode().split() for line in lines]
+
+
+def filled_in(template: str, rng: Random) -> list[bytes]:
+    """A random request of this form."""
+    parts = (CHOICES[part[1:]] if part[0] == "$" else part for part in template.split())
+    return [word.encode() for part in parts for word in rng.choice(part.split("|")).split(",") if word]
+
+
+@pytest.mark.parametrize("variant", ["RESP2", "RESP3", "maxmemory"])
+@pytest.mark.parametrize("family", TEMPLATES)
+def test_lane_equals_plain_commands_on_existing_data(family: str, variant: str) -> None:
+    rng = Random(f"{family} {variant}")
+    steps: list[list[list[bytes]] | int] = [population(rng)]
+    for pause in (1, 10, 2000, 10):
+        steps += [pause, [filled_in(rng.choice(TEMPLATES[family]), rng) for _ in range(80)]]
+    resp3 = variant == "RESP3"
+    twins.compare(LaneClient(resp3=resp3), steps, [b"PING"], resp3, heard=resp3, accounted=variant == "maxmemory")
