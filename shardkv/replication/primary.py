@@ -263,7 +263,10 @@ class Primary:
 
     def reached(self, offset: int) -> int:
         """How many have everything up to ``offset``."""
-        return sum(r.phase is Phase.ONLINE and r.acked >= offset for r in self.replicas.values())
+        count = 0
+        for replica in self.replicas.values():
+            count += replica.phase is Phase.ONLINE and replica.acked >= offset
+        return count
 
     def logged(self, offset: int) -> int:
         """How many have fsynced their AOF up to ``offset``."""

@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from . import test_twins as twins
+from .lane_comparison import compare
 from .test_lane import LaneClient
 
 #: In a template, ``$name`` is one of these, ``a|b`` one of the alternatives, and a comma separates words.
@@ -115,4 +115,4 @@ def test_lane_equals_plain_commands_on_existing_data(family: str, variant: str) 
     for pause in (1, 10, 2000, 10):
         steps += [pause, [filled_in(rng.choice(TEMPLATES[family]), rng) for _ in range(80)]]
     resp3 = variant == "RESP3"
-    twins.compare(LaneClient(resp3=resp3), steps, [b"PING"], resp3, heard=resp3, accounted=variant == "maxmemory")
+    compare(LaneClient(resp3=resp3), steps, [b"PING"], resp3, heard=resp3, accounted=variant == "maxmemory")

@@ -21,6 +21,7 @@ from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
 from shardkv.values.streams import StreamValue
 from shardkv.values.zsets import ZSetValue
+from tests.laws.test_lane import LaneClient
 from tests.support.engine_client import BEGIN, EngineClient, Word
 
 WORDS = [b"a", b"1", b"b", b"2.5", b"c", b"-7"]
@@ -286,3 +287,12 @@ def test_a_damaged_stream_is_refused_without_a_check_sum_and_told_of_with_one() 
     for words in (("XRANGE", "s", "-", "+"), ("XADD", "s", "*", "a", "b"), ("XDEL", "s", "1-1")):
         assert kv.raw(*words).startswith(b"-ERR The value of the key is damaged: ")
     assert kv("DEL", "s") == 1
+
+
+@pytest.mark.parametrize(
+    "line", ["ZSCORE zset a", "GEOPOS zset a", "ZUNION 1 zset", "ZSCAN zset 0", "HSCAN hash 0", "LPOP list"]
+)
+def test_the_lane_reports_a_damaged_value_too(line: str) -> None:
+    kv = LaneClient()
+    load(kv.engine, file_of(_wrong_size(BLOB), [b"hash", b"zset", b"list"]))
+    assert kv.pipeline(line.split()).startswith(b"-ERR The value of the key is damaged: ")

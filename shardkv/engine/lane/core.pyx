@@ -10,6 +10,7 @@ The plain commands are the truth. A path answers and changes what they would, he
 """
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
+from cpython.exc cimport PyErr_Clear, PyErr_ExceptionMatches
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
@@ -39,6 +40,7 @@ from ...observation.durations import FINE, FINE_SCALE
 from ...resp.encoder import encode, respond
 from ...resp.replies import NO_REPLY, OK
 from ...scripting.failure import ScriptError
+from ...values.corruption import DamagedValue
 from ..blocking import Waiting
 from ..push_messages import Messages
 from ..instrumentation import EXACT_SECONDS
@@ -133,16 +135,25 @@ cdef bint is_large(PyObject *reply) noexcept:
     return False
 
 
+#: A path whose exception the caller checks for, which is cheaper than ``try``.
+ctypedef int (*UncheckedPath)(Lane lane, Request *request) noexcept
+
+
 cdef inline int run_path(Lane lane, Known known, Request *request) except -1:
     """Call a command's path. Under the LRM policies a read must not count as a use of its keys."""
     cdef PyObject *usage = lane.usage
-    if usage == NULL or known.writes or known.keyless or type(<object>usage) is not MODIFICATION:
-        return known.path(lane, request)
-    lane.usage = NULL
-    try:
-        return known.path(lane, request)
-    finally:
+    cdef size_t before = lane.size
+    cdef bint hidden = usage != NULL and not known.writes and not known.keyless and type(<object>usage) is MODIFICATION
+    if hidden:
+        lane.usage = NULL
+    cdef int outcome = (<UncheckedPath><void *>known.path)(lane, request)
+    if hidden:
         lane.usage = usage
+    if outcome < 0 and PyErr_ExceptionMatches(DamagedValue):  # the plain command reports it
+        PyErr_Clear()
+        lane.size = before
+        return LEFT
+    return outcome
 
 
 cdef inline bint creates_for_outdated_replica(Lane lane, Known known, Request *request) except -1:
@@ -557,7 +568,7 @@ cdef class Lane(Keyspace):
         cdef list words = self.words_of(request)
         cdef size_t before = self.size
         known = <Known>request.known
-        if known.fewest == NEVER:
+        if known.fewest == NEVER or request.count > known.most:  # COMMAND is a container, too
             command = subcommand_of(known, words) or self.look_up(words)
             known = None if command is None else self.known_of(command)
             if known is not None and known.path != NULL and known.fewest <= request.count <= known.most:

@@ -251,6 +251,8 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
                 made = True
             elif is_list(other.value):
                 target = <object>other.value
+                if slot_get(other.value, PACKED) != Py_None:
+                    target._wake()  # a damaged one raises before the source changes
             else:
                 return LEFT
             element = take_end(lane, request.value, from_left)
