@@ -340,7 +340,7 @@ class Trial:
 
 #: What the client needs that asks, a file that could be read to its end a moment before, a pipe within the process.
 SPARED: Final = (
-    r" in clients\.(reactor|accepting)\.|^file.read in replication.replica_intake.FileIntake._load"
+    r" in clients\.(connections|reading|sending|accepting)\.|^file.read in replication.replica_intake.FileIntake._load"
     "|^pipe.write in cluster.nodes_file"
 )
 #: With each of these lines something is tried anew, and may fail anew.

@@ -52,6 +52,10 @@ class Connection:
         self.follow: Callable[[int, int], None]  #: how the poller is told what this client is watched for
         self.kept = b""  #: half a request that the compiled rounds have read
 
+    def rearm(self) -> None:
+        """Have the poller report this connection again if it is ready."""
+        self.follow(self.sock.fileno(), self.interest)
+
     def keep(self, size: int) -> None:
         """Put what has gathered in the session, ``size`` bytes, behind what is to be sent."""
         session = self.session

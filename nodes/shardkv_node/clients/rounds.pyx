@@ -97,13 +97,13 @@ cdef class Rounds:
     """The rounds of one reactor, over its epoll's descriptor."""
 
     cdef Lane lane
-    cdef object engine, reactor, stats
+    cdef object engine, reactor, connections, sender, stats
     cdef int epoll
     cdef Client *clients  #: by descriptor
     cdef int places
     cdef char *input
     cdef long long bytes_in, bytes_out, reads, writes
-    cdef public double patience  #: how long a round waits for a request, in seconds
+    cdef public double wait  #: how long a round waits for a request, in seconds
     cdef public bint commits  #: there is a log, and replies leave when it has what they promise
     cdef public bint holds  #: replies may have to wait until what they tell can't be lost
     cdef list answered, stream
@@ -114,16 +114,17 @@ cdef class Rounds:
         if self.input == NULL:
             raise MemoryError
 
-    def __init__(self, lane, reactor, engine, int epoll, list answered, dict woken, dict postponed):
-        """``answered``, ``woken`` and ``postponed`` are the reactor's own: what is in there is for it to settle."""
+    def __init__(self, lane, engine, int epoll, reactor, connections, sender):
+        self.connections = connections
+        self.sender = sender
         self.lane = lane
         self.reactor = reactor
         self.engine = engine
         self.stats = engine.stats
         self.epoll = epoll
-        self.answered = answered
-        self.woken = woken
-        self.postponed = postponed
+        self.answered = connections.answered
+        self.woken = connections.woken
+        self.postponed = connections.postponed
         self.stream = engine.replication.history.stream.pieces
 
     def __dealloc__(self):
@@ -140,7 +141,7 @@ cdef class Rounds:
         Py_XDECREF(gone.session)
         Py_XDECREF(gone.parser)
 
-    def take(self, int fd, connection):
+    def add(self, int fd, connection):
         """Serve this client from now on."""
         cdef int places
         if fd >= self.places:
@@ -181,7 +182,7 @@ cdef class Rounds:
                 self.round(events, ready)
                 if PyDict_GET_SIZE(<PyObject *>self.postponed) or seconds_now() >= until:
                     return True
-                wait = self.patience
+                wait = self.wait
         finally:
             self.fold()
 
@@ -224,7 +225,7 @@ cdef class Rounds:
                 if count:
                     self.carry_out(turns, fds, count)
                     count = 0
-                self.reactor.attend_to(fd, events[i].events)
+                self.reactor.handle(fd, events[i].events)
                 continue
             room = self.input + count * ROOM
             kept = slot_get(client.connection, KEPT)
@@ -235,7 +236,7 @@ cdef class Rounds:
             if got < 0 and (errno == EAGAIN or errno == EINTR):
                 continue
             if got <= 0:
-                self.reactor.gone(<object>client.connection)
+                self.connections.drop(<object>client.connection)
                 continue
             self.bytes_in += got
             self.reads += 1
@@ -267,7 +268,7 @@ cdef class Rounds:
             or (self.commits and self.lane.busy)
         ):
             self.lane.busy = False
-            self.reactor.settle()
+            self.reactor.end_round()
         return 0
 
     cdef int carry_out(self, Turn *turns, int *fds, int count) except -1:
@@ -292,7 +293,7 @@ cdef class Rounds:
             if PyDict_GET_SIZE(<PyObject *>self.woken):
                 self.queue_replies(turns, fds, count)
             self.settle()
-            held = self.holds and not self.reactor.may_answer()
+            held = self.holds and not self.sender.may_answer()
             waiting = [] if held else None
             for i in range(count):
                 turn = &turns[i]
@@ -313,16 +314,16 @@ cdef class Rounds:
                 if <size_t>sent < size:  # the reactor keeps what the socket does not take
                     rest = PyBytes_FromStringAndSize(lane.out + turn.first + sent, size - sent)
                     (<object>slot_get(turn.session, OUT)).append(rest)
-                    self.reactor.send_out(<object>turn.owner)
+                    self.sender.send(<object>turn.owner)
             if waiting:
-                self.reactor.hold(waiting)
+                self.sender.hold(waiting)
         finally:
             for i in range(count):
                 Py_XDECREF(turns[i].session)
                 Py_XDECREF(turns[i].owner)
         return 0
 
-    def let_go(self, connection, bytes data):
+    def send_held(self, connection, bytes data):
         """Send a reply that was held; what is left of it for the reactor."""
         cdef int fd = slot_int(slot_get(<PyObject *>connection, SESSION), FD)
         cdef ssize_t sent, size = PyBytes_GET_SIZE(<PyObject *>data)

@@ -1,0 +1,148 @@
+"""The table of client connections: registration with the poller, output limits, idle timeouts, closing."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final
+
+from ..process.clock import stopwatch, unix_ms
+from .poller import READ, WRITE
+
+if TYPE_CHECKING:
+    from shardkv.engine.engine import Engine
+    from shardkv.state.session import Session
+
+    from .connection import Connection
+    from .poller import Poller
+    from .rounds import Rounds
+
+#: A client with this many bytes of unread replies is not read from, whatever its output limit.
+UNREAD_MAX: Final = 64 * 1024 * 1024
+#: Each sweep checks a tenth of the connections, and at least this many.
+SWEEP_MIN: Final = 32
+
+
+class Connections:
+    """All client connections, and which of them have work pending. ``log(level, text)`` writes a line."""
+
+    def __init__(self, engine: Engine, poller: Poller, log: Callable[[str, str], None]) -> None:
+        self._engine = engine
+        self._config = engine.config
+        self._stats = engine.stats
+        self._poller = poller
+        self._log = log
+        self.by_fd: dict[int, Connection] = {}
+        self.by_session: dict[int, Connection] = {}
+        self.answered: list[Connection] = []  #: have replies to send at the end of the round
+        self.woken: dict[Session, None] = {}  #: have new output, or waiting requests that can run now
+        self.postponed: dict[Session, None] = {}  #: their pipelines continue after other clients' turns
+        self.writers = 0  #: connections that wait for their socket to become writable
+        self.rounds: Rounds | None = None
+        self._unswept: list[Connection] = []
+        self._sweep_size = SWEEP_MIN
+
+    def add(self, connection: Connection) -> None:
+        """Start serving a new client."""
+        fd = connection.sock.fileno()
+        self.by_fd[fd] = connection
+        self.by_session[connection.session.id] = connection
+        self._poller.register(fd, READ)
+        if connection.session.secure:  # level-triggered: one read returns one TLS record
+            connection.follow = self._poller.modify
+            return
+        connection.follow = self._poller.follow
+        connection.follow(fd, READ)
+        if self.rounds is not None:
+            self.rounds.add(fd, connection)
+
+    def drop(self, connection: Connection) -> None:
+        """Close a connection and end its session."""
+        session = connection.session
+        if session.closed:
+            return
+        fd = connection.sock.fileno()
+        if self.rounds is not None:
+            self.rounds.drop(fd)
+        self._poller.unregister(fd)
+        connection.sock.close()
+        self.writers -= bool(connection.interest & WRITE)
+        del self.by_fd[fd]
+        del self.by_session[session.id]
+        self.woken.pop(session, None)
+        self.postponed.pop(session, None)
+        self._engine.leave(session)
+
+    def watch(self, connection: Connection) -> None:
+        """Enforce a client's output limit, and update the events that it is polled for."""
+        session = connection.session
+        if session.unsent > session.unsent_peak:
+            session.unsent_peak = session.unsent
+            self._stats.peak_output = max(self._stats.peak_output, session.unsent)
+        limits = self._engine.limits
+        limits.weigh(session)
+        if connection.unsent and limits.output_exceeded(session, stopwatch()):
+            limits.cut_off(session)
+            return
+        if self._config.maxmemory_clients:
+            limits.evict()
+            if session.closed:
+                return
+        unread = session.unsent + connection.held
+        interest = READ if (unread < UNREAD_MAX and session not in self.postponed) or session.is_replica else 0
+        if connection.unsent:
+            interest |= WRITE
+        if interest != connection.interest:
+            self.writers += bool(interest & WRITE) - bool(connection.interest & WRITE)
+            connection.interest = interest
+            connection.rearm()
+
+    # ---- unexpected exceptions
+
+    def report_bug(self, session: Session, error: Exception) -> None:
+        """Log the exception, and close the client after an error reply."""
+        import traceback
+
+        self._stats.unexpected_errors += 1
+        text = "".join(traceback.format_exception(error)).rstrip()
+        self._log(
+            "warning", f"=== BUG: {session.last_command} of client id={session.id} raised; please report this\n{text}"
+        )
+        session.out.append(b"-ERR internal error\r\n")
+        session.close_after_reply = True
+
+    def abort(self, connection: Connection, error: Exception) -> None:
+        """Log the exception and close the client at once. Other clients are not affected."""
+        self.report_bug(connection.session, error)
+        self.drop(connection)
+
+    # ---- periodic checks
+
+    def sweep(self) -> None:
+        """Close idle clients, and apply soft output limits and changed options."""
+        if self._config.maxmemory_clients:
+            self._engine.limits.evict()
+        timeout = self._config.timeout
+        now = unix_ms()
+        for connection in self._next_to_sweep():
+            session = connection.session
+            if session.closed:
+                continue
+            connection.parser.max_bulk = self._config.proto_max_bulk_len
+            if timeout and _may_time_out(session) and now - session.last_seen > timeout * 1000:
+                self._log("verbose", "Closing idle client")
+                self.drop(connection)
+            elif connection.unsent:
+                self.watch(connection)
+
+    def _next_to_sweep(self) -> list[Connection]:
+        """The next tenth of the connections: checking ten thousand at once would delay requests."""
+        if not self._unswept:
+            self._unswept = list(self.by_fd.values())
+            self._sweep_size = max(SWEEP_MIN, len(self._unswept) // 10 + 1)
+        batch = self._unswept[-self._sweep_size :]
+        del self._unswept[-self._sweep_size :]
+        return batch
+
+
+def _may_time_out(session: Session) -> bool:
+    return session.kind == "normal" and session.blocked is None

@@ -1,0 +1,220 @@
+"""Reads requests from clients and runs them: on the lane if it accepts the session, else through the parser."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final
+
+from shardkv.errors import ReplyError
+from shardkv.resp.encoder import encode
+
+from ..process.clock import stopwatch
+from .connections import UNREAD_MAX
+
+if TYPE_CHECKING:
+    from shardkv.engine.engine import Engine
+    from shardkv.state.session import Session
+
+    from .connection import Connection
+    from .connections import Connections
+    from .sending import Sender
+
+#: Bytes per read: more than a usual pipeline, too few for one client to occupy the node for long.
+RECEIVE: Final = 32768
+#: Requests of one client that run before their replies are sent. A long pipeline starts with fewer, because the size of
+#: its replies is not known yet.
+BATCH: Final = 64
+FIRST_BATCH: Final = 4
+#: How long one client's pipeline runs before other clients get a turn.
+TURN_SECONDS: Final = 0.002
+
+
+class Reader:
+    """The input side of all client connections, and the lane's host (see ``Lane``)."""
+
+    def __init__(
+        self, engine: Engine, connections: Connections, sender: Sender, log: Callable[[str, str], None]
+    ) -> None:
+        self._engine = engine
+        self._stats = engine.stats
+        self._connections = connections
+        self._sender = sender
+        self._log = log
+        self.raised = connections.abort
+
+    def receive(self, connection: Connection) -> None:
+        """Read once from a client, and run the requests that are complete."""
+        data = self._read(connection)
+        if not data:
+            return
+        if connection.kept:
+            data = connection.kept + data
+            connection.kept = b""
+        session, lane = connection.session, self._engine.lane
+        # The lane is not reentrant, and a busy script serves other clients from inside it.
+        if lane and lane.accepts(session) and connection.parser.settled and self._engine.scripts.running is None:
+            session.query_pending = 0
+            connection.kept = lane.feed(session, data, connection)
+            session.query_pending += len(connection.kept)
+            self.answered(connection)
+        else:
+            self._parse_and_run(connection, data)
+
+    def _read(self, connection: Connection) -> bytes:
+        """The client's next bytes, if any. Closes the connection at the end of its input."""
+        try:
+            data = connection.receive(RECEIVE)
+        except BlockingIOError:
+            return b""
+        except OSError:
+            data = b""
+        if not data:
+            self._connections.drop(connection)
+            return b""
+        self._stats.bytes_in += len(data)
+        self._stats.reads += 1
+        if len(data) == RECEIVE:
+            connection.rearm()  # there may be more
+        return data
+
+    def leave(self, connection: Connection, data: bytes) -> None:
+        """Run the input that the lane has left."""
+        try:
+            self._parse_and_run(connection, data)
+        except Exception as error:
+            self._connections.abort(connection, error)
+
+    def answered(self, connection: Connection) -> None:
+        """Queue a session's replies for the end of the round, or close it if it is finished."""
+        session = connection.session
+        if session.out:
+            self._connections.answered.append(connection)
+        elif session.close_after_reply and not connection.unsent and not connection.held:
+            self._connections.drop(connection)
+
+    # ---- parsing
+
+    def _parse_and_run(self, connection: Connection, data: bytes) -> None:
+        session, parser = connection.session, connection.parser
+        requests = parser.feed(data)
+        if len(requests) > BATCH:
+            if session.held:
+                self._engine.hold_back(session, requests)
+            else:
+                session.waiting.extend(requests)
+                self._run_waiting(connection)
+            if session.closed:
+                return
+        elif requests:
+            self._run(session, requests)
+            if not parser.authenticated:
+                self._parse_after_auth(connection)
+        if not parser.settled:
+            self._check_unparsed(connection)
+        elif session.query_pending:
+            session.query_pending = 0
+            self._engine.limits.weigh(session)
+            if session.bulky:
+                self._engine.observer.came(session)
+        self.answered(connection)
+
+    def _run(self, session: Session, requests: list[list[bytes]]) -> None:
+        try:
+            self._engine.run(session, requests)
+        except Exception as error:
+            self._connections.report_bug(session, error)
+
+    def _parse_after_auth(self, connection: Connection) -> None:
+        """Size limits are higher after AUTH, so parse what was held back."""
+        session, parser = connection.session, connection.parser
+        if session.authenticated:
+            parser.authenticated = True
+            if requests := parser.feed(b""):
+                self._run(session, requests)
+
+    def _check_unparsed(self, connection: Connection) -> None:
+        """Apply input limits to an incomplete request, or report a protocol error after all earlier replies."""
+        session, parser = connection.session, connection.parser
+        if parser.fault is not None:
+            if not session.waiting and not session.held:
+                self._protocol_error(session, parser.fault)
+            return
+        session.query_pending = parser.pending
+        self._engine.observer.expect(session, parser.pending)
+        session.last_seen = self._engine.now  # a client that sends a large request slowly is not idle
+        if not self._engine.limits.bound_input(session) and self._engine.config.maxmemory_clients:
+            self._engine.limits.evict()
+
+    def _protocol_error(self, session: Session, fault: str) -> None:
+        self._stats.protocol_faults += 1
+        self._log("verbose", f"Protocol error ({fault}) from client: id={session.id} addr={session.address}")
+        if not session.close_after_reply:
+            session.out.append(encode(ReplyError(f"ERR {fault}"), session.resp3))
+            session.close_after_reply = True
+
+    # ---- requests that wait in their session
+
+    def serve_woken(self) -> None:
+        """Continue with every session that was woken."""
+        woken = self._connections.woken
+        while woken:
+            session = next(iter(woken))
+            del woken[session]
+            connection = self._connections.by_session.get(session.id)
+            if connection is not None:
+                if session.waiting:
+                    self._run_waiting(connection)
+                self._finish(connection)
+            if not woken:
+                self._engine.end_round()
+
+    def serve_postponed(self) -> None:
+        """Continue with the pipeline that has waited longest."""
+        postponed = self._connections.postponed
+        session = next(iter(postponed))
+        del postponed[session]
+        connection = self._connections.by_session.get(session.id)
+        if connection is None:
+            return
+        self._run_waiting(connection)
+        if session not in postponed:
+            self._finish(connection)
+            if not session.closed:
+                self._connections.watch(connection)
+
+    def _run_waiting(self, connection: Connection) -> None:
+        """Run waiting requests in batches and send in between, so that a long pipeline's large replies are not all in
+        memory at once. Stops while the client has too much unread output."""
+        session = connection.session
+        batch = FIRST_BATCH
+        until = stopwatch() + TURN_SECONDS
+        while session.waiting and not session.held and not session.close_after_reply and not session.closed:
+            if session.unsent >= UNREAD_MAX:
+                return
+            try:
+                self._engine.resume(session, batch)
+            except Exception as error:
+                self._connections.report_bug(session, error)
+            if not connection.parser.authenticated:
+                self._parse_after_auth(connection)
+            if not session.waiting:
+                return
+            if sum(map(len, session.out)) <= RECEIVE:
+                batch = min(2 * batch, BATCH)
+            else:
+                batch = max(batch // 4, 1)
+                if self._sender.commit is not None:
+                    self._sender.commit()
+                self._sender.send(connection)
+            if stopwatch() >= until and not session.closed:
+                self._connections.postponed[session] = None
+                self._connections.watch(connection)
+                return
+
+    def _finish(self, connection: Connection) -> None:
+        """After waiting requests have run: report a protocol error that followed them, and queue the replies."""
+        if connection.session.closed:
+            return
+        if connection.parser.fault is not None:
+            self._check_unparsed(connection)
+        self.answered(connection)
