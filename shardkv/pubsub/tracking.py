@@ -88,7 +88,7 @@ class InvalidationTable:
     # ---- on and off
 
     def turn_on(self, client: int, requested: Tracking, prefixes: Sequence[bytes]) -> Tracking:
-        """Enable or reconfigure tracking for a client. ``requested`` has the new settings, ``prefixes`` are added to those
+        """Enable or change a client's tracking. ``requested`` has the new settings, ``prefixes`` are added to those
         it has (none at all: every key).
 
         Returns the resulting settings. Raises ReplyError for incompatible options.

@@ -197,7 +197,7 @@ def geosearch(ctx: Context, words: list[bytes]) -> Any:
     held = ctx.read(words[1], ZSetValue)
     wanted = GeoSearch()
     wanted.read_options(words, 2, held, shaped=True, may_store=False)
-    wanted.judge(ctx, shaped=True)
+    wanted.validate(ctx, shaped=True)
     return _answer(ctx, wanted, held, "")
 
 
@@ -221,7 +221,7 @@ def geosearchstore(ctx: Context, words: list[bytes]) -> Any:
     held = ctx.read(words[2], ZSetValue)
     wanted = GeoSearch(target=words[1])
     wanted.read_options(words, 3, held, shaped=True, may_store=True)
-    wanted.judge(ctx, shaped=True)
+    wanted.validate(ctx, shaped=True)
     return _answer(ctx, wanted, held, "geosearchstore")
 
 
@@ -245,7 +245,7 @@ def _radius(
     ctx: Context, words: list[bytes], at: int, wanted: GeoSearch, held: ZSetValue | None, *, may_store: bool
 ) -> Any:
     wanted.read_options(words, at, held, shaped=False, may_store=may_store)
-    wanted.judge(ctx, shaped=False)
+    wanted.validate(ctx, shaped=False)
     return _answer(ctx, wanted, held, "georadiusstore")
 
 

@@ -173,7 +173,7 @@ class GeoSearch:
             return 3
         raise SyntaxFault
 
-    def judge(self, ctx: Context, *, shaped: bool) -> None:
+    def validate(self, ctx: Context, *, shaped: bool) -> None:
         """Check that the options are compatible. Raises ReplyError."""
         name = ctx.words[0].decode("utf-8", "surrogateescape")
         if self.target is not None and (self.with_distance or self.with_hash or self.with_point):
