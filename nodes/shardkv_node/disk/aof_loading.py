@@ -21,7 +21,7 @@ from shardkv.persist.rdb.loader import RdbLoader
 
 from ..process import clock
 from .durable_files import Disk
-from .loading import STEP_BYTES, LoadFault, database_finder, restore_definitions, tell_repairs
+from .loading import STEP_BYTES, LoadFault, database_finder, feed_steps, restore_definitions, tell_repairs
 
 if TYPE_CHECKING:
     from shardkv.engine.lane.core import Lane
@@ -92,12 +92,8 @@ class AofLoader:
         find = database_finder(engine.config.databases, engine.databases.open)
         loader = RdbLoader(engine.config, find, clock.unix_ms(), keep_expired=True)
         try:
-            while not loader.done:
-                chunk = file.read(STEP_BYTES)
-                if not chunk:
-                    loader.finish()
-                loader.feed(chunk)
-                yield self.loaded + loader.offset
+            for offset in feed_steps(file, loader, STEP_BYTES):
+                yield self.loaded + offset
             restore_definitions(engine, loader)
         except RdbFault as fault:
             raise LoadFault(f"The snapshot that the AOF file {path} begins with cannot be loaded: {fault}") from None

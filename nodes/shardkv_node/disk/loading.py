@@ -40,15 +40,20 @@ def size_of(file: BinaryIO) -> int:
     return size
 
 
+def feed_steps(file: BinaryIO, loader: RdbLoader, step: int = STEP_BYTES) -> Iterator[int]:
+    """Feed a file to the loader until its snapshot ends, yielding the bytes loaded. Raises RdbFault and OSError."""
+    while not loader.done:
+        chunk = file.read(step)
+        if not chunk:
+            loader.finish()
+        loader.feed(chunk)
+        yield loader.offset
+
+
 def load_steps(file: BinaryIO, loader: RdbLoader, path: Path, step: int = STEP_BYTES) -> Iterator[int]:
     """Load a file; after each step, the bytes that are loaded. Raises LoadFault; the file is left as it is."""
     try:
-        while not loader.done:
-            chunk = file.read(step)
-            if not chunk:
-                loader.finish()
-            loader.feed(chunk)
-            yield loader.offset
+        yield from feed_steps(file, loader, step)
     except RdbFault as fault:
         raise LoadFault(f"The snapshot {path} cannot be loaded: {fault}") from None
     except OSError as error:

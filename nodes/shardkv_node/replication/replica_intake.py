@@ -24,7 +24,7 @@ from shardkv.persist.rdb.proof import RdbProof
 from shardkv.persist.rdb.reader import RdbReader
 
 from ..disk.durable_files import TempFile
-from ..disk.loading import STEP_BYTES, database_finder, restore_definitions, size_of, tell_repairs
+from ..disk.loading import STEP_BYTES, database_finder, feed_steps, restore_definitions, size_of, tell_repairs
 from ..process import clock
 
 #: The size of the trailing checksum, present since RDB version 5.
@@ -186,12 +186,8 @@ class FileIntake:
         engine.begin_loading(progress)
         loader = self.loader
         try:
-            while not loader.done:
-                chunk = file.read(STEP_BYTES)
-                if not chunk:
-                    loader.finish()
-                loader.feed(chunk)
-                progress.loaded = loader.offset
+            for offset in feed_steps(file, loader):
+                progress.loaded = offset
                 yield None
             restore_definitions(engine, loader)
         except (RdbFault, OSError) as fault:
