@@ -19,8 +19,7 @@ from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
 from shardkv.persist.rdb.events import Library, ModuleAux, Repaired, Select
 from shardkv.persist.rdb.faults import RdbFault
-from shardkv.persist.rdb.payload import dump
-from shardkv.persist.rdb.reader import RdbReader
+from shardkv.persist.rdb.packing import Packing
 
 from ..access import Access
 from ..address import Address, address_word
@@ -29,12 +28,12 @@ from ..exits import Failure, run
 from ..files.rdb_walk import readable
 from ..module_data import requests_for
 from ..render import Progress, told_as_json
+from ..restoring import events_of, restore_request
 from .change_options import changing_options, confirmed, look, primaries_of, tell
 from .members import finish
 from .moves import slots_of
 from .survey import NodeReport, Survey
 
-CHUNK: Final = 1 << 20
 #: Requests, and about how many bytes, that a node gets before its replies are read.
 PORTION: Final = 200
 PORTION_BYTES: Final = 4 << 20
@@ -56,30 +55,23 @@ class Contents:
 def restores_of(path: Path, contents: Contents | None = None) -> Iterator[tuple[int, int, Request]]:
     """The keys of a snapshot as (database, slot, RESTORE without REPLACE); all else goes to ``contents``. Raises
     Failure for a file that is not a complete snapshot."""
-    config, reader, found = Config(), RdbReader(Config()), contents or Contents()
+    packing, found = Packing.of(Config()), contents or Contents()
     database = 0
     try:
         with path.open("rb") as source:
-            while chunk := source.read(CHUNK):
-                for event in reader.feed(chunk):
-                    if isinstance(event, tuple):
-                        name, value, at, idle, frequency = event
-                        request = [b"RESTORE", name, b"%d" % (at or 0), dump(value, config), b"ABSTTL"]
-                        request += [b"IDLETIME", b"%d" % idle] if idle is not None else []
-                        request += [b"FREQ", b"%d" % frequency] if frequency is not None else []
-                        found.keys += 1
-                        found.database = max(found.database, database)
-                        yield database, key_slot(name), tuple(request)
-                    elif isinstance(event, Select):
-                        database = event.index
-                    elif isinstance(event, Library):
-                        found.libraries.append(event.code)
-                    elif isinstance(event, ModuleAux):
-                        found.module_data.append(event)
-                    elif isinstance(event, Repaired):
-                        found.remarks.append(f"{path.name}: {readable(event.key[:64])}: {event.reason}")
-        for _ in reader.finish():
-            pass
+            for event in events_of(source):
+                if isinstance(event, tuple):
+                    found.keys += 1
+                    found.database = max(found.database, database)
+                    yield database, key_slot(event[0]), tuple(restore_request(event, packing))
+                elif isinstance(event, Select):
+                    database = event.index
+                elif isinstance(event, Library):
+                    found.libraries.append(event.code)
+                elif isinstance(event, ModuleAux):
+                    found.module_data.append(event)
+                elif isinstance(event, Repaired):
+                    found.remarks.append(f"{path.name}: {readable(event.key[:64])}: {event.reason}")
     except RdbFault as fault:
         raise Failure(f"{path}: {fault}") from None
     except OSError as error:

@@ -1,0 +1,37 @@
+"""``restore`` and live ``import`` turn every key of a snapshot into a RESTORE request."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from shardkv_cli.cluster.restore import restores_of
+from shardkv_cli.live.snapshot import Restores
+
+from shardkv.config import Config
+from shardkv.persist.rdb.writer import Snapshot
+from tests.support.engine_client import BEGIN, EngineClient
+
+
+@pytest.fixture(params=[1 << 18, 1 << 20])
+def file(tmp_path: Path, request: pytest.FixtureRequest) -> Path:
+    """A value that ends just after a chunk boundary, and one more key. The reader may yield both only at the end of
+    the input, because it waits for an incomplete large value to grow by half."""
+    kv = EngineClient()
+    kv("SET", "large", b"x" * (request.param + 1000))
+    kv("SELECT", 1)
+    kv("SET", "last", "value")
+    config = Config()
+    config.rdbcompression = False
+    path = tmp_path / "dump.rdb"
+    path.write_bytes(b"".join(Snapshot(kv.engine.databases, config, BEGIN, [], [])))
+    return path
+
+
+def test_restore_keeps_the_keys_from_a_large_value_to_the_end_of_the_file(file: Path) -> None:
+    assert [(database, request[1]) for database, _, request in restores_of(file)] == [(0, b"large"), (1, b"last")]
+
+
+def test_import_keeps_the_keys_from_a_large_value_to_the_end_of_the_file(file: Path) -> None:
+    with file.open("rb") as source:
+        assert [name for name, _ in Restores(source)] == [(0, b"large"), (1, b"last")]
