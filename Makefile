@@ -132,8 +132,8 @@ shape: setup ## list the longest modules and functions (never fails)
 .PHONY: docs
 docs: setup ## write the generated references: commands, options, metrics, redis.conf
 	@write() { $(BIN)/python -m "$${@:2}" >$(VENV)/reference && mv $(VENV)/reference "docs/$$1"; }; \
-	  write commands.md shardkv.engine.info.reference; write options.md shardkv.engine.info.reference options; \
-	  write redis.conf shardkv.engine.info.reference conf; write metrics.md shardkv_node.metrics.reference
+	  write commands.md shardkv.engine.reference; write options.md shardkv.engine.reference options; \
+	  write redis.conf shardkv.engine.reference conf; write metrics.md shardkv_node.metrics.reference
 
 .PHONY: cluster
 cluster: setup ## start a local cluster: three primaries, three replicas, ports 7000 to 7005

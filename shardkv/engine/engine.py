@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from ..cluster.proxy.plans import OF_ALL_SHARDS
+from ..commands.server.info import info, memory
 from ..declaration.spec import Command
 from ..declaration.table import CommandTable
 from ..errors import ReplyError
@@ -27,40 +28,39 @@ from ..persist.snapshots import SnapshotState
 from ..resp.encoder import respond
 from ..resp.replies import NO_REPLY, OK
 from ..scripting.failure import ScriptError
+from ..state.client_pause import POSTPONED, Pause, Reason
+from ..state.clients.access_control import Access
+from ..state.clients.limits import ClientLimits
+from ..state.clients.transactions import Transactions
+from ..state.command_lookup import Names
 from ..state.context import Context
+from ..state.keys.databases import Databases
+from ..state.keys.expiration import Expiring
+from ..state.keys.maxmemory import MemoryLimit
+from ..state.modules.services import Services
+from ..state.modules.stepped_command import SteppedCommand, is_sharded
+from ..state.observers.blocking import Waiting
+from ..state.observers.observed_slots import ObservedSlots
+from ..state.observers.push_messages import Messages
+from ..state.observers.watch import Watches
 from ..state.ports import ClusterPort
+from ..state.replication.propagation import Propagation, Sink
+from ..state.replication.replication import Replication
+from ..state.replication.shutdown import Stopping
+from ..state.scripting.scripts import Scripts
 from ..state.session import Session
+from ..state.sharding.migrating_keys import MigratingKeys
+from ..state.sharding.replica_reads import ReplicaReads
+from ..state.sharding.routing import Routes, waiting_refusal
+from ..state.statistics.instruments import EXACT_SECONDS, Observer
+from ..state.statistics.slot_counts import SlotCounts
+from ..state.statistics.stats import Stats
 from ..state.world import World
-from .access_control import Access
-from .blocking import Waiting
-from .client_pause import POSTPONED, Pause, Reason
-from .cluster.migrating_keys import MigratingKeys
 from .cluster.proxying import Proxying
-from .cluster.routing import Routes, waiting_refusal
-from .cluster.slot_counts import SlotCounts
-from .command_lookup import Names
-from .databases import Databases
 from .gates import gates_of
 from .http_guard import HttpGuard
-from .info import info, memory
-from .info.stats import Stats
-from .instrumentation import EXACT_SECONDS, Observer
-from .memory.client_limits import ClientLimits
-from .memory.expiration import Expiring
-from .memory.maxmemory import MemoryLimit
 from .modules.registry import Modules
-from .modules.services import Services
-from .modules.steps import SteppedCommand, is_sharded
-from .observed_slots import ObservedSlots
-from .push_messages import Messages
-from .replication.propagation import Propagation, Sink
-from .replication.replica_reads import ReplicaReads
-from .replication.replication import Replication
-from .replication.shutdown import Stopping
-from .scripting.scripts import Scripts
-from .transactions import Transactions
 from .ungated import run_ungated
-from .watch import Watches
 
 if TYPE_CHECKING:
     from random import Random

@@ -18,9 +18,9 @@ from ..declaration.flags import Flags
 from ..declaration.spec import NOT_QUEUED, Command
 from ..errors import Loading, OutOfMemory, ReplyError
 from ..resp.replies import QUEUED
+from ..state.client_pause import POSTPONED
+from ..state.replication.redirection import belongs_to_primary, redirection
 from ..state.session import Session
-from .client_pause import POSTPONED
-from .replication.redirection import belongs_to_primary, redirection
 
 if TYPE_CHECKING:
     from .engine import Engine

@@ -10,12 +10,12 @@ from ..errors import ReplyError, WrongType
 from ..persist.rdb.module_codec import Reader, Writer
 from ..resp.replies import OK, Simple
 from ..state.context import Context
+from ..state.modules.keyspace import Keyspace
+from ..state.modules.service import Service
+from ..state.modules.steps import AskShards, Steps
 from ..values.corruption import Malformed
 from .declaration import Module
-from .keyspace import Keyspace
-from .service import Service
 from .signature import Between, Changes, Reads
-from .steps import AskShards, Steps
 from .value import Value
 
 __all__ = [

@@ -13,11 +13,11 @@ from ..declaration.flags import Flags, KeySpec, KeyUse
 from ..declaration.grammar import Arg, key_specs_of
 from ..declaration.spec import Command, make_command
 from ..state.context import Context
+from ..state.modules.service import Service
+from ..state.modules.steps import AskShards, Steps
 from ..state.upgrades import RELEASED_MODULE, with_current_replicas
 from .isolation import Run, isolated, supervised
-from .service import Service
 from .signature import grammar_of
-from .steps import AskShards, Steps
 from .value import Value
 
 F = TypeVar("F", bound=Callable[..., Any])

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Protocol
 if TYPE_CHECKING:
     from random import Random
 
-    from ..commands.server.hot_key_tracker import HotKeyTracker
     from ..config import Config
     from ..declaration.spec import Command
     from ..declaration.table import CommandTable
@@ -39,6 +38,7 @@ if TYPE_CHECKING:
         WaitingPort,
     )
     from .session import Session
+    from .statistics.hot_key_tracker import HotKeyTracker
     from .world import World
 
 

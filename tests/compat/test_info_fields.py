@@ -8,7 +8,7 @@ from typing import Final
 
 import pytest
 
-from shardkv.engine.info.info import SECTIONS
+from shardkv.commands.server.info.info import SECTIONS
 from tests.support.engine_client import EngineClient
 
 with Path(__file__).with_name("info-7.0.tsv").open() as _table:

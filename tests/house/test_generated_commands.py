@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from shardkv.engine.info.reference import text
+from shardkv.engine.reference import text
 from shardkv.state.versions import SHARDKV_VERSION
 from tests.support.command_tables import ALL_COMMANDS
 

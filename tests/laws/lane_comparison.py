@@ -7,10 +7,10 @@ from typing import Any, TypeAlias
 from hypothesis import strategies as st
 
 from shardkv.config import Config
-from shardkv.engine.transactions import Transactions
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import key_slot
 from shardkv.persist.rdb.payload import dump
+from shardkv.state.clients.transactions import Transactions
 from shardkv.state.session import Session
 from shardkv.values.buckets import Buckets
 from shardkv.values.lists import ListValue

@@ -17,7 +17,7 @@ from shardkv_testing.simulation.network import Cluster
 from shardkv.cluster.effects import AwaitCopies, Effect, Follow
 from shardkv.cluster.events import Event, Progress
 from shardkv.cluster.in_sync import Copy, InSync
-from shardkv.engine.replication.answers import Answers
+from shardkv.state.replication.answers import Answers
 from tests.sim.linearizability import Operation
 
 STEP = 0.02

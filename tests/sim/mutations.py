@@ -10,7 +10,7 @@ import pytest
 from shardkv.cluster import durability, election, leading
 from shardkv.cluster.core import Core
 from shardkv.cluster.in_sync import Copy, InSync
-from shardkv.engine.replication.answers import Answers
+from shardkv.state.replication.answers import Answers
 
 
 def answer_too_early(patch: pytest.MonkeyPatch) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from shardkv.engine.client_pause import FOREVER, Reason
+from shardkv.state.client_pause import FOREVER, Reason
 from tests.spec.test_eviction import told
 from tests.support.engine_client import EngineClient, refused
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.engine.client_pause import Reason
+from shardkv.state.client_pause import Reason
 from shardkv.state.session import Blocked
 from tests.support.engine_client import EngineClient, refused
 

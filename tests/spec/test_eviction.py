@@ -8,9 +8,9 @@ from random import Random
 import pytest
 
 from shardkv.config import Config
-from shardkv.engine.memory import maxmemory
-from shardkv.engine.memory.packing import NewCollections
+from shardkv.engine.packing import NewCollections
 from shardkv.persist.loading import LoadProgress
+from shardkv.state.keys import maxmemory
 from tests.laws.test_lane import LaneClient
 from tests.support.engine_client import EngineClient, decode_all, refused
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sys import getsizeof
 
-from shardkv.engine.memory.packing import BUSY, IDLE, IdlePacking, NewCollections
+from shardkv.engine.packing import BUSY, IDLE, IdlePacking, NewCollections
 from shardkv.values.zsets import ZSetValue
 from tests.support.engine_client import EngineClient
 

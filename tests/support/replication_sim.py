@@ -69,7 +69,7 @@ class Connection:
 
 
 class SimNode(EngineClient):
-    """A node of the simulation, and a client of it. Implements ``shardkv.engine.replication.replication.Transport``."""
+    """A node of the simulation, and a client of it. Implements ``shardkv.state.replication.replication.Transport``."""
 
     def __init__(self, world: SimWorld, name: str, config: Config) -> None:
         super().__init__(config=config)

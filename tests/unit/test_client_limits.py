@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.engine.memory.client_limits import ClientLimits
+from shardkv.state.clients.limits import ClientLimits
 from shardkv.state.session import NAME_BYTES, Session
 from tests.support.engine_client import EngineClient
 

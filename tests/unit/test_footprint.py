@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.engine.memory.footprint import LEAST_WASTE, MOST_WASTE, STARTUP
+from shardkv.state.keys.footprint import LEAST_WASTE, MOST_WASTE, STARTUP
 from tests.support.engine_client import EngineClient
 
 MB = 2**20

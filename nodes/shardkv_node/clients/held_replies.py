@@ -1,6 +1,6 @@
 """Replies that wait until what they tell can't be lost any more (``durability quorum``).
 
-When they may leave is for ``shardkv.engine.replication.answers`` to say. They do so in the order in which they were
+When they may leave is for ``shardkv.state.replication.answers`` to say. They do so in the order in which they were
 made, so that one queue serves all clients.
 """
 
@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from ..process.clock import stopwatch
 
 if TYPE_CHECKING:
-    from shardkv.engine.replication.answers import Answers
+    from shardkv.state.replication.answers import Answers
 
     from .connection import Connection
 

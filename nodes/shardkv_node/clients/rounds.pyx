@@ -22,7 +22,7 @@ from shardkv.engine.lane.core cimport Lane
 from shardkv.engine.lane.requests cimport Turn
 
 from shardkv.state.session import Session
-from shardkv.engine.info.stats import Stats
+from shardkv.state.statistics.stats import Stats
 from shardkv.resp.parser import RequestParser
 
 from .connection import Connection

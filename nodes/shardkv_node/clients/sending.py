@@ -12,7 +12,7 @@ from .poller import READ
 
 if TYPE_CHECKING:
     from shardkv.engine.engine import Engine
-    from shardkv.engine.replication.answers import Answers
+    from shardkv.state.replication.answers import Answers
 
     from .connection import Connection
     from .connections import Connections

@@ -26,10 +26,10 @@ from shardkv.cluster.settings import Endpoint, Settings
 from shardkv.cluster.validation import sound_name
 from shardkv.cluster.view import ClusterView
 from shardkv.config.texts import read_text
-from shardkv.engine.client_pause import Reason
 from shardkv.engine.cluster.proxying import Proxying
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
+from shardkv.state.client_pause import Reason
 from shardkv.state.session import Session
 
 from ..clients.listeners import listen_tcp

@@ -12,7 +12,7 @@ from shardkv.acl.user import User
 from shardkv.acl.users import FileFault
 from shardkv.config import Config, ConfigFault, Line
 from shardkv.config.texts import doubt, read_text
-from shardkv.engine.access_control import Access, users_of
+from shardkv.state.clients.access_control import Access, users_of
 
 from .durable_files import write_atomically
 

@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from shardkv.engine.engine import Engine
-from shardkv.engine.replication.propagation import Sink
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
 from shardkv.persist.aof.state import REWRITING_CHILD
 from shardkv.persist.loading import LoadProgress
+from shardkv.state.replication.propagation import Sink
 
 from ..process import clock
 from ..process.periodic import repeat

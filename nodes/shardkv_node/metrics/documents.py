@@ -10,8 +10,8 @@ from typing import Any, Final, TypeAlias
 
 from shardkv.cluster.nodes import Node, ranges_of
 from shardkv.cluster.peers import Liveness
+from shardkv.commands.server.info.info import SECTIONS
 from shardkv.engine.engine import Engine
-from shardkv.engine.info.info import SECTIONS
 from shardkv.observation.monitor_line import quoted
 
 from .history import COLUMNS, KEPT, STEP_SECONDS, History

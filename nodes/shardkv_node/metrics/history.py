@@ -11,8 +11,8 @@ from itertools import islice
 from operator import sub
 from typing import Any, Final, TypeAlias
 
+from shardkv.commands.server.info.memory import in_use
 from shardkv.engine.engine import Engine
-from shardkv.engine.info.memory import in_use
 from shardkv.observation.durations import Durations
 
 STEP_SECONDS: Final = 2.0

@@ -22,8 +22,8 @@ from prometheus_client.exposition import generate_latest
 from prometheus_client.registry import Collector
 
 from shardkv.cluster import describe
+from shardkv.commands.server.info.info import SECTIONS
 from shardkv.engine.engine import Engine
-from shardkv.engine.info.info import SECTIONS
 
 from .names import COUNTERS, GAUGES, INSTANCE, WORDS
 

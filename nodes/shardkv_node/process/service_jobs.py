@@ -8,7 +8,7 @@ from typing import Final
 import trio
 
 from shardkv.engine.engine import Engine
-from shardkv.engine.modules.services import TICK_MS
+from shardkv.state.modules.services import TICK_MS
 
 from ..clients.reactor import Reactor
 from . import clock

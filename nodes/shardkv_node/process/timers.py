@@ -8,7 +8,7 @@ from typing import Final
 import trio
 
 from shardkv.engine.engine import Engine
-from shardkv.engine.memory.packing import IdlePacking, NewCollections
+from shardkv.engine.packing import IdlePacking, NewCollections
 
 from ..clients.reactor import Reactor
 from . import clock

@@ -1,4 +1,4 @@
-"""The node's replication manager: performs the I/O for ``shardkv.engine.replication.replication``."""
+"""The node's replication manager: performs the I/O for ``shardkv.state.replication.replication``."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ class LoggedOffset:
 
 
 class ReplicationManager:
-    """Implements ``shardkv.engine.replication.replication.Transport``."""
+    """Implements ``shardkv.state.replication.replication.Transport``."""
 
     def __init__(
         self,

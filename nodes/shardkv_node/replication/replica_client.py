@@ -13,7 +13,6 @@ import trio
 
 from shardkv.engine.engine import Engine
 from shardkv.engine.replication.primary_stream import LostTrack, StreamFault
-from shardkv.engine.replication.replication import Replication
 from shardkv.replication.replica import (
     Chunk,
     Continued,
@@ -30,6 +29,7 @@ from shardkv.replication.replica import (
     Streamed,
     Transferred,
 )
+from shardkv.state.replication.replication import Replication
 
 from ..clients.reactor import Reactor
 from ..clients.tls import SecureSocket, Tls

@@ -41,10 +41,10 @@ from ...resp.encoder import encode, respond
 from ...resp.replies import NO_REPLY, OK
 from ...scripting.failure import ScriptError
 from ...values.corruption import DamagedValue
-from ..blocking import Waiting
-from ..push_messages import Messages
-from ..instrumentation import EXACT_SECONDS
-from ..info.stats import Stats
+from ...state.observers.blocking import Waiting
+from ...state.observers.push_messages import Messages
+from ...state.statistics.instruments import EXACT_SECONDS
+from ...state.statistics.stats import Stats
 
 cdef extern from *:
     """

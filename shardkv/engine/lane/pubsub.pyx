@@ -7,8 +7,8 @@ from libc.string cimport memcpy
 
 from ...state.session import Session
 from ...pubsub.channels import Channels
-from ..push_messages import Messages
-from ..replication.propagation import Propagation
+from ...state.observers.push_messages import Messages
+from ...state.replication.propagation import Propagation
 from .borrowed cimport (
     Py_True, PyBytes_AS_STRING, PyDict_GET_SIZE, PyDict_GetItemWithError, PyDict_Next, PyList_GET_SIZE, slot_get, slot_offset,
 )

@@ -13,8 +13,8 @@ from ...config.schema import Line, Option
 from ...declaration.spec import Command
 from ...declaration.table import CommandTable
 from ...module import Module, Service, Value
+from ...state.modules.shards import SHARD, SHARD_PAUSE
 from .resolver import ModuleError, anchored, built_in, resolve
-from .shards import SHARD, SHARD_PAUSE
 
 
 class Tables:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import shardkv
-from shardkv.engine.modules.steps import SteppedCommand
+from shardkv.state.modules.stepped_command import SteppedCommand
 from shardkv.testing import check_module
 from shardkv.types.json import module
 from tests.support.engine_client import EngineClient, decode, plain, refused
@@ -155,7 +155,7 @@ def test_changes_of_a_large_document_leave_its_copy_alone(kv: EngineClient) -> N
 def interleaved(kv: EngineClient, monkeypatch: pytest.MonkeyPatch, long: str, short: str) -> tuple[Any, int]:
     """The reply to a long request, and how often another client ran a short one meanwhile."""
     kv("JSON.SET", "k", "$", json.dumps([0] * 2000))
-    monkeypatch.setattr("shardkv.engine.modules.steps.SLICE_SECONDS", 0)
+    monkeypatch.setattr("shardkv.state.modules.stepped_command.SLICE_SECONDS", 0)
     kv.engine.services.scheduler = lambda: None
     other, turns = kv.other(), 0
     kv.send(*long.split())

@@ -1,1 +1,0 @@
-"""INFO, section by section, and the counters behind it."""

@@ -1,0 +1,1 @@
+"""Connected clients: sessions, access control, buffer limits and transactions."""

@@ -1,0 +1,1 @@
+"""The databases, with expiration, eviction and memory accounting."""

@@ -1,0 +1,1 @@
+"""Run-time support for modules: services, and commands that run in steps."""

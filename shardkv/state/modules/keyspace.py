@@ -1,0 +1,159 @@
+"""A service's access to the node."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from functools import lru_cache
+from typing import Any, Final, TypeVar, cast
+
+from ...cluster.nodes import ALL_SLOTS, ranges_of
+from ...config.schema import Table
+from ...errors import ReplyError
+from ...keyspace.slots import key_slot
+from ..host import Host
+
+T = TypeVar("T", bound=Table)
+
+#: ``scan`` returns about this many keys at a time.
+_SCAN_COUNT: Final = 32
+
+
+class Keyspace:
+    """Lets one service read keys without side effects, follow their changes and work in the background."""
+
+    __slots__ = ("_host", "jobs", "prefixes", "types")
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self.prefixes: tuple[bytes, ...] = ()
+        self.types: frozenset[type] = frozenset()
+        self.jobs: deque[Iterator[object]] = deque()
+
+    # ---- following changes
+
+    def follow(self, prefixes: Iterable[bytes]) -> None:
+        """Report every change of keys with one of these prefixes to ``Service.changed``. Replaces earlier prefixes."""
+        self.prefixes = tuple(dict.fromkeys(prefixes))
+        self._host.services.configure_feed()
+
+    def follow_type(self, kind: type) -> None:
+        """Report the keys at which a value of this type is stored. Changes in place and deletions are not reported."""
+        self.types |= {kind}
+        self._host.services.configure_feed()
+
+    # ---- reading
+
+    def databases(self) -> list[int]:
+        """The numbers of the databases that hold keys."""
+        return [database.index for database in self._host.databases if database is not None and database.size]
+
+    def get(self, db: int, key: bytes) -> Any:
+        """The stored value, even if it has expired, or None."""
+        database = self._host.databases[db]
+        return None if database is None else database.values[key_slot(key)].get(key)
+
+    def visible(self, db: int, key: bytes) -> bool:
+        """Whether clients can see a stored key: it has not expired, and its slot is not another shard's."""
+        database, slot = self._host.databases[db], key_slot(key)
+        if database is None or slot in database.hidden or database.expired(key, slot):
+            return False
+        cluster = self._host.cluster
+        if cluster is None:
+            return True
+        # The keys of a slot that has moved stay until its new owner is known to have them.
+        view = cluster.view
+        return view.owners[slot] == (view.me.primary or view.myself) or slot in view.importing
+
+    def all_visible(self, db: int) -> bool:
+        """Whether ``visible`` is certain to hold for every stored key."""
+        database = self._host.databases[db]
+        return database is None or not (database.expiring or self.hides_slots(db))
+
+    def expiry(self, db: int, key: bytes) -> int | None:
+        """When a key expires, in Unix milliseconds, or None."""
+        database = self._host.databases[db]
+        return database.expiry(key) if database is not None and database.expiring else None
+
+    def hides_slots(self, db: int) -> bool:
+        """Whether some stored keys may be in slots of another shard."""
+        database, cluster = self._host.databases[db], self._host.cluster
+        if database is None or cluster is None:
+            return False
+        view = cluster.view
+        foreign = _foreign_ranges(view.nodes.get(view.me.primary or view.myself, view.me).slots)
+        return bool(database.hidden) or any(database.occupied.find(1, *span) >= 0 for span in foreign)
+
+    def size(self, db: int) -> int:
+        """The number of stored keys."""
+        database = self._host.databases[db]
+        return 0 if database is None else database.size
+
+    def scan(self, db: int) -> Iterator[list[bytes]]:
+        """All stored keys in small batches, with the guarantees of SCAN if keys change in between."""
+        database, cursor = self._host.databases[db], 0
+        while database is not None:
+            cursor, keys = database.scan(cursor, _SCAN_COUNT, with_hidden=True)
+            yield keys
+            if not cursor:
+                return
+
+    # ---- the node
+
+    def run_in_background(self, job: Iterator[object]) -> None:
+        """Run a generator between requests. It has to yield about twice a millisecond, and to end."""
+        self.jobs.append(job)
+        self._host.services.wake()
+
+    def call(self, words: list[bytes], db: int = 0) -> Any:
+        """Run a request as the node itself, from ``Service.tick``; writes are propagated. Returns the reply. On a
+        replica, or while writes are paused, nothing is run and None is returned."""
+        host = self._host
+        if not self.may_write:
+            return None
+        return host.apart(host.databases.open(db), words, lambda ctx: host.run_inside(words))
+
+    def ask_shards(self, words: list[bytes], then: Callable[[list[Any] | ReplyError], None]) -> None:
+        """``call`` on the primary of every shard. ``then`` gets the replies or the first error, at once or later."""
+        if self.may_write:
+            self._host.services.ask_shards(words, then)
+        else:
+            then(ReplyError("READONLY this node is a replica, or its writes are paused"))
+
+    @property
+    def may_write(self) -> bool:
+        """Whether the node is a primary whose writes are not paused."""
+        return not self._host.expiring.suspended
+
+    @property
+    def now(self) -> int:
+        """The time in Unix milliseconds."""
+        return self._host.now
+
+    def stopwatch(self) -> float:
+        """Seconds on a monotonic clock."""
+        return self._host.stopwatch()
+
+    @property
+    def memory_is_short(self) -> bool:
+        """Whether ``maxmemory`` is reached and nothing can be evicted. A job that needs memory should then end, and be
+        started again from ``Service.tick``."""
+        return not self.has_room(0)
+
+    def has_room(self, size: int) -> bool:
+        """Whether ``size`` more bytes fit under ``maxmemory``, after eviction if the policy allows it."""
+        return self._host.memory.has_room(size)
+
+    def options(self, table: type[T]) -> T:
+        """The current values of a module's options."""
+        return cast("T", self._host.config)
+
+    def log(self, level: str, text: str) -> None:
+        """Write a line to the log; ``level`` is debug, verbose, notice or warning."""
+        self._host.world.log(level, text)
+
+
+@lru_cache(maxsize=4)
+def _foreign_ranges(own: int) -> list[tuple[int, int]]:
+    """The start and the end of each range of slots that are not in the bitmap."""
+    return [(first, last + 1) for first, last in ranges_of(ALL_SLOTS & ~own)]

@@ -1,0 +1,222 @@
+"""The services of an engine's modules: their change feed, background jobs and snapshot data.
+
+A node runs ``step`` between requests. An engine without a node has no idle time, so there all background work is done
+before a command uses a service.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from ...errors import ReplyError
+from ...keyspace.feed import ChangeFeed
+from ...module import Keyspace, Malformed, Reader, Service
+from ...module.isolation import FAULTS, log_fault
+from ...persist.rdb.events import ModuleAux
+from ...persist.rdb.faults import Short
+from ...persist.rdb.module_codec import encode_aux, load_fields, not_loaded
+from ...resp.encoder import encode
+from ..session import Session
+from .shards import replies_of
+from .stepped_command import is_sharded, send_to_shards
+
+if TYPE_CHECKING:
+    from ...engine.engine import Engine
+
+T = TypeVar("T")
+
+#: Changed keys that are delivered between two looks at the clock.
+_BATCH: Final = 32
+#: A longer feed is cut down to this length whatever that takes, which slows writers down.
+FEED_MAX: Final = 10_000
+TICK_MS: Final = 1000
+_DONE: Final = object()
+
+
+class Services:
+    """The running services of one engine. An error in one of them is logged and affects no other."""
+
+    __slots__ = ("_host", "_next_tick", "_owners", "_running", "_staged", "feed", "scheduler")
+
+    def __init__(self, host: Engine) -> None:
+        self._host = host
+        self._running: dict[type, Service] = {}
+        self._owners: dict[type, str] = {}  #: the module whose command first asked for a service
+        self._staged: dict[type, Service] | None = None  #: read from a snapshot that is still being loaded
+        self._next_tick = 0
+        self.feed = ChangeFeed(self.wake)
+        self.scheduler: Callable[[], None] | None = None  #: set by the node: makes it call ``step`` soon
+
+    def __len__(self) -> int:
+        return len(self._running)
+
+    def get(self, kind: type, module: str = "") -> Any:
+        """The service of this class, which has seen all changes so far."""
+        service = self._running.get(kind)
+        if service is None:
+            self._deliver(len(self.feed))
+            service = self._running[kind] = kind(Keyspace(self._host))
+            self._owners[kind] = module
+            self.configure_feed()
+            self.wake()
+        if self.scheduler is None:
+            self.step(lambda: False)
+        elif self.feed:
+            self._deliver(len(self.feed))
+        return service
+
+    def drop(self, module: str) -> None:
+        """End the services of a module that was unloaded."""
+        self._running = {kind: kept for kind, kept in self._running.items() if self._owners.get(kind) != module}
+        self.configure_feed()
+
+    def _each(self, call: Callable[[Service], T]) -> list[T]:
+        results = []
+        for service in list(self._running.values()):
+            try:
+                results.append(call(service))
+            except FAULTS as error:
+                log_fault(self._host.world.log, f"The service {type(service).__name__}", error)
+        return results
+
+    # ---- changes
+
+    def configure_feed(self) -> None:
+        """Follow what the services ask for; nothing while data are being loaded, since ``loaded`` comes after that."""
+        asked = [] if self._host.loading else [service.keyspace for service in self._running.values()]
+        self.feed.types = frozenset(kind for keyspace in asked for kind in keyspace.types)
+        prefixes = tuple(dict.fromkeys(prefix for keyspace in asked for prefix in keyspace.prefixes))
+        if prefixes != self.feed.prefixes:
+            self.feed.prefixes = prefixes
+            self._host.refresh_calm()
+
+    def _deliver(self, count: int) -> None:
+        if taken := self.feed.take(count):
+            self._each(lambda service: _report(service, taken))
+
+    def emptied(self, db: int) -> None:
+        """A database is about to be flushed."""
+        self._each(lambda service: service.emptied(db))
+
+    def swapped(self, a: int, b: int) -> None:
+        """Two databases were exchanged."""
+        for db, keys in self.feed.take(len(self.feed)).items():
+            for key in keys:
+                self.feed.add({a: b, b: a}.get(db, db), key)
+        self._each(lambda service: service.swapped(a, b))
+
+    # ---- background work
+
+    def wake(self) -> None:
+        """There is work for ``step``."""
+        if self.scheduler is not None:
+            self.scheduler()
+
+    def step(self, spent: Callable[[], bool]) -> bool:
+        """Deliver changes and run jobs until ``spent()``. Returns whether work is left."""
+        host = self._host
+        if host.loading:
+            return False
+        while True:
+            self._deliver(max(_BATCH, len(self.feed) - FEED_MAX))
+            self._each(_advance_job)
+            if not self.feed and not any(service.keyspace.jobs for service in self._running.values()):
+                break
+            if spent():
+                return True
+        return False
+
+    def tick(self) -> None:
+        """Call ``Service.tick`` if a second has passed since the last time."""
+        now = self._host.now
+        if self._running and not self._host.loading and not 0 < self._next_tick - now <= TICK_MS:
+            self._next_tick = now + TICK_MS
+            self._each(lambda service: service.tick())
+
+    def ask_shards(self, words: list[bytes], then: Callable[[list[Any] | ReplyError], None]) -> None:
+        """See ``Keyspace.ask_shards``."""
+        host = self._host
+
+        def answered(result: bytes | None) -> None:
+            try:
+                then(replies_of(result))
+            except FAULTS as error:
+                log_fault(host.world.log, "A service that asked all shards", error)
+
+        db = host.databases.open(0)
+        if is_sharded(host):
+            send_to_shards(host, Session(id=0, db=db, created=host.now), words, answered)
+        else:
+            answered(encode([host.apart(db, words, lambda ctx: host.run_inside(words))], False))
+
+    # ---- persistence
+
+    def records(self) -> Iterator[bytes]:
+        """The AUX records for a snapshot. Raises SaveError."""
+        return (encode_aux(kept) for kept in self._running.values() if kept.type_name and not kept.is_empty())
+
+    def requests(self) -> Iterator[list[bytes]]:
+        """The same state as requests."""
+        return (words for service in self._running.values() for words in service.rewrite())
+
+    def read(self, records: Iterable[ModuleAux], known: Mapping[str, type[Service]]) -> dict[type, Service]:
+        """New services from the AUX records of a snapshot, for ``stage``. Raises Malformed."""
+        found: dict[type, Service] = {}
+        for record in records:
+            kind = known.get(record.name)
+            if record.blank and (kind is None or len(record.fields) == 1):
+                continue  # Redis Stack writes these even for modules that were never used
+            if kind is None:
+                raise Malformed(not_loaded(record.name))
+            if kind not in found:
+                found[kind] = kind(Keyspace(self._host))
+            try:
+                load_fields(found[kind].load, Reader(record.fields), record.version)
+            except Short:
+                raise Malformed(f"the data of the module type '{record.name}' end too early") from None
+        return found
+
+    def stage(self, services: dict[type, Service]) -> None:
+        """Let these replace the persistent services when the keys of their snapshot are in place."""
+        self._staged = services
+
+    def loaded(self) -> None:
+        """All keys were replaced."""
+        if self._staged is not None:
+            self._running = {kind: kept for kind, kept in self._running.items() if not kept.type_name} | self._staged
+            self._staged = None
+        self.configure_feed()
+        if not self._host.loading:
+            self.feed.clear()
+            self._each(lambda service: service.loaded())
+            self.wake()
+
+    # ---- observation
+
+    def memory(self) -> dict[str, int]:
+        """The bytes that each service holds, by the name of its class."""
+        return dict(self._each(lambda service: (type(service).__name__.lower(), int(service.memory()))))
+
+    def info(self) -> list[tuple[str, object]]:
+        """The INFO fields of all services."""
+        return [field for fields in self._each(lambda service: service.info().items()) for field in fields]
+
+
+def _report(service: Service, changed: dict[int, list[bytes]]) -> None:
+    """Tell a service of those changed keys that it follows."""
+    keyspace = service.keyspace
+    prefixes, types = keyspace.prefixes, keyspace.types
+    for db, keys in changed.items():
+        followed = [key for key in keys if key.startswith(prefixes) or (types and type(keyspace.get(db, key)) in types)]
+        if followed:
+            service.changed(db, followed)
+
+
+def _advance_job(service: Service) -> None:
+    """Run the service's next job up to its next yield. A job that raises is dropped."""
+    jobs = service.keyspace.jobs
+    if jobs:
+        job = jobs.popleft()
+        if next(job, _DONE) is not _DONE:
+            jobs.append(job)

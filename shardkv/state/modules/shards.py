@@ -1,0 +1,192 @@
+"""Sending a module's request to every shard of a cluster (``AskShards``).
+
+The request travels between two ``_SHARD`` commands on the connections of the cluster proxy. They limit it to the keys
+that the client may access, and reply with a checksum of the slots that the node serves. If the checksums do not add up
+to all slots, a slot has moved meanwhile and could be missed or counted twice, so a read is sent again.
+
+While a slot is open, MIGRATE can move a key between the replies of two nodes. A read is then sent between two rounds of
+``_SHARDPAUSE``, which holds MIGRATE back, and it is valid if no node has sent a key from the first round to the second.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Generator, Sequence
+from operator import attrgetter
+from typing import Any, Final, NamedTuple, TypeAlias
+
+from hiredis import Reader
+
+from ...acl.selector import Selector
+from ...acl.user import User
+from ...cluster.nodes import UNKNOWN_YET, Node, bitmap_of
+from ...cluster.proxy.plans import Views, shard_slots
+from ...cluster.proxy.remote_requests import Pause, Plan, RemoteRequest
+from ...declaration.flags import Flags
+from ...declaration.spec import make_command
+from ...errors import ReplyError, SyntaxFault
+from ...resp.encoder import encode_error
+from ...resp.numbers import parse_int
+from ..context import Context
+from ..session import Session
+
+_PRIME: Final = (1 << 63) - 25
+_RETRY_SECONDS: Final = 0.02
+#: How long MIGRATE waits for a read at most. A read that took longer is repeated with twice the time.
+_FIRST_PAUSE_MS: Final = 1000
+_LONGEST_PAUSE_MS: Final = 64_000
+#: Replies of ``_SHARDPAUSE``.
+_IN_TRANSIT: Final = -1
+_REFUSED: Final = -2
+
+_Requests: TypeAlias = Sequence[Sequence[bytes]]
+
+
+def _shard(ctx: Context, *patterns: bytes) -> int:
+    """Limits the keys that module commands of this connection return. Returns a checksum of the node's slots,
+    inverted if one of them is open."""
+    scope = None
+    if patterns:
+        scope = Selector()
+        for pattern in patterns[1:]:
+            if not pattern:
+                raise SyntaxFault
+            scope.allow_key(pattern[1:], pattern[0])
+    ctx.session.key_scope = scope
+    cluster = ctx.host.cluster
+    if cluster is None:
+        return 0
+    view = cluster.view
+    checksum = (view.me.slots & ~bitmap_of(ctx.db.hidden)) % _PRIME
+    return ~checksum if view.migrating or view.importing else checksum
+
+
+def _shard_pause(ctx: Context, reader: bytes, milliseconds: bytes) -> int:
+    """Holds MIGRATE back for a reader; 0 milliseconds end that. Returns how often this node has sent keys."""
+    migrating, duration = ctx.host.migrating_keys, min(parse_int(milliseconds), _LONGEST_PAUSE_MS)
+    if duration <= 0:
+        migrating.resume(reader)
+    elif not migrating.pause(reader, ctx.now + duration):
+        return _REFUSED
+    return _IN_TRANSIT if migrating.in_transit else migrating.transfers
+
+
+SHARD: Final = make_command("_SHARD", _shard, flags=Flags.NOSCRIPT, group="module", since="8.2.0", arity=-1)
+SHARD_PAUSE: Final = make_command(
+    "_SHARDPAUSE", _shard_pause, flags=Flags.NOSCRIPT | Flags.ADMIN, group="module", since="8.2.0", arity=3
+)
+SHARD.internal = SHARD_PAUSE.internal = True
+
+
+class _Answer(NamedTuple):
+    """A node's reply between those to ``_SHARD``."""
+
+    before: int
+    reply: bytes
+    after: int
+
+    @classmethod
+    def parse(cls, data: bytes) -> _Answer:
+        start, end = data.index(b"\n") + 1, data.rindex(b"\n", 0, -1) + 1
+        return cls(int(data[1:start]), data[start:end], int(data[end + 1 :]))
+
+    @property
+    def has_open_slot(self) -> bool:
+        return self.before < 0 or self.after < 0
+
+
+def _scope_of(user: User | None) -> list[bytes]:
+    """The arguments of ``_SHARD``: each key pattern of the user, after a byte with its permissions."""
+    if user is None or any(selector.all_keys for selector in user.selectors):
+        return []
+    patterns = (entry for selector in user.selectors for entry in selector.keys.items())
+    return [b"KEYS", *(bytes((rights,)) + pattern for pattern, rights in patterns)]
+
+
+def ask_shards(words: list[bytes], session: Session, views: Views, *, writes: bool) -> Plan:
+    """The plan whose result is for ``replies_of``."""
+    requests = ((b"_SHARD", *_scope_of(session.user)), words, (b"_SHARD",))
+    if writes:
+        return _write(requests, views)
+    return _read(requests, views, b"%b %d" % (views().myself.encode(), session.id))
+
+
+def _write(requests: _Requests, views: Views) -> Plan:
+    """No shard gets the request before all have shown that they answer."""
+    probes = yield [RemoteRequest(requests[-1:], slot, repeatable=True, owed=True) for slot in shard_slots(views())]
+    if error := _error_among(probes):
+        return error
+    owners = [RemoteRequest(requests, slot, owed=True, all_replies=True) for slot in shard_slots(views())]
+    # Primaries without slots get it too, if they can be reached; their replies do not count.
+    spare = [RemoteRequest(requests, node=n.id, repeatable=True, owed=True) for n in _primaries(views) if not n.slots]
+    received = (yield owners + spare)[: len(owners)]
+    return _error_among(received) or _joined(list(map(_Answer.parse, received)))
+
+
+def _read(requests: _Requests, views: Views, reader: bytes) -> Plan:
+    pause_ms = _FIRST_PAUSE_MS
+    while True:
+        slots = shard_slots(views())
+        received = yield [RemoteRequest(requests, slot, repeatable=True, all_replies=True) for slot in slots]
+        if error := _error_among(received):
+            return error
+        answers = list(map(_Answer.parse, received))
+        if any(answer.has_open_slot for answer in answers):
+            answers, keys_moved = yield from _read_between_migrations(requests, views, reader, pause_ms)
+            pause_ms = min(pause_ms * 2, _LONGEST_PAUSE_MS) if keys_moved else pause_ms
+        if _cover_all_slots(answers, views):
+            return _joined(answers)
+        yield Pause(_RETRY_SECONDS)
+
+
+def _read_between_migrations(
+    requests: _Requests, views: Views, reader: bytes, pause_ms: int
+) -> Generator[Sequence[RemoteRequest] | Pause, list[bytes], tuple[list[_Answer], bool]]:
+    """The answers of the nodes that hold keys, or none if that failed; and whether keys moved despite the pause."""
+    nodes = _primaries(views)  # one without slots may be importing its first
+
+    def to_all(*sent: Sequence[bytes]) -> list[RemoteRequest]:
+        return [RemoteRequest(sent, node=node.id, repeatable=True, owed=True, all_replies=True) for node in nodes]
+
+    pause = (b"_SHARDPAUSE", reader, b"%d" % pause_ms)
+    in_transit, refused = b":%d\r\n" % _IN_TRANSIT, b":%d\r\n" % _REFUSED
+    while in_transit in (before := (yield to_all(pause))) and refused not in before:
+        yield Pause(_RETRY_SECONDS)
+    received = [] if refused in before else (yield to_all(*requests))
+    after = yield to_all((b"_SHARDPAUSE", reader, b"0"))
+    if not received or after != before:
+        return [], bool(received)
+    answers = (_Answer.parse(data) for data in received if data.startswith(b":"))
+    return [answer for answer in answers if answer.before or answer.after], False
+
+
+def _primaries(views: Views) -> list[Node]:
+    return [node for node in views().nodes.values() if node.is_primary and not node.flags & UNKNOWN_YET]
+
+
+def _error_among(received: list[bytes]) -> bytes | None:
+    if not received:
+        return encode_error("CLUSTERDOWN Hash slot not served")
+    return next((data for data in received if data.startswith(b"-")), None)
+
+
+def _cover_all_slots(answers: list[_Answer], views: Views) -> bool:
+    """Whether every slot had exactly one owner among the nodes, from before their replies until after them."""
+    before, after = ([max(n, ~n) for n in map(attrgetter(when), answers)] for when in ("before", "after"))
+    assigned = sum(node.slots for node in views().nodes.values())
+    return bool(answers) and before == after and (sum(before) - assigned) % _PRIME == 0
+
+
+def _joined(answers: list[_Answer]) -> bytes:
+    return b"*%d\r\n%b" % (len(answers), b"".join(answer.reply for answer in answers))
+
+
+def replies_of(result: bytes | None) -> list[Any] | ReplyError:
+    """The reply of each shard, or the first error among them."""
+    if result is None:
+        return ReplyError("ERR the connection to a shard was lost; the request may have run on some shards only")
+    reader = Reader(replyError=ReplyError)
+    reader.feed(result)
+    replies: list[Any] | ReplyError = reader.gets()
+    if isinstance(replies, ReplyError):
+        return replies
+    return next((reply for reply in replies if isinstance(reply, ReplyError)), replies)

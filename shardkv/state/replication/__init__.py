@@ -1,0 +1,1 @@
+"""The node as a primary and as a replica: propagation, synchronization, failover."""

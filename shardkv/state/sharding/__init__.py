@@ -1,0 +1,1 @@
+"""Which slots this node serves, and where other requests are redirected."""

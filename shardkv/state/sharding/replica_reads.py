@@ -1,0 +1,50 @@
+"""Which reads a replica may serve without the gates.
+
+A replica is never *calm*, because a gate has to refuse writes. While it holds its primary's data and may serve them,
+the lane answers its reads. In a cluster that applies to sessions that sent READONLY, and to the slots of the shard.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from ...keyspace.slots import SLOT_COUNT
+
+if TYPE_CHECKING:
+    from ...engine.engine import Engine
+    from ..session import Session
+
+_EVERYWHERE: Final = bytearray(b"\x01" * SLOT_COUNT)
+
+
+class ReplicaReads:
+    """The conditions for such reads. ``open`` is set anew with ``Engine.calm``."""
+
+    __slots__ = ("_engine", "_routed", "_shard", "late", "open")
+
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
+        self._shard = bytearray(SLOT_COUNT)
+        self._routed = bytes(SLOT_COUNT)
+        self.open = False  #: this node is a replica whose reads may skip the gates
+        self.late = False  #: its copy is older than ``cluster-replica-max-lag``
+
+    def bound(self, *, late: bool) -> None:
+        """Whether the copy is too old to be read."""
+        if late is not self.late:
+            self.late = late
+            self._engine.refresh_calm()
+
+    def route(self, readable: bytes) -> None:
+        """From now on these slots can be read here by who said READONLY, though another node serves them: 1 by slot."""
+        if readable is not self._routed:
+            self._routed = readable
+            self._shard[:] = readable
+
+    def slots_for(self, session: Session) -> bytearray | None:
+        """The slots that a session may read without the gates (1 by slot), or None."""
+        if not self.open or not session.reader:
+            return None
+        if self._engine.cluster is not None:
+            return self._shard if session.readonly else None
+        return _EVERYWHERE if session.readonly or not session.redirects else None

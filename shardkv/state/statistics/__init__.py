@@ -1,0 +1,1 @@
+"""Counters and logs for INFO, SLOWLOG, LATENCY, HOTKEYS and CLUSTER SLOT-STATS."""
