@@ -36,7 +36,7 @@ def requests_for(records: Sequence[ModuleAux], *, replace: bool) -> list[list[by
     engine = Embedded(now=0, rng=Random(0)).engine
     known = engine.modules.tables.services
     try:
-        services = engine.services.read([record for record in records if record.name in known], known)
+        services = engine.keys.services.read([record for record in records if record.name in known], known)
     except Malformed as error:
         raise Failure(f"the snapshot's module data cannot be read: {error}") from None
     return _repeatable((words for service in services.values() for words in service.rewrite()), replace)

@@ -97,8 +97,8 @@ class EngineHost:
         self._own()
         self._timeouts = RealTimeouts(engine)
         self._expired_at = self._passed_at = self.clock.milliseconds
-        engine.begin(self._passed_at)
-        if engine.config.cluster_enabled and engine.cluster is None:
+        engine.time.begin(self._passed_at)
+        if engine.config.cluster_enabled and engine.sharding.cluster is None:
             LoneCluster(engine, self.clock, self._seed)
 
     def _own(self) -> None:
@@ -135,7 +135,7 @@ class EngineHost:
     @property
     def has_logins(self) -> bool:
         """Whether a password or a user has been configured."""
-        users = self.engine.access.users
+        users = self.engine.clients.access.users
         return not users.default.lets_everybody_in or any(user is not users.default for user in users)
 
     def set_reachable(self, reachable: bool) -> None:
@@ -152,9 +152,9 @@ class EngineHost:
             if not self.reachable:
                 raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused (the engine's connected is False)")
             self._check_ownership()
-            self.engine.begin(self.clock.milliseconds)
-            number = self.engine.next_session
-            session = self.engine.open(address=f"127.0.0.1:{number}", local_address="127.0.0.1:0")
+            self.engine.time.begin(self.clock.milliseconds)
+            number = self.engine.clients.next_session
+            session = self.engine.clients.open(address=f"127.0.0.1:{number}", local_address="127.0.0.1:0")
             client = self.clients[session] = Client(self, session, came)
             return client
 
@@ -173,7 +173,7 @@ class EngineHost:
     def drop(self, client: Client) -> None:
         """End a connection from inside the engine."""
         if self.clients.pop(client.session, None) is not None:
-            self.engine.leave(client.session)
+            self.engine.clients.leave(client.session)
             client.ended = True
             client.came()
             client.came = lambda: None  # ends the cycle with its socket
@@ -227,12 +227,12 @@ class EngineHost:
             engine.resume(session)
             answered[session] = None
             if not woken:
-                engine.end_round()
+                engine.observers.messages.end_round()
         for session in answered:
             client = self.clients.get(session)
             if client is None:
                 continue
-            if session.blocked is not None or not engine.calm:
+            if session.blocked is not None or not engine.readiness.calm:
                 self._timeouts.track(session)
             if session.out:
                 client.unread.append(b"".join(session.out))
@@ -240,8 +240,8 @@ class EngineHost:
                 client.came()
             if session.close_after_reply:
                 self.disconnect(client)
-        if engine.databases.free(_never):
-            engine.databases.free(_never)
+        if engine.keys.databases.free(_never):
+            engine.keys.databases.free(_never)
 
     # ---- time
 
@@ -264,7 +264,11 @@ class EngineHost:
 
     def _pass_time(self) -> None:
         engine, now = self.engine, self.clock.milliseconds
-        if now == self._passed_at == engine.now and engine.memory.accounting is None and engine.calm:
+        if (
+            now == self._passed_at == engine.time.now
+            and engine.keys.memory.accounting is None
+            and engine.readiness.calm
+        ):
             return
         deadline = engine.deadline
         if deadline is not None and now >= deadline:
@@ -272,9 +276,9 @@ class EngineHost:
         self._passed_at = now
         elapsed = abs(now - self._expired_at) / 1000  # a patched time may jump back
         if elapsed * engine.config.hz >= 1:
-            engine.expiring.step(now, CATCH_UP_SECONDS if elapsed >= CATCH_UP_SECONDS else EXPIRE_SECONDS)
+            engine.keys.expiring.step(now, CATCH_UP_SECONDS if elapsed >= CATCH_UP_SECONDS else EXPIRE_SECONDS)
             self._expired_at = now
-        engine.begin(now)
+        engine.time.begin(now)
 
     def keep_time_for(self, client: Client) -> None:
         """Start the timer thread if a client needs it. The caller holds the lock."""
@@ -339,7 +343,7 @@ class _World(NoWorld):
     def save(self) -> None:
         """There is no disk: SAVE and BGSAVE record a successful save but write nothing."""
         engine = self.engine
-        engine.snapshots.stored(engine.now // 1000, engine.databases.changes)
+        engine.readiness.snapshots.stored(engine.time.now // 1000, engine.keys.databases.changes)
 
     def save_in_background(self) -> None:
         """As ``save``."""

@@ -37,12 +37,11 @@ class LoneCluster:
         self._orders = 0
         self.machine = ClusterMachine(ClusterView.alone(node), Settings(writable_delay=0.0), rng, clock.seconds)
         self.machine.handle(Tick(), clock.seconds)
-        engine.cluster = self
-        engine.refresh_calm()
+        engine.join_cluster(self)
         self._route()
 
     def _route(self) -> None:
-        self._engine.migrating_keys.route(served_bitmap(self.machine.view))
+        self._engine.sharding.migrating_keys.route(served_bitmap(self.machine.view))
 
     @property
     def view(self) -> ClusterView:

@@ -50,7 +50,9 @@ def check_module(module: Module | str, requests: Iterable[Request]) -> None:
     checker = _Checker(resolve(anchored(module)) if isinstance(module, str) else module)
     parsed = [_words(request) for request in requests]
     for words in parsed:
-        _require(checker.primary.engine.look_up(words) is not None, f"{_shown(words)}: there is no such command")
+        _require(
+            checker.primary.engine.commands.look_up(words) is not None, f"{_shown(words)}: there is no such command"
+        )
         checker.check_request(words)
         checker.check_permissions(words)
     checker.check_persistence()
@@ -97,10 +99,10 @@ class _Node(NoWorld):
         super().__init__()
         self.lines: list[str] = []
         self.engine = Engine(load_config(), self, Random(seed), lambda: 0.0)
-        self.engine.begin(_START)
+        self.engine.time.begin(_START)
         if module not in built_in():
             self.engine.modules.add(module)
-        self.db = self.engine.databases.open(0)
+        self.db = self.engine.keys.databases.open(0)
 
     def log(self, level: str, text: str) -> None:
         self.lines.append(text)
@@ -112,7 +114,7 @@ class _Node(NoWorld):
 
     def ask(self, *requests: list[bytes]) -> Any:
         """The reply to the last request of a new client, or the first error."""
-        client = Embedded(self.engine.now, self.engine.rng, engine=self.engine)
+        client = Embedded(self.engine.time.now, self.engine.rng, engine=self.engine)
         try:
             return [client(*words) for words in requests][-1]
         except ReplyError as error:
@@ -120,7 +122,7 @@ class _Node(NoWorld):
 
     def obey(self, requests: list[list[bytes]]) -> None:
         """Run requests as a replica or the AOF does, at another time."""
-        self.engine.begin(self.engine.now + _REPLICA_LAG_MS, obeying=True)
+        self.engine.time.begin(self.engine.time.now + _REPLICA_LAG_MS, obeying=True)
         Replay(self.engine).feed(requests)
 
 
@@ -130,11 +132,11 @@ class _Checker:
         self.primary, self._replica = _Node(module, 1), _Node(module, 2)
         self._stream: list[list[bytes]] = []
         self._state: _State = {}
-        self.primary.engine.sinks.append(lambda database, words: self._stream.append(words))
+        self.primary.engine.replication.propagation.sinks.append(lambda database, words: self._stream.append(words))
         self.primary.ask(_words("ACL SETUSER limited on nopass +@all"))
 
     def _keys(self, words: list[bytes]) -> list[bytes]:
-        command = self.primary.engine.look_up(words)
+        command = self.primary.engine.commands.look_up(words)
         return [] if command is None else [words[at] for at in command.key_positions(words) if at < len(words)]
 
     def check_request(self, words: list[bytes]) -> None:
@@ -166,18 +168,20 @@ class _Checker:
     def check_persistence(self) -> None:
         engine = self.primary.engine
         restarted = _Node(self.module, 3)
-        loader = RdbLoader(restarted.engine.config, restarted.engine.databases.open, _START, keep_expired=True)
+        loader = RdbLoader(restarted.engine.config, restarted.engine.keys.databases.open, _START, keep_expired=True)
         try:
-            for chunk in Snapshot(engine.databases, engine.config, _START, module_data=engine.services.records()):
+            for chunk in Snapshot(
+                engine.keys.databases, engine.config, _START, module_data=engine.keys.services.records()
+            ):
                 loader.feed(chunk)
             loader.finish()
         except (RdbFault, OSError) as fault:
             raise AssertionError(f"a snapshot cannot be saved and loaded: {fault}") from None
-        restarted.engine.services.read(loader.module_data, engine.modules.tables.services)
+        restarted.engine.keys.services.read(loader.module_data, engine.modules.tables.services)
         self._compare(restarted, "a loaded snapshot")
 
         rewritten, reader = _Node(self.module, 4), Reader()
-        reader.feed(b"".join(CommandSnapshot(engine.databases, module_data=engine.services.requests())))
+        reader.feed(b"".join(CommandSnapshot(engine.keys.databases, module_data=engine.keys.services.requests())))
         rewritten.obey(list(iter(reader.gets, False)))
         self._compare(rewritten, "a rewritten AOF")
 

@@ -9,6 +9,7 @@ from random import Random
 from typing import Final
 
 from shardkv.commands import TABLE
+from shardkv.commands.server.config import reset_stats
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
 from shardkv.persist.snapshots import SnapshotState
@@ -51,26 +52,30 @@ _spare: Final[deque[ReusableEngine]] = deque(maxlen=64)
 
 def wipe(engine: ReusableEngine) -> bool:
     """Remove clients, keys, scripts and counters. False, with nothing done, if the engine may hold more than those."""
-    called = {name for name, stats in engine.stats.by_command.items() if stats.calls}
-    logged = engine.access.log or any(engine.command_logs.values()) or engine.config.latency_monitor_threshold
-    if logged or engine.services or not called <= _REUSABLE_AFTER:
+    called = {name for name, stats in engine.statistics.stats.by_command.items() if stats.calls}
+    logged = (
+        engine.clients.access.log
+        or any(engine.statistics.command_logs.values())
+        or engine.config.latency_monitor_threshold
+    )
+    if logged or engine.keys.services or not called <= _REUSABLE_AFTER:
         return False
-    for session in list(engine.sessions.values()):
-        engine.leave(session)
-    engine.next_session = 1
+    for session in list(engine.clients.sessions.values()):
+        engine.clients.leave(session)
+    engine.clients.next_session = 1
     _wipe_databases(engine)
-    engine.snapshots = SnapshotState()
+    engine.readiness.snapshots = SnapshotState()
     if engine.scripts.cache:
         engine.scripts.flush_scripts()
-    engine.reset_stats()
+    reset_stats(engine.context)
     engine.rng.setstate(engine.first_rng_state)
     return True
 
 
 def _wipe_databases(engine: Engine) -> None:
     """Leave only an empty database 0: each open one counts towards ``maxmemory``."""
-    databases = engine.databases
-    databases.empty()
+    databases = engine.keys.databases
+    engine.keys.empty()
     databases.free(lambda: False)
     first = databases.open(0)
     first.dirty = 0
@@ -78,9 +83,9 @@ def _wipe_databases(engine: Engine) -> None:
         if database is not first:
             databases[database.index] = None
     databases.opened[:] = [first]
-    engine.expiring.cycles.clear()
-    engine.expiring.opened(first)
-    engine.memory.measure()
+    engine.keys.expiring.cycles.clear()
+    engine.keys.expiring.opened(first)
+    engine.keys.memory.measure()
 
 
 def retire(owner: int, engine: ReusableEngine | None, process: int) -> None:

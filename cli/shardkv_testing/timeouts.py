@@ -28,14 +28,14 @@ class RealTimeouts:
         blocked, known = session.blocked, self._blocked.get(session)
         if blocked is not None and blocked.deadline is not None and (known is None or known[0] is not blocked):
             self._blocked[session] = (blocked, self._real(blocked.deadline))
-        until = self._engine.pausing.until
+        until = self._engine.readiness.pausing.until
         if until is None:
             self._pause = None
         elif self._pause is None or self._pause[0] != until:
             self._pause = (until, self._real(until))
 
     def _real(self, deadline: int) -> float:
-        return monotonic() + (deadline - self._engine.now) / 1000 + SLACK
+        return monotonic() + (deadline - self._engine.time.now) / 1000 + SLACK
 
     def expire(self) -> None:
         """End whatever has waited for its whole timeout."""
@@ -46,7 +46,7 @@ class RealTimeouts:
             if session.blocked is not blocked:
                 del self._blocked[session]
             elif now >= deadline:
-                self._engine.waiting.cancel(session, error=False)
+                self._engine.observers.waiting.cancel(session, error=False)
         if self._pause is not None and now >= self._pause[1]:
             self._pause = None
-            self._engine.unpause()
+            self._engine.readiness.unpause()

@@ -183,7 +183,7 @@ class Node:
         self.random = Random(secrets.randbits(128))
         self.world = NodeWorld(config, log, config_file, secrets.token_hex(20))
         self.engine = self.world.engine = Engine(config, self.world, self.random, clock.stopwatch)
-        self.world.children.forked = partial(self.engine.observer.held_up, "fork")
+        self.world.children.forked = partial(self.engine.statistics.instruments.held_up, "fork")
         self.snapshots = self.world.snapshots = Snapshots(self.engine, self.world.children, log)
         self.append_only = self.world.append_only = AppendOnly(self.engine, self.snapshots, self.world.children, log)
         self.world.supervised = supervisor.kind
@@ -229,8 +229,8 @@ class Node:
             self.world.collate()
         except ValueError as fault:
             raise StartFault(f"locale-collate: {fault}") from fault
-        load_users(self.engine.access, config, log)
-        self.world.user_lines = partial(kept_lines, self.engine.access, config)
+        load_users(self.engine.clients.access, config, log)
+        self.world.user_lines = partial(kept_lines, self.engine.clients.access, config)
         self.reactor = Reactor(self.engine, log)
         self.world.reactor = self.reactor
         self.world.shipping = Shipping(self.reactor, self.world.cluster_tls)
@@ -269,8 +269,8 @@ class Node:
             )
             self.cluster.open()
             self.replication.client.may_dial = self.cluster.may_copy
-        self.engine.begin(clock.unix_ms())
-        self.engine.snapshots.last_save = self.world.started // 1000
+        self.engine.time.begin(clock.unix_ms())
+        self.engine.readiness.snapshots.last_save = self.world.started // 1000
         self._show_who_this_is()
         if config.appendonly or config.preload_file:
             self.append_only.open()
@@ -380,7 +380,7 @@ class Node:
         async for number in signals:
             if number == signal.SIGHUP:
                 continue  # a terminal that closes is no reason to stop
-            stopping = self.engine.stopping
+            stopping = self.engine.replication.stopping
             insists = number == signal.SIGINT and stopping.waiting and stopping.by_signal
             if insists or self.world.stopping.is_set():
                 self.log("warning", "You insist... exiting now.")
@@ -389,7 +389,7 @@ class Node:
             words = self.config.shutdown_on_sigint if number == signal.SIGINT else self.config.shutdown_on_sigterm
             save = True if "save" in words else False if "nosave" in words else None
             stopping.by_signal = True
-            self.engine.begin(clock.unix_ms())
+            self.engine.time.begin(clock.unix_ms())
             try:
                 stopping.begin(save=save, now="now" in words, force="force" in words)
             except OSError:

@@ -123,7 +123,7 @@ class NodeWorld:
         if "dir" in changed:
             self._enter_folder(undo, afterwards)
         if "locale-collate" in changed:
-            undo.callback(setattr, self.engine, "collation", self.engine.collation)
+            undo.callback(setattr, self.engine.keys, "collation", self.engine.keys.collation)
             self._collate()
         undo.callback(setattr, self.tls, "contexts", self.tls.contexts)
         self._renew_tls(changed)
@@ -139,7 +139,7 @@ class NodeWorld:
 
     def collate(self) -> None:
         """Compare strings by ``locale-collate``. Raises ValueError if the system lacks that locale."""
-        self.engine.collation = collation.use(self.config.locale_collate)
+        self.engine.keys.collation = collation.use(self.config.locale_collate)
 
     def _allow_clients(self) -> None:
         allowed = process.raise_descriptor_limit(self.config.maxclients)

@@ -121,6 +121,7 @@ class Command:
     is_write: bool = False
     denies_oom: bool = False
     asks: bool = False
+    no_auth: bool = False
     loads_stale: bool = False
     runs_script: bool = False
     roams: bool = False  #: keys it expires are propagated one by one, not in a transaction
@@ -136,6 +137,7 @@ class Command:
         self.runs_script = Flags.SKIP_MONITOR in self.flags  # MONITOR shows it before its calls
         self.roams = Flags.ROAMING in self.flags
         self.denies_oom = Flags.DENYOOM in self.flags
+        self.no_auth = Flags.NO_AUTH in self.flags
         self.asks = Flags.ASKING in self.flags
         self.queueable = not (self.name in NOT_QUEUED or Flags.NO_MULTI in self.flags or Flags.PROTECTED in self.flags)
         self._derive_range()

@@ -41,7 +41,7 @@ class NoWorld:
 
     def close(self, session: Session) -> None:
         """The session ends."""
-        self.engine.leave(session)
+        self.engine.clients.leave(session)
 
     def wake(self, session: Session) -> None:
         """It goes on when the running request has ended."""
@@ -103,7 +103,7 @@ class NoWorld:
 
     def microseconds(self) -> int:
         """The engine's time."""
-        return self.engine.now * 1000
+        return self.engine.time.now * 1000
 
     def log(self, level: str, text: str) -> None:
         """Nobody reads it."""
@@ -134,7 +134,7 @@ class NoWorld:
 
     def facts(self) -> Facts:
         """An embedded engine knows nothing of the process that it lives in."""
-        started = self.engine.now
+        started = self.engine.time.now
         return Facts(
             pid=0, os="", python="", compiler="", executable="", config_file="", supervised="no", multiplexing="none",
             tcp_port=0, run_id="0" * 40, started=started, rss=0, rss_peak=0, rss_peak_at=started, rss_startup=0,
@@ -154,9 +154,9 @@ class Embedded:
             world = NoWorld()
             engine = Engine(config or Config(), world, rng, lambda: 0.0)
             world.engine = engine
-            engine.begin(now)
+            engine.time.begin(now)
         self.engine = engine
-        self._session = engine.open()
+        self._session = engine.clients.open()
         self._reader = Reader(replyError=ReplyError)
 
     def __call__(self, *words: bytes | str | float) -> Any:
@@ -185,7 +185,7 @@ class Embedded:
     @property
     def now(self) -> int:
         """The engine's time, in Unix milliseconds."""
-        return self.engine.now
+        return self.engine.time.now
 
     @now.setter
     def now(self, at: int) -> None:
@@ -198,5 +198,5 @@ class Embedded:
         while world.woken:
             while world.woken:
                 self.engine.resume(world.woken.pop(0))
-            self.engine.end_round()
-        self.engine.databases.free(lambda: False)  # there is no later in which it could be done bit by bit
+            self.engine.observers.messages.end_round()
+        self.engine.keys.databases.free(lambda: False)  # there is no later in which it could be done bit by bit

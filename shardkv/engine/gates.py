@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from ..cluster.proxy.plans import OF_ALL_SHARDS
 from ..commands.server.protection import refusal_of
@@ -19,122 +19,106 @@ from ..declaration.spec import NOT_QUEUED, Command
 from ..errors import Loading, OutOfMemory, ReplyError
 from ..resp.replies import QUEUED
 from ..state.client_pause import POSTPONED
+from ..state.context import Context
+from ..state.readiness import NO_REPLICAS, READ_ONLY
 from ..state.replication.redirection import belongs_to_primary, redirection
 from ..state.session import Session
 
-if TYPE_CHECKING:
-    from .engine import Engine
-
-Gate: TypeAlias = Callable[["Engine", Session, Command, list[bytes]], Any]
+Gate: TypeAlias = Callable[[Context, Session, Command, list[bytes]], Any]
 
 OUT_OF_MEMORY: Final = OutOfMemory()
+#: What the cluster answers in EXEC's place reaches the client as it is, for clients act on it.
+REDIRECTIONS: Final = frozenset({"MOVED", "ASK", "CROSSSLOT", "CLUSTERDOWN", "TRYAGAIN", "REDIRECT"})
 
 
-def protected(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def protected(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """DEBUG and MODULE need an option: they can take the node down."""
-    return refusal_of(command.name.partition("|")[0], engine.config, session)
+    return refusal_of(command.name.partition("|")[0], ctx.config, session)
 
 
-def authenticated(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def authenticated(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """A password comes before everything that could tell a stranger something."""
-    if session.authenticated or engine.access.knows(session):
+    if session.authenticated or ctx.clients.access.knows(session):
         return None
     return ReplyError("NOAUTH Authentication required.")
 
 
-def outside_transactions(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def outside_transactions(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """Some commands make no sense to queue."""
     if session.queue is None:
         return None
     return ReplyError("ERR Command not allowed inside a transaction")
 
 
-def permitted(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def permitted(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """What the client's user may not do is refused before the cluster tells where the keys are."""
     if session.user is None or session.user.unrestricted:
         return None
-    return engine.access.refuse(session, command, words)
+    return ctx.clients.access.refuse(session, command, words)
 
 
-def routed(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def routed(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """MOVED, ASK, CROSSSLOT, CLUSTERDOWN: the keys have to be served here."""
-    if not engine.routing or session.is_primary:
+    if not ctx.sharding.routing or session.is_primary:
         return None
-    return engine.routes.admit(session, command, words)
+    return ctx.commands.route(session, command, words)
 
 
-def redirected(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def redirected(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """Outside of clusters a replica sends those to its primary who said that they can be sent. While it is being made
     one they wait for how that ends."""
-    if not session.redirects or not engine.following or engine.cluster is not None or session.is_primary:
+    if not session.redirects or not ctx.readiness.following or ctx.sharding.cluster is not None or session.is_primary:
         return None
-    primary = engine.replication.address
+    primary = ctx.replication.address
     if primary is None or not belongs_to_primary(session, command):
         return None
-    if engine.replication.failover.in_progress:
-        engine.pausing.hold(session, words)
+    if ctx.replication.failover.in_progress:
+        ctx.readiness.pausing.hold(session, words)
         return POSTPONED
     return redirection(primary)
 
 
-def affordable(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def affordable(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """Where memory is limited keys are given up first, whatever the command; if none can be, nothing is taken in."""
-    if not engine.memory.pressed or engine.memory.relieve() or session.is_primary:
+    if not ctx.keys.memory.pressed or ctx.keys.memory.relieve() or session.is_primary:
         return None
-    return OUT_OF_MEMORY if takes_memory(engine, session, command, words) else None
+    return OUT_OF_MEMORY if ctx.scripts.store.takes_memory(session, command, words) else None
 
 
-def takes_memory(engine: Engine, session: Session, command: Command, words: list[bytes]) -> bool:
-    """Whether a request may take memory, or for EXEC: one of those queued. Of a script its flags tell."""
-    if command.name == "exec":
-        return any(takes_memory(engine, session, queued, request) for queued, request in session.queue or ())
-    if command.runs_script:
-        return engine.scripts.takes_memory(command, words)
-    return bool(command.flags & Flags.DENYOOM)
-
-
-def durable(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def durable(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """While what is written cannot be made to last, nothing is written; PING tells so, for those who watch the node."""
-    if engine.disk_fault is None or session.is_primary:
+    if ctx.readiness.disk_fault is None or session.is_primary:
         return None
-    if command.name != "ping" and not writes(engine, session, command, words):
+    if command.name != "ping" and not ctx.scripts.store.writes(session, command, words):
         return None
-    return ReplyError(engine.disk_fault)
+    return ReplyError(ctx.readiness.disk_fault)
 
 
-def enough_replicas(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def enough_replicas(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """``min-replicas-to-write``: what too few replicas would have is not accepted."""
-    if (
-        engine.replication.enough
-        or engine.following
-        or session.is_primary
-        or not writes(engine, session, command, words)
-    ):
+    if not ctx.readiness.lacks_replicas or session.is_primary or not ctx.scripts.store.writes(session, command, words):
         return None
-    return ReplyError("NOREPLICAS Not enough good replicas to write.")
+    return ReplyError(NO_REPLICAS)
 
 
-def agreed(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def agreed(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """``durability quorum``: without agreement on who has what, a write may be lost and a read may be stale."""
-    refusal = engine.replication.answers.order.refusal
-    if not refusal or engine.following or session.is_primary:
-        return None
-    return ReplyError(f"NOREPLICAS Durability by quorum is not possible now: {refusal}.")
+    return None if session.is_primary else ctx.replication.downstream.quorum_refusal()
 
 
-def writable_here(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def writable_here(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """A replica takes writes from its primary only, unless ``replica-read-only no``."""
-    if not engine.following or session.is_primary or not engine.config.replica_read_only:
+    if not ctx.readiness.following or session.is_primary or not ctx.config.replica_read_only:
         return None
-    if not writes(engine, session, command, words):
+    if not ctx.scripts.store.writes(session, command, words):
         return None
-    return ReplyError("READONLY You can't write against a read only replica.")
+    return ReplyError(READ_ONLY)
 
 
-def fresh_enough(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def fresh_enough(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """A replica that has lost its primary may know old things only: ``replica-serve-stale-data`` says whether they
     are told."""
-    if not engine.following or engine.config.replica_serve_stale_data or not engine.replication.stale:
+    if not ctx.readiness.following or ctx.config.replica_serve_stale_data or not ctx.replication.stale:
         return None
     stale = command.flags & Flags.STALE and not (
         command.name == "exec" and any(not queued.flags & Flags.STALE for queued, _ in session.queue or ())
@@ -147,7 +131,7 @@ def fresh_enough(engine: Engine, session: Session, command: Command, words: list
 _NOT_FOR_REPLICAS: Final = Flags.WRITE | Flags.READONLY | Flags.MAY_REPLICATE | Flags.BLOCKING | Flags.PUBSUB
 
 
-def not_from_replicas(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def not_from_replicas(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """What a replica's connection asks for must not touch keys, nor have answers that come later: these would stand in
     its stream."""
     if not session.is_replica or not command.flags & _NOT_FOR_REPLICAS:
@@ -155,14 +139,7 @@ def not_from_replicas(engine: Engine, session: Session, command: Command, words:
     return ReplyError("ERR Replica can't interact with the keyspace")
 
 
-def writes(engine: Engine, session: Session, command: Command, words: list[bytes]) -> bool:
-    """Whether a request has the flag write, or for EXEC: one of those queued. Of a script its flags tell."""
-    if command.name == "exec":
-        return any(writes(engine, session, queued, request) for queued, request in session.queue or ())
-    return engine.scripts.writes(command, words) if command.runs_script else command.is_write
-
-
-def in_subscriber_mode(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def in_subscriber_mode(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """A RESP2 connection with subscriptions cannot tell replies from messages, so few commands are left to it."""
     if session.resp3 or not session.subscribed or command.name in _SUBSCRIBER_COMMANDS:
         return None
@@ -178,36 +155,36 @@ _SUBSCRIBER_COMMANDS: Final = frozenset(
 )
 
 
-def loaded(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def loaded(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """While the data set is loading there is nothing true to answer."""
-    if not engine.loading or command.flags & Flags.LOADING:
+    if not ctx.readiness.loading or command.flags & Flags.LOADING:
         return None
     return Loading()
 
 
-def not_busy(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def not_busy(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """While a script runs too long, others are told so; what may end it gets through."""
     if command.flags & Flags.ALLOW_BUSY:
         return None
-    return engine.scripts.overtime.refusal
+    return ctx.readiness.busy
 
 
-def not_only_looking(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def not_only_looking(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """Who looks on (MONITOR) or follows leaves the keys alone: its connection is one way."""
     if session.monitoring and command.flags & (Flags.READONLY | Flags.WRITE | Flags.MAY_REPLICATE):
         return ReplyError("ERR Replica can't interact with the keyspace")
     return None
 
 
-def not_paused(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def not_paused(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """CLIENT PAUSE holds requests back, CLIENT UNPAUSE among them; with WRITE only those that may change something."""
-    if not engine.pausing.covers(engine.scripts, session, command, words):
+    if not ctx.readiness.pausing.covers(ctx.scripts.store, session, command, words):
         return None
-    engine.pausing.hold(session, words)
+    ctx.readiness.pausing.hold(session, words)
     return POSTPONED
 
 
-def queued(engine: Engine, session: Session, command: Command, words: list[bytes]) -> Any:
+def queued(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """Inside MULTI everything but what ends or guards the transaction waits for EXEC."""
     if session.queue is None or command.name in NOT_QUEUED:
         return None
@@ -215,7 +192,7 @@ def queued(engine: Engine, session: Session, command: Command, words: list[bytes
         # Else it can't run any more, and its keys have no say in where EXEC is routed.
         session.queue.append((command, words))
         session.queue_bytes += sum(map(len, words))
-        engine.limits.bound_input(session)
+        ctx.clients.limits.bound_input(session)
     return QUEUED
 
 
@@ -240,9 +217,6 @@ GATES: Final[tuple[Gate, ...]] = (
     not_paused,
     queued,
 )
-
-#: The gates that what writes meets inside of a script, too.
-IN_SCRIPTS: Final[tuple[Gate, ...]] = (writable_here, durable, enough_replicas)
 
 
 @cache
@@ -269,3 +243,21 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
     if command.flags & Flags.STALE and command.name != "exec":
         without.add(fresh_enough)
     return tuple(gate for gate in GATES if gate not in without)
+
+
+def reject(ctx: Context, session: Session, command: Command | None, error: ReplyError) -> ReplyError:
+    """Answer a request that does not run. A transaction that is being queued is spoilt."""
+    if command is not None:
+        ctx.statistics.stats.by_command[command.name].rejected += 1
+    if session.asking and session.queue is None:
+        session.asking = False  # it covered this request, for all the good that did
+        session.refresh()
+    if command is not None and command.name == "exec":
+        # Even outside MULTI, where only watches end.
+        ctx.clients.transactions.end(session)
+        if error.code not in REDIRECTIONS:
+            error = ReplyError(f"EXECABORT Transaction discarded because of: {error.text.removeprefix('ERR ')}")
+    elif session.queue is not None:
+        session.queue_broken = True
+    ctx.statistics.stats.error(error.code)
+    return error

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from ..keyspace.slots import SLOT_COUNT
 from ..module import Value
-from ..module.isolation import FAULTS, log_fault
+from ..state.modules.faults import FAULTS, log_fault
 from ..values.hashes import HashValue
 from ..values.lists import ListValue
 from ..values.sets import SetValue
@@ -51,7 +51,7 @@ class NewCollections:
         """Pack the collections that were new at the last step already, until ``spent()``; to be taken some fifty times
         a second. True if there are more."""
         more = False
-        for database in list(self._engine.databases.opened):
+        for database in list(self._engine.keys.databases.opened):
             newborn = database.newborn
             grown = min(self._grown.get(database, 0), len(newborn))
             while grown and not spent():
@@ -74,7 +74,7 @@ class IdlePacking:
         self._engine = engine
         self._rested: dict[Database, list[int]] = {}  #: when a slot was last used as it was put to rest
         self._seen = _NEVER  #: commands when the walk began
-        self._swept = engine.now // 1000  #: when busy slots were last put to rest, in seconds
+        self._swept = engine.time.now // 1000  #: when busy slots were last put to rest, in seconds
         self._walk: Iterator[None] | None = None
         self._young = False  #: whether the walk has passed slots that are not idle yet
 
@@ -82,7 +82,7 @@ class IdlePacking:
         """Go on with a walk, or begin one if there may be something to do, until ``spent()``. ``now`` is in Unix
         milliseconds. True if the walk is not over."""
         if self._walk is None:
-            commands = self._engine.stats.commands
+            commands = self._engine.statistics.stats.commands
             if commands == self._seen and not self._young:
                 return False
             self._seen, self._young = commands, False
@@ -98,7 +98,7 @@ class IdlePacking:
         if sweep:
             self._swept = clock
         looked = 0
-        for database in list(self._engine.databases.opened):
+        for database in list(self._engine.keys.databases.opened):
             rested = self._rested.setdefault(database, [_NEVER] * SLOT_COUNT)
             for slot in list(database.live):
                 used = database.access[slot]

@@ -13,13 +13,13 @@ from collections.abc import Callable
 class ChangeFeed:
     """The changed keys of all databases of an engine. ``wake`` is called when the first key is recorded."""
 
-    __slots__ = ("_pending", "_wake", "prefixes", "types")
+    __slots__ = ("_pending", "prefixes", "types", "wake")
 
-    def __init__(self, wake: Callable[[], None] = lambda: None) -> None:
+    def __init__(self) -> None:
         self.prefixes: tuple[bytes, ...] = ()  #: every change of a key with one of these is recorded
         self.types: frozenset[type] = frozenset()  #: keys are recorded when a value of such a type is stored
         self._pending: OrderedDict[tuple[int, bytes], None] = OrderedDict()  #: in the order of their last change
-        self._wake = wake
+        self.wake: Callable[[], None] = lambda: None  #: called for the first pending key
 
     def __len__(self) -> int:
         return len(self._pending)
@@ -33,7 +33,7 @@ class ChangeFeed:
         """Record a key."""
         pending, entry = self._pending, (db, key)
         if not pending:
-            self._wake()
+            self.wake()
         pending[entry] = None
         pending.move_to_end(entry)
 

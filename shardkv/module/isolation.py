@@ -7,7 +7,6 @@ point. So the request is not propagated: each key that it could have changed is 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
-from traceback import format_exception
 from typing import Any, Final, TypeAlias
 
 from ..declaration.flags import KeyUse
@@ -17,12 +16,11 @@ from ..resp.encoder import encode
 from ..resp.numbers import INT64_MAX, INT64_MIN
 from ..resp.replies import NO_REPLY, BigNumber, SetReply, Simple
 from ..state.context import Context
+from ..state.modules.faults import FAULTS, log_fault
 from .value import Value
 
 Run: TypeAlias = Callable[[Context, list[bytes]], Any]
 
-#: What a module's code may raise without ending the node.
-FAULTS: Final = (Exception, SystemExit)
 _READY: Final = frozenset({bytes, bool, float, type(None), Simple})
 
 
@@ -64,13 +62,6 @@ def supervised(run: Run) -> Run:
         return reply
 
     return call
-
-
-def log_fault(log: Callable[[str, str], None], what: str, error: BaseException) -> None:
-    """Write the traceback of a module's error to the log."""
-    log("warning", f"{what} failed:")
-    for line in "".join(format_exception(error)).splitlines():
-        log("warning", line)
 
 
 def _failed(ctx: Context, error: BaseException, opened: Iterable[bytes]) -> ReplyError:
@@ -116,7 +107,7 @@ def _payload(ctx: Context, key: bytes) -> bytes | None:
     try:
         if isinstance(value, Value):
             Value.copy(value)
-        return dump(value, ctx.host.config, key, whole=True)
+        return dump(value, ctx.config, key, whole=True)
     except FAULTS as error:
         ctx.log("warning", f"The key {key[:64]!r} is deleted: the failed command left it unusable ({error!r})")
         ctx.delete(key)

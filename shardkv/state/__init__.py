@@ -1,1 +1,1 @@
-"""What a command may ask and tell: its session, the database, the node around it."""
+"""The state of one engine, in ten parts. Commands reach them through ``Context``."""

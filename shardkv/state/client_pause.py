@@ -6,14 +6,11 @@ Each reason for a pause has an end of its own; as long as any is left, requests 
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from ..declaration.flags import Flags
 from ..declaration.spec import Command
+from .scripting.store import ScriptStore
 from .session import Session
-
-if TYPE_CHECKING:
-    from .scripting.scripts import Scripts
 
 #: The answer to a request that is held back: it is tried again later.
 POSTPONED: Final = object()
@@ -27,16 +24,6 @@ class Reason(Enum):
     CLIENT = 1  #: CLIENT PAUSE
     FAILOVER = 2  #: a replica is about to take over
     SHUTDOWN = 3  #: the node is about to end
-
-
-def may_write(scripts: Scripts, session: Session, command: Command, words: list[bytes]) -> bool:
-    """Whether a request counts as a write; EXEC does if anything that it would run does, and a script unless it says
-    that it writes nothing."""
-    if command.name == "exec":
-        return any(may_write(scripts, session, queued, request) for queued, request in session.queue or ())
-    if command.is_write or not command.flags & Flags.MAY_REPLICATE:
-        return command.is_write
-    return not command.runs_script or not scripts.forgoes_writes(command, words)
 
 
 class Pause:
@@ -81,11 +68,11 @@ class Pause:
             session.refresh()
         return released
 
-    def covers(self, scripts: Scripts, session: Session, command: Command, words: list[bytes]) -> bool:
+    def covers(self, scripts: ScriptStore, session: Session, command: Command, words: list[bytes]) -> bool:
         """Whether a request has to wait."""
         if self.until is None or session.is_primary or session.is_replica:
             return False
-        return not self.writes_only or may_write(scripts, session, command, words)
+        return not self.writes_only or scripts.may_write(session, command, words)
 
     def hold(self, session: Session, words: list[bytes]) -> None:
         """Hold a request back; it is the first to be carried out when the pause ends."""

@@ -22,16 +22,18 @@ TOLD_MAX: Final = 128
 class Names:
     """All names under which this node's commands go, ``rename-command`` included."""
 
-    __slots__ = ("_learned", "_renames", "commands")
+    __slots__ = ("_learned", "_renames", "commands", "table")
 
-    def __init__(self, renames: Iterable[tuple[str, str]]) -> None:
+    def __init__(self, table: CommandTable, renames: Iterable[tuple[str, str]]) -> None:
         """``renames``: pairs of old and new name, an empty one takes the command away."""
         self.commands: dict[bytes, Command] = {}
         self._learned = 0
         self._renames = {old.lower().encode(): new.lower().encode() for old, new in renames}
+        self.use(table)
 
     def use(self, table: CommandTable) -> None:
         """Serve the commands of this table. ``commands`` stays the same dict."""
+        self.table = table
         commands = self.commands
         commands.clear()
         commands.update(table.spellings)

@@ -11,8 +11,8 @@ from collections.abc import Callable, Generator, Sequence
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast, overload
 
 from ..acl.selector import READ, WRITE, Selector
+from ..config import Config
 from ..declaration.flags import Flags
-from ..declaration.spec import Command
 from ..errors import OutOfMemory, ReplyError, WrongType
 from ..keyspace.extended_values import EXTENDED_TYPES
 from ..keyspace.lazy_free import LONG
@@ -21,8 +21,22 @@ from ..resp.numbers import INT64_MAX, INT64_MIN
 from ..resp.replies import NO_REPLY
 from ..values.hashes import HashValue
 from ..values.stored import type_name
-from .host import Host
-from .session import Blocked, Session
+from .batch_time import BatchTime
+from .call import Call
+from .clients.clients import Clients
+from .dispatch import Commands
+from .keys.keys import Keys
+from .modules.stepped_command import SteppedCommand
+from .modules.steps import Steps
+from .observers.observers import Observers
+from .ports import ModulesPort
+from .readiness import Readiness
+from .replication.replication import Replication
+from .scripting.scripts import Scripts
+from .session import Blocked
+from .sharding.sharding import Sharding
+from .statistics.statistics import Statistics
+from .world import World
 
 if TYPE_CHECKING:
     from random import Random
@@ -35,37 +49,42 @@ LEAST_ELEMENT: Final = 6
 STRING_TYPES = (bytes, int, bytearray)
 
 
-class Context:
+class Context(Call):
     """The running command's view of the node."""
 
     __slots__ = (
-        "command",
-        "db",
-        "dirty",
-        "effects",
-        "host",
-        "inside",
-        "now",
-        "opened",
-        "script_resp3",
-        "session",
-        "words",
+        "clients",
+        "commands",
+        "config",
+        "keys",
+        "modules",
+        "observers",
+        "readiness",
+        "replication",
+        "rng",
+        "scripts",
+        "sharding",
+        "statistics",
+        "stepped",
+        "time",
+        "world",
     )
 
-    def __init__(self, host: Host, session: Session) -> None:
-        self.host = host
-        self.session = session
-        self.db: Database = session.db
-        self.now = 0  #: Unix milliseconds
-        self.dirty = 0  #: changes made by the running command
-        #: what is propagated instead of the request, each with the number of its database
-        self.effects: list[tuple[int, list[bytes]]] | None = None
-        self.inside = 0  #: depth: 1 and more inside EXEC or a script, where nothing may block
-        #: while a third-party command runs: the keys it may have changed, True if that is certain and not touched yet
-        self.opened: dict[bytes, bool] | None = None
-        self.script_resp3: bool | None = None  #: the protocol of the running script (``redis.setresp``)
-        self.command: Command
-        self.words: list[bytes]
+    config: Config
+    world: World
+    rng: Random
+    modules: ModulesPort
+    readiness: Readiness
+    time: BatchTime
+    sharding: Sharding
+    statistics: Statistics
+    observers: Observers
+    commands: Commands
+    clients: Clients
+    keys: Keys
+    replication: Replication
+    scripts: Scripts
+    stepped: Callable[[Steps], SteppedCommand]
 
     # ---- reading
 
@@ -77,7 +96,7 @@ class Context:
         if value is None:
             return None
         if db.expires[slot] is not None and db.expired(key, slot):
-            self.host.expiring.expire(db, key)
+            self.keys.expiring.expire(db, key)
             return None
         return value
 
@@ -87,13 +106,13 @@ class Context:
         slot = key_slot(key)
         value: Value | None = db.values[slot].get(key)
         if value is not None and db.expires[slot] is not None and db.expired(key, slot):
-            self.host.expiring.expire(db, key)
+            self.keys.expiring.expire(db, key)
             value = None
-        stats = self.host.stats
+        stats = self.statistics.stats
         if value is None:
             stats.misses += 1
-            if self.host.attentive:
-                self.host.notice(db, key, "keymiss")
+            if self.observers.interests.attentive:
+                self.observers.notice(db, key, "keymiss")
             return None
         stats.hits += 1
         if not self.session.no_touch:
@@ -130,7 +149,7 @@ class Context:
     def admits(self, elements: int) -> bool:
         """Whether a reply of so many elements can be sent at all. A client that may not be sent as much is closed
         before any time goes into it; inside a transaction only with the whole reply."""
-        return self.inside > 0 or self.host.limits.admits(self.session, elements * LEAST_ELEMENT)
+        return self.inside > 0 or self.clients.limits.admits(self.session, elements * LEAST_ELEMENT)
 
     # ---- writing
 
@@ -196,7 +215,7 @@ class Context:
         kind = type(value)
         if kind is int and not INT64_MIN <= value <= INT64_MAX:
             raise ReplyError("ERR increment or decrement would overflow")
-        if kind not in STRING_TYPES and kind not in self.host.config.module_types.values():
+        if kind not in STRING_TYPES and kind not in self.config.module_types.values():
             raise TypeError(f"a value must be bytes, an int or of a type of a loaded module, not {kind.__name__}")
 
     def create(self, key: bytes, value: Value) -> None:
@@ -213,20 +232,20 @@ class Context:
         times = db.expires[slot]
         if times is not None and key in times:
             if db.expired(key, slot):
-                self.host.expiring.expire(db, key)  # what has expired goes as expired, not as overwritten
+                self.keys.expiring.expire(db, key)  # what has expired goes as expired, not as overwritten
             if not keep_ttl:
                 db.expire_at(key, None)
-        if self.host.attentive:
+        if self.observers.interests.attentive:
             self.overwritten(key, db.values[slot].get(key), value)
         self._put(slot, key, value)
 
     def overwritten(self, key: bytes, old: Value | None, new: Value) -> None:
         """Publish the events ``overwritten`` and ``type_changed``, if there was an old value."""
-        letters = self.host.config.notify_keyspace_events
+        letters = self.config.notify_keyspace_events
         if old is not None and ("o" in letters or "c" in letters):
-            self.host.notice(self.db, key, "overwritten")
+            self.observers.notice(self.db, key, "overwritten")
             if type(old) is not type(new) and type_name(old) != type_name(new):
-                self.host.notice(self.db, key, "type_changed")
+                self.observers.notice(self.db, key, "type_changed")
 
     def supersede(self, key: bytes, value: Value, event: str, changes: int = 1) -> None:
         """Store a value in place of whatever is there, and touch the key. Who waits for one that held something of
@@ -234,9 +253,8 @@ class Context:
         is_new = self.peek(key) is None
         self.store(key, value)
         self.dirty += changes
-        host = self.host
-        if host.attentive:
-            host.attend(self.db, key, event, wakes=is_new)
+        if self.observers.interests.attentive:
+            self.observers.attend(self.db, key, event, wakes=is_new)
 
     def _put(self, slot: int, key: bytes, value: Value) -> None:
         db = self.db
@@ -247,8 +265,8 @@ class Context:
             db.grown(slot, len(held))
             if type(value) not in STRING_TYPES:
                 db.newborn.append(key)
-            if self.host.attentive:
-                self.host.notice(db, key, "new")
+            if self.observers.interests.attentive:
+                self.observers.notice(db, key, "new")
         elif (type(old) not in STRING_TYPES or (type(old) is bytes and len(old) > LONG)) and old is not value:
             db.freeing.give(old)
         if type(value) in db.feed.types:
@@ -291,8 +309,8 @@ class Context:
                 return
             self._open(self.opened, key, changed=key not in self.opened)
         self.db.expire_at(key, at)
-        if self.host.following and at is not None and not self.session.is_primary:
-            self.host.expiring.remember(self.db, key)
+        if self.readiness.following and at is not None and not self.session.is_primary:
+            self.keys.expiring.remember(self.db, key)
 
     def touch(self, key: bytes, event: str | None, changes: int = 1) -> None:
         """``key`` was changed, and this is what happened: dirty count, WATCH, waiting clients, caches and keyspace
@@ -301,13 +319,12 @@ class Context:
             self._open(self.opened, key)
             self.opened[key] = False
         self.dirty += changes
-        host = self.host
-        if host.attentive:
-            host.attend(self.db, key, event)
+        if self.observers.interests.attentive:
+            self.observers.attend(self.db, key, event)
 
     def notify(self, key: bytes, event: str) -> None:
         """Publish a keyspace event without marking the key as changed."""
-        self.host.notice(self.db, key, event)
+        self.observers.notice(self.db, key, event)
 
     def propagate(self) -> None:
         """Send the request to the AOF and the replicas although no key was touched."""
@@ -326,34 +343,28 @@ class Context:
 
     def database(self, index: int) -> Database:
         """Another database, at the same time. Raises ReplyError out of range."""
-        return self.host.databases.open(index)
-
-    @property
-    def obeying(self) -> bool:
-        """Whether this is from a log or a primary's stream, whose word is law: what it says is exact, and nothing has
-        expired before it says so."""
-        return not self.db.now
+        return self.keys.databases.open(index)
 
     def passed(self, at: int) -> bool:
         """Whether a time that is being set has come already. Never in what is obeyed, nor where a key stays until
         another node says that it goes."""
-        return at <= self.db.now and not self.host.expiring.elsewhere
+        return at <= self.db.now and not self.keys.expiring.elsewhere
 
     def call(self, words: Sequence[bytes]) -> Any:
         """Run another request inside this one, with the client's permissions. Returns its reply, or its error."""
-        host, request, opened = self.host, list(words), self.opened
+        request, opened = list(words), self.opened
         if {type(word) for word in request} != {bytes}:
             raise TypeError("call takes the words of a request as a list of bytes")
-        if (command := host.look_up(request)) is not None:
+        if (command := self.commands.look_up(request)) is not None:
             if not command.fewest <= len(request) <= command.most:
                 return command.miscounted()
             if command.flags & Flags.NOSCRIPT or (command.is_write and not self.command.is_write):
                 return ReplyError(f"ERR '{command.name}' cannot be called from '{self.command.name}'")
-            if (refusal := host.access.refuse(self.session, command, request)) is not None:
+            if (refusal := self.clients.access.refuse(self.session, command, request)) is not None:
                 return refusal
         self.opened = None  # it propagates its own changes
         try:
-            return host.run_inside(request)
+            return self.commands.run_inside(request)
         finally:
             self.opened = opened
 
@@ -383,46 +394,36 @@ class Context:
             since=self.now,
             **more,
         )
-        self.host.waiting.add(self.session, blocked)
+        self.observers.waiting.add(self.session, blocked)
         return NO_REPLY
 
     # ---- for modules
 
     @property
-    def rng(self) -> Random:
-        """The engine's source of randomness."""
-        return self.host.rng
-
-    @property
-    def resp3(self) -> bool:
-        """Whether the reply is sent in RESP3: to the client, or to the script that makes the call."""
-        return self.session.resp3 if self.script_resp3 is None else self.script_resp3
-
-    @property
     def sharded(self) -> bool:
         """Whether other shards of a cluster hold keys, too."""
-        return self.host.sharded
+        return self.sharding.sharded
 
     def log(self, level: str, text: str) -> None:
         """Write a line to the log; ``level`` is debug, verbose, notice or warning."""
-        self.host.world.log(level, text)
+        self.world.log(level, text)
 
     def options(self, table: type[V]) -> V:
         """The current values of a module's options."""
-        return cast("V", self.host.config)
+        return cast("V", self.config)
 
     def service(self, kind: type[V]) -> V:
         """This engine's instance of a module's service. It has seen all changes so far."""
-        return cast("V", self.host.services.get(kind, self.command.module))
+        return cast("V", self.keys.services.get(kind, self.command.module))
 
     def run_steps(self, steps: Generator[Any, Any, Any]) -> Any:
         """Run a generator as the rest of this command, which has to return the result. Other clients may be served at
         each ``yield``, so keys may change there: write after the last one."""
-        return self.host.run_steps(steps)
+        return self.stepped(steps).advance(self)
 
     def reserve(self, size: int) -> None:
         """Raise the OOM error if ``size`` more bytes cannot be held under ``maxmemory``."""
-        if not self.obeying and not self.host.memory.has_room(size):
+        if not self.obeying and not self.keys.memory.has_room(size):
             raise OutOfMemory
 
     @property

@@ -82,6 +82,7 @@ class Session:
     # ---- cluster
     asking: bool = False
     readonly: bool = False
+    wrote_elsewhere: bool = False  #: ``cluster-proxy`` has forwarded one of its writes
     key_scope: Selector | None = None  #: the key patterns of the client for which another node is asking
     # ---- switches
     reply_off: bool = False

@@ -10,21 +10,20 @@ from ..errors import ReplyError
 if TYPE_CHECKING:
     from ..replication.primary import Replica
     from .context import Context
-    from .host import Host
 
 
 #: The only module, and the only type of a module, that earlier releases have.
 RELEASED_MODULE: Final = "vectorset"
 
 
-def outdated_replica(host: Host) -> Replica | None:
+def outdated_replica(ctx: Context) -> Replica | None:
     """A connected replica that runs an earlier shardkv, if there is one.
 
     It is known by its capabilities, or as a member of the cluster. Redis does not announce its version.
     """
-    for replica in host.replication.primary.replicas.values():
+    for replica in ctx.replication.primary.replicas.values():
         if replica.port and not replica.reads_extended:
-            members = () if host.cluster is None else host.cluster.view.nodes.values()
+            members = () if ctx.sharding.cluster is None else ctx.sharding.cluster.view.nodes.values()
             if replica.reads_redis or any(replica.port in (node.port, node.tls_port) for node in members):
                 return replica
     return None
@@ -32,7 +31,7 @@ def outdated_replica(host: Host) -> Replica | None:
 
 def require_current_replicas(ctx: Context, feature: str) -> None:
     """Raises ReplyError while there is an outdated replica. Call it before the first change."""
-    replica = outdated_replica(ctx.host)
+    replica = outdated_replica(ctx)
     if replica is not None and not ctx.obeying:
         address = f"{replica.shown_address}:{replica.port}"
         raise ReplyError(f"ERR replica {address} runs an earlier shardkv without {feature}; upgrade it first")
@@ -44,7 +43,7 @@ def with_current_replicas(
     """A command's ``run`` behind ``require_current_replicas``."""
 
     def checked(ctx: Context, words: list[bytes]) -> object:
-        if ctx.host.replication.primary.replicas:
+        if ctx.replication.primary.replicas:
             require_current_replicas(ctx, feature)
         return run(ctx, words)
 

@@ -61,8 +61,8 @@ class Subject:
         self.rng = Random(size)
         world = FakeWorld()
         self.engine = world.engine = Engine(Config(), world, Random(0), time.perf_counter)
-        self.engine.begin(BEGIN)
-        self.session = self.engine.open()
+        self.engine.time.begin(BEGIN)
+        self.session = self.engine.clients.open()
         self._filled: set[str] = set()
 
     def need(self, kind: str) -> None:
@@ -74,7 +74,7 @@ class Subject:
 
     def run(self, requests: Sequence[Words]) -> None:
         """Run requests. Raises RuntimeError for an error among the replies."""
-        self.engine.begin(BEGIN)
+        self.engine.time.begin(BEGIN)
         self.engine.run(self.session, list(requests))
         replies = self.session.out[:]
         self.session.out.clear()

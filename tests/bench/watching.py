@@ -37,9 +37,9 @@ def measure(tell: Callable[[str], None]) -> list[Work]:
     engine = EngineClient().engine
     paint(engine, thirty_shards())
     for command in list(TABLE.values())[:COMMANDS]:
-        engine.stats.by_command[command.name].calls += 1
+        engine.statistics.stats.by_command[command.name].calls += 1
         for microseconds in (1, 3, 10, 100, 3_000, 70_000):
-            engine.stats.by_command[command.name].durations.add(microseconds)
+            engine.statistics.stats.by_command[command.name].durations.add(microseconds)
     history = History()
     for second in range(KEPT + 1):
         history.sample(engine, second)

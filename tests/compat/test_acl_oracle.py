@@ -329,7 +329,7 @@ def test_categories_hold_the_commands_of_redis(oracle: Redis) -> None:
     with oracle.client() as theirs:
         for category in theirs.must("ACL", "CAT"):
             known = {name.decode() for name in theirs.must("ACL", "CAT", category)} - described_elsewise(oracle)
-            for command in known & set(ours.engine.access.users.catalog.names):
+            for command in known & set(ours.engine.clients.access.users.catalog.names):
                 assert command in ours("ACL", "CAT", category), (command, category)
 
 

@@ -43,7 +43,7 @@ class Telling(InProcess):
         super().__init__()
         self.stream: list[Words] = []
         self._selected = 0
-        self.inspector.engine.sinks.append(self._take)
+        self.inspector.engine.replication.propagation.sinks.append(self._take)
 
     def begin(self, setup: Setup, ids: Sequence[bytes]) -> None:
         """Each sequence has a stream of its own."""

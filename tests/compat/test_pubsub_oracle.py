@@ -45,14 +45,14 @@ def _differences(server: Server, theirs: dict[str, Client], script: str, cast: C
     root.now = max(BEGIN, server_time(first.must("TIME")))
     ours: dict[str, EngineClient] = {}
     for name, resp3 in cast.items():
-        root.engine.next_session = ids[name]
+        root.engine.clients.next_session = ids[name]
         ours[name] = root.other(resp3=resp3)
     found: list[str] = []
     for line in requests_of(script):
         name, words = line[0].decode(), [_numbered(word, ids) for word in line[1:]]
         if words == [b"-"]:
             theirs.pop(name).close()
-            root.engine.leave(ours.pop(name).session)
+            root.engine.clients.leave(ours.pop(name).session)
             # The server notices a disconnect asynchronously; a round trip on another connection waits for that.
             first.must("PING")
             continue

@@ -303,7 +303,7 @@ def test_redis_check_rdb_finds_our_files_sound(tmp_path: Path) -> None:
     kv = an_engine()
     fill(kv)
     path = tmp_path / "test.rdb"
-    path.write_bytes(b"".join(Snapshot(kv.engine.databases, Config(), BEGIN)))
+    path.write_bytes(b"".join(Snapshot(kv.engine.keys.databases, Config(), BEGIN)))
     checker = shutil.which("redis-check-rdb")
     if checker is None:
         pytest.fail("redis-check-rdb is not installed (Debian package: redis-tools)")

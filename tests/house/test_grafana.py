@@ -32,9 +32,9 @@ def metrics_of_nodes() -> set[str]:
     """Those of a primary in a cluster and of a replica."""
     primary, replica = EngineClient(), EngineClient()
     paint(primary.engine, ClusterView.alone(Node("a" * 40)))
-    primary.engine.aof.enabled = True
+    primary.engine.readiness.aof.enabled = True
     replica.engine.replication.address = ("127.0.0.1", 6379)
-    primary.engine.stats.by_command["get"].durations.add(1)
+    primary.engine.statistics.stats.by_command["get"].durations.add(1)
     return {name for kv in (primary, replica) for family in families(kv.engine) for name in names(family)}
 
 

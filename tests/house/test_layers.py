@@ -73,7 +73,7 @@ def test_modules_that_know_each_others_types_live_in_one_part_of_the_house() -> 
 
 
 #: The import cycles that type hints still form, each by its central module, with its size. They may only shrink.
-HINT_CYCLES = {"shardkv.engine.engine": 40, "shardkv.state.host": 4, "shardkv.keyspace.database": 4}
+HINT_CYCLES = {"shardkv.keyspace.database": 4}
 
 
 def test_cycles_of_type_hints_only_shrink() -> None:

@@ -162,8 +162,7 @@ def compare(
             sent.append(kv.propagated())
         if watched:
             watcher = kv.other()
-            kv.engine.transactions.watch(watcher.session, [b"a", b"{a}1"])
-            kv.engine.refresh_calm()
+            kv.engine.clients.transactions.watch(watcher.session, [b"a", b"{a}1"])
     waiters = [kv.other() for kv in (tuned, untuned)] if awaited else []
     for step in steps:
         for waiter in waiters:
@@ -192,11 +191,13 @@ def gate_transactions(kv: EngineClient) -> None:
     """Make every request of a transaction pass the gates."""
 
     class Unhurried(Transactions):
+        __slots__ = ()
+
         def enqueue(self, session: Session, requests: list[list[bytes]], at: int) -> int:
             """Every request of a transaction meets the gates."""
             return at
 
-    kv.engine.transactions = Unhurried(kv.engine)
+    kv.engine.clients.transactions.__class__ = Unhurried
 
 
 def state(kv: EngineClient) -> Any:
@@ -204,7 +205,7 @@ def state(kv: EngineClient) -> Any:
     counted for all databases together: a script's may be accounted where it began, or where it made them."""
     db = kv.db
     held = {name: (content(value), db.expiry(name), db.access[key_slot(name)]) for name, value in db.items()}
-    return held, db.size, db.expiring, kv.engine.databases.changes
+    return held, db.size, db.expiring, kv.engine.keys.databases.changes
 
 
 def content(value: Any) -> Any:
@@ -243,7 +244,7 @@ def uses(db: Database) -> dict[bytes, int]:
 
 def booked_right(kv: EngineClient) -> None:
     """Assert that what stands in the accounting is what counting finds: of strings exactly, of collections about."""
-    accounting = kv.engine.memory.accounting
+    accounting = kv.engine.keys.memory.accounting
     assert accounting is not None
     accounted = accounting.used
     accounting.recount()
@@ -255,7 +256,7 @@ def booked_right(kv: EngineClient) -> None:
 
 def broken(kv: EngineClient) -> list[bool]:
     """Which clients' watches were broken since the last look."""
-    sessions = kv.engine.sessions.values()
+    sessions = kv.engine.clients.sessions.values()
     found = [session.watch_broken for session in sessions]
     for session in sessions:
         session.watch_broken = False
@@ -264,5 +265,5 @@ def broken(kv: EngineClient) -> list[bool]:
 
 def counted(kv: EngineClient) -> Any:
     """Hits, misses and calls."""
-    stats = kv.engine.stats
+    stats = kv.engine.statistics.stats
     return stats.hits, stats.misses, stats.commands, stats.error_replies, stats.expired

@@ -30,12 +30,12 @@ def test_databases_as_commands_make_another_engine_equal(number: int, step: int)
     writer = EngineClient(config=config())
     play(draw(EVERY, f"aof:{number}", 120), writer, Random(number))
     # ZADD normalizes -0, but arithmetic can produce it.
-    values = [value for database in writer.engine.databases.opened for _, value in database.items()]
+    values = [value for database in writer.engine.keys.databases.opened for _, value in database.items()]
     assume(not any(str(score) == "-0.0" for value in values if isinstance(value, ZSetValue) for score, _ in value))
-    log = b"".join(CommandSnapshot(writer.engine.databases, seconds=1_700_000_000))
+    log = b"".join(CommandSnapshot(writer.engine.keys.databases, seconds=1_700_000_000))
     reader = EngineClient(config=config())
     for engine in (writer.engine, reader.engine):
-        engine.begin(writer.now, obeying=True)
+        engine.time.begin(writer.now, obeying=True)
     replay, cutter = Replay(reader.engine), AofReader()
     for at in range(0, len(log), step):
         for run in cutter.feed(log[at : at + step]):
@@ -48,7 +48,7 @@ def test_databases_as_commands_make_another_engine_equal(number: int, step: int)
     assert {
         key: (ours.get(key), theirs.get(key)) for key in ours.keys() | theirs.keys() if ours.get(key) != theirs.get(key)
     } == {}
-    reader.engine.begin(writer.now, obeying=True)
+    reader.engine.time.begin(writer.now, obeying=True)
     assert writer.other().raw("DEBUG", "DIGEST") == reader.raw("DEBUG", "DIGEST")
 
 
@@ -62,10 +62,10 @@ def test_what_was_recorded_makes_another_engine_equal(number: int, step: int, co
             recorder.stamp(writer.now // 1000)
         recorder.take(database, words)
 
-    writer.engine.sinks.append(take)
+    writer.engine.replication.propagation.sinks.append(take)
     play(draw(EVERY, f"log:{number}", 120), writer, Random(number))
     reader = EngineClient(config=config())
-    lane = make_lane(reader.engine, None, reader.engine.stopwatch) if compiled else None
+    lane = make_lane(reader.engine, None, reader.engine.time.stopwatch) if compiled else None
     told: list[str] = []
     with TemporaryDirectory() as name, patch.object(aof_loading, "STEP_BYTES", step):
         folder = AofFolder(Path(name), "log", Disk(), lambda level, text: told.append(text))
@@ -78,6 +78,6 @@ def test_what_was_recorded_makes_another_engine_equal(number: int, step: int, co
             pass
     assert not [line for line in told if "refused" in line]
     for engine in (writer.engine, reader.engine):
-        engine.begin(writer.now, obeying=True)
-    assert reader.engine.stats.commands == 0
+        engine.time.begin(writer.now, obeying=True)
+    assert reader.engine.statistics.stats.commands == 0
     assert state(writer.engine) == state(reader.engine)

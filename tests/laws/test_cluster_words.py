@@ -82,7 +82,7 @@ class Port:
 def a_node() -> tuple[EngineClient, Port]:
     """An engine with the slots 0 to 9 of a cluster of three."""
     client, port = EngineClient(), Port()
-    client.engine.cluster = port  # type: ignore[assignment]  # a partial stand-in
+    client.engine.sharding.cluster = port  # type: ignore[assignment]  # a partial stand-in
     return client, port
 
 

@@ -72,7 +72,7 @@ class Watched:
 
     def renew(self) -> None:
         """The same values again, and a new client."""
-        self.listener.engine.leave(self.client.session)
+        self.listener.engine.clients.leave(self.client.session)
         self.client = self.listener.other()
         make = self.maker.raw
         make("DEL", *ALL_KEYS)
@@ -92,7 +92,9 @@ class Watched:
 
     def data(self) -> list[bytes | int]:
         """Digests of the values of all keys that there may be, and how many keys there are."""
-        databases = [database for database in self.client.engine.databases if database is not None and database.size]
+        databases = [
+            database for database in self.client.engine.keys.databases if database is not None and database.size
+        ]
         digests = [
             digest_value(database, key, value) if value is not None else b""
             for database in databases

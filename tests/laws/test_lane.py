@@ -164,7 +164,7 @@ class LaneClient(EngineClient):
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
-        lane = make_lane(self.engine, None, self.engine.stopwatch)
+        lane = make_lane(self.engine, None, self.engine.time.stopwatch)
         assert lane is not None, "the data plane is not compiled (make setup compiles it)"
         self._lane = lane
         self._parser = RequestParser()
@@ -270,7 +270,7 @@ def test_lane_and_plain_commands_send_the_same_messages(
         sent: list[list[bytes]] = []
         if replicated:
             sent = publisher.propagated()
-            publisher.engine.propagation.listeners += publisher.engine.sinks
+            publisher.engine.replication.propagation.listeners += publisher.engine.replication.propagation.sinks
         listeners = [publisher.other(), publisher.other(resp3=True), publisher.other()]
         for listener, channels in zip(listeners, ([b"a"], [b"a", b"b"], [b"b"]), strict=True):
             listener.raw("SUBSCRIBE", *channels)
@@ -362,7 +362,7 @@ def test_new_keys_count_as_used_alike() -> None:
     clients = LaneClient(), EngineClient()
     for client in clients:
         client("CONFIG", "SET", "maxmemory", 2**40, "maxmemory-policy", "allkeys-lfu")
-        client.engine.memory.tick()
+        client.engine.keys.memory.tick()
         client.pipeline(*creations, [b"HSET", b"h", *pair])
     assert common.uses(clients[0].db) == common.uses(clients[1].db)
 

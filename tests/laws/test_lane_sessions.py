@@ -41,8 +41,8 @@ def test_commands_that_change_a_session_act_alike_on_the_lane(first: str) -> Non
     for second, pipelined in product(SWITCHES, (True, False)):
         script = requests(f"{first};{second};GET a;INCR a;DBSIZE;ECHO end")
         for client in (lane, plain):
-            client.engine.leave(client.session)
-            client.session = client.engine.open()
+            client.engine.clients.leave(client.session)
+            client.session = client.engine.clients.open()
         for batch in [script] if pipelined else [[words] for words in script]:
             assert lane.pipeline(*batch) == plain.pipeline(*batch), script
 
@@ -58,7 +58,7 @@ def test_no_command_is_charged_with_the_time_before_it(text: str) -> None:
     client.world.sleep(5)
     client.pipeline(*requests(text))
     assert client("SLOWLOG", "LEN") == 0
-    assert sum(stats.microseconds for stats in client.engine.stats.by_command.values()) < 1000
+    assert sum(stats.microseconds for stats in client.engine.statistics.stats.by_command.values()) < 1000
 
 
 @pytest.mark.parametrize("text", ["GET a;KEYS slow;GET a;DBSIZE", "GET a;NOPE;GET a;DBSIZE"])
@@ -66,10 +66,10 @@ def test_work_between_commands_is_charged_to_no_other(text: str, monkeypatch: py
     client = LaneClient()
     client.pipeline(["CONFIG", "RESETSTAT"])
     monkeypatch.setattr(client.engine, "perform", lambda *_: client.world.sleep(5))
-    monkeypatch.setattr(type(client.engine.waiting), "serve", lambda _: client.world.sleep(5))
-    monkeypatch.setitem(client.engine.waiting.ready, (0, b"list"), None)
+    monkeypatch.setattr(type(client.engine.observers.waiting), "serve", lambda _: client.world.sleep(5))
+    monkeypatch.setitem(client.engine.observers.waiting.ready, (0, b"list"), None)
     client.pipeline(*requests(text))
-    assert sum(stats.microseconds for stats in client.engine.stats.by_command.values()) < 1000
+    assert sum(stats.microseconds for stats in client.engine.statistics.stats.by_command.values()) < 1000
 
 
 def test_the_client_that_asks_is_not_idle() -> None:

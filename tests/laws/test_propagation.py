@@ -33,11 +33,11 @@ class Follower:
         self.leader = leader
         self.client = EngineClient(config=config())
         self.refused: list[tuple[list[bytes], bytes]] = []
-        leader.engine.sinks.append(self.take)
+        leader.engine.replication.propagation.sinks.append(self.take)
 
     def take(self, database: Database | None, words: list[bytes]) -> None:
         """Apply one propagated command."""
-        self.client.engine.begin(self.leader.now, obeying=True)
+        self.client.engine.time.begin(self.leader.now, obeying=True)
         if database is not None and database.index != self.client.db.index:
             self.client.raw("SELECT", database.index)
         reply = self.client.raw(*words)
@@ -60,7 +60,7 @@ def play(drawn: Drawn, leader: EngineClient, rng: Random) -> None:
     for step in drawn.steps:
         leader.now += rng.choice(STEPS)
         if rng.random() < 0.1:
-            leader.engine.expiring.step(leader.now, 1.0)
+            leader.engine.keys.expiring.step(leader.now, 1.0)
         client = clients[step.client]
         client.send(*step.words)
         client.taken()
@@ -82,7 +82,7 @@ def state(engine: Any) -> dict[tuple[int, bytes], Any]:
     """A key's full state, in comparable form."""
     looking = EngineClient(engine)
     found: dict[tuple[int, bytes], Any] = {}
-    for database in engine.databases:
+    for database in engine.keys.databases:
         if database is not None:
             looking.raw("SELECT", database.index)
             for key, value in database.items():
@@ -115,7 +115,7 @@ def test_what_is_propagated_makes_another_engine_equal(number: int) -> None:
     play(draw(EVERY, f"law:{number}", 120), leader, Random(number))
     # Expired keys stay on both sides until the primary deletes them.
     for engine in (leader.engine, follower.client.engine):
-        engine.begin(leader.now, obeying=True)
+        engine.time.begin(leader.now, obeying=True)
     ours, theirs = state(leader.engine), state(follower.client.engine)
     different = {
         key: (ours.get(key), theirs.get(key)) for key in ours.keys() | theirs.keys() if ours.get(key) != theirs.get(key)

@@ -43,7 +43,7 @@ def _play(world: SimWorld, primary: SimNode, number: int, requests: int) -> None
         if rng.random() < 0.3:
             world.wait(rng.choice(STEPS))
         if rng.random() < 0.1:
-            primary.engine.expiring.step(primary.now, 1.0)
+            primary.engine.keys.expiring.step(primary.now, 1.0)
         if rng.random() < 0.05:
             world.cut()
             world.wait(0.1)
@@ -51,7 +51,7 @@ def _play(world: SimWorld, primary: SimNode, number: int, requests: int) -> None
 
 def _same(nodes: list[SimNode]) -> None:
     for node in nodes:
-        node.engine.begin(node.now, obeying=True)  # keep expired keys on both sides
+        node.engine.time.begin(node.now, obeying=True)  # keep expired keys on both sides
     assert len({digest(node) for node in nodes}) == 1
     assert len({node.offset for node in nodes}) == 1
 

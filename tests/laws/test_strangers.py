@@ -61,8 +61,8 @@ def test_a_stranger_is_told_nothing_and_changes_nothing(owner: EngineClient, see
             assert stranger.session.queue is None
             assert not stranger.session.subscribed
         assert not stranger.session.authenticated
-        owner.engine.leave(stranger.session)
-    owner.engine.sinks.pop()
+        owner.engine.clients.leave(stranger.session)
+    owner.engine.replication.propagation.sinks.pop()
     assert sent == []
     assert owner("GET", "secret") == "treasure"
 

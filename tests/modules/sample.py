@@ -126,7 +126,7 @@ def sneak(ctx: Context, key: Reads, *words: bytes) -> Any:
 def slow_set(ctx: Context, key: Changes, slices: int) -> Any:
     def steps() -> Steps:
         for _ in range(slices):
-            ctx.host.world.sleep(0.01)
+            ctx.world.sleep(0.01)
             yield None
         ctx.store(key, 6 // (slices - 1))
         ctx.touch(key, "sample.set")

@@ -25,7 +25,7 @@ def test_an_index_follows_any_history_of_writes(kv: EngineClient, seed: int) -> 
         line = rng.choice(WRITES).format(*rng.choices(["a0", "a1", "a2", "b0"], k=2))
         kv.pipeline(*map(str.split, line.split(";")))
         kv.wait(1)
-        kv.engine.expiring.step(kv.now, 0)
+        kv.engine.keys.expiring.step(kv.now, 0)
         assert kv("SAMPLE.NAMES") == sorted(kv("KEYS", "a*")), line
 
 
@@ -42,7 +42,7 @@ def test_evicted_keys_leave_the_index(kv: EngineClient) -> None:
 @pytest.fixture
 def sliced(kv: EngineClient) -> EngineClient:
     """A client of an engine that is scheduled as a node's is."""
-    kv.engine.services.scheduler = lambda: None
+    kv.engine.keys.services.scheduler = lambda: None
     return kv
 
 

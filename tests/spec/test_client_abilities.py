@@ -67,7 +67,7 @@ def test_a_transaction_that_was_queued_before_is_discarded(kv: EngineClient) -> 
 
 def test_while_a_node_hands_its_place_over_they_wait_for_how_that_ends(able: EngineClient) -> None:
     engine = able.engine
-    engine.pause(FOREVER, True, Reason.FAILOVER)
+    engine.readiness.pause(FOREVER, True, Reason.FAILOVER)
     engine.replication.failover.in_progress = True
     assert able.raw("GET", "a") == b""
     engine.replication.failover.succeeded()

@@ -239,7 +239,7 @@ def test_a_pause_of_writes_keeps_what_expires_meanwhile_and_does_not_show_it(
     assert other("GET", "name") is None
     assert other("HGETALL", "hash") == ["b", "2"]
     assert other("RANDOMKEY") in ("hash", "name")
-    kv.engine.expiring.step(kv.now, 1.0)
+    kv.engine.keys.expiring.step(kv.now, 1.0)
     assert sent == []
     assert "expired_keys:0\r\n" in kv("INFO", "stats")
     kv("CLIENT", "UNPAUSE")
@@ -248,14 +248,14 @@ def test_a_pause_of_writes_keeps_what_expires_meanwhile_and_does_not_show_it(
 
 
 def test_pauses_end_each_by_itself(kv: EngineClient, other: EngineClient) -> None:
-    kv.engine.pause(2**62, True, Reason.SHUTDOWN)
+    kv.engine.readiness.pause(2**62, True, Reason.SHUTDOWN)
     kv("CLIENT", "PAUSE", 100, "ALL")
     assert other.raw("GET", "name") == b""
     assert other.raw("SET", "name", "ada") == b""
-    kv.engine.unpause()  # the client's, for which reads wait, too
+    kv.engine.readiness.unpause()  # the client's, for which reads wait, too
     kv.settle()
     assert other.taken() == b"$-1\r\n"
-    kv.engine.unpause(Reason.SHUTDOWN)
+    kv.engine.readiness.unpause(Reason.SHUTDOWN)
     kv.settle()
     assert other.taken() == b"+OK\r\n"
 
@@ -273,7 +273,7 @@ def test_pauses_end_each_by_itself(kv: EngineClient, other: EngineClient) -> Non
 def test_a_pause_that_makes_no_sense_is_refused(kv: EngineClient, words: list[str], text: str) -> None:
     with refused(text):
         kv("CLIENT", "PAUSE", *words)
-    assert kv.engine.pausing.until is None
+    assert kv.engine.readiness.pausing.until is None
 
 
 # ---- UNBLOCK
@@ -282,7 +282,7 @@ def test_a_pause_that_makes_no_sense_is_refused(kv: EngineClient, words: list[st
 def wait_for_ever(client: EngineClient) -> None:
     """Block a client on a key that is never set."""
     ctx = client.engine.context
-    client.engine.waiting.add(
+    client.engine.observers.waiting.add(
         client.session,
         Blocked(
             keys=(b"never",),
@@ -290,7 +290,7 @@ def wait_for_ever(client: EngineClient) -> None:
             attempt=lambda ctx: None,
             on_timeout=None,
             db=client.db,
-            command=client.engine.commands[b"get"],
+            command=client.engine.commands.names.table["get"],
             words=[b"GET", b"never"],
             since=ctx.now,
         ),

@@ -56,8 +56,8 @@ def test_select_refuses_what_is_no_database(kv: EngineClient) -> None:
 
 
 def test_a_cluster_has_no_database_but_the_first(kv: EngineClient) -> None:
-    kv.engine.cluster = object()  # type: ignore[assignment]  # any object will do
-    del kv.engine.databases[1:]
+    kv.engine.sharding.cluster = object()  # type: ignore[assignment]  # any object will do
+    del kv.engine.keys.databases[1:]
     with refused("ERR SELECT is not allowed in cluster mode"):
         kv("SELECT", 1)
     assert kv("SELECT", 0) == "OK"
@@ -177,7 +177,7 @@ def test_reset_makes_the_connection_new(kv: EngineClient) -> None:
     assert kv.raw("GET", "nothing") == b"$-1\r\n"
     assert kv.db.index == 0
     assert kv.session.plain
-    assert not kv.engine.watches
+    assert not kv.engine.observers.watches
 
 
 def test_reset_asks_for_the_password_again(locked: EngineClient) -> None:

@@ -37,7 +37,7 @@ def told(kv: EngineClient, section: str, field: str) -> str:
 
 def books_are_true(kv: EngineClient) -> bool:
     """Whether the incremental accounting matches a full recount; approximately, for collections."""
-    accounting = kv.engine.memory.accounting
+    accounting = kv.engine.keys.memory.accounting
     assert accounting is not None
     accounting.count(lambda: False)
     accounted = accounting.used
@@ -55,7 +55,7 @@ def books_are_true(kv: EngineClient) -> bool:
 def test_memory_stays_under_the_limit_while_more_is_written(kv: EngineClient, policy: str) -> None:
     limited(kv, policy)
     fill(kv, 8000, "key", *(("EX", "1000") if policy.startswith("volatile") else ()))
-    kv.engine.memory.measure()
+    kv.engine.keys.memory.measure()
     assert int(told(kv, "memory", "used_memory")) <= ROOM * 1.05
     assert 1000 < kv("DBSIZE") < 8000
     assert int(told(kv, "stats", "evicted_keys")) == 8000 - kv("DBSIZE")
@@ -231,7 +231,7 @@ def test_room_is_made_before_a_pipeline_of_writes() -> None:
     kv = LaneClient()
     limited(kv, "allkeys-lru")
     fill(kv, 8000)
-    accounting = kv.engine.memory.accounting
+    accounting = kv.engine.keys.memory.accounting
     assert accounting is not None
     kv("CONFIG", "RESETSTAT")
     kv.wait(1000)
@@ -365,7 +365,7 @@ def counted(kv: EngineClient) -> EngineClient:
 
 
 def used(kv: EngineClient) -> int:
-    accounting = kv.engine.memory.accounting
+    accounting = kv.engine.keys.memory.accounting
     assert accounting is not None
     return accounting.used
 
@@ -431,7 +431,7 @@ def test_keys_that_are_there_when_the_limit_is_set_are_counted_step_by_step(
     monkeypatch.setattr(maxmemory, "NEXT_COUNT", 20e-6)
     fill(kv, 2000)
     limited(kv, "allkeys-lru", 2**40)
-    accounting = kv.engine.memory.accounting
+    accounting = kv.engine.keys.memory.accounting
     assert accounting is not None
     assert not accounting.complete
     kv("SET", "key:1", "short")
@@ -448,7 +448,7 @@ def test_keys_that_are_there_when_the_limit_is_set_are_counted_step_by_step(
 def test_without_a_limit_there_are_no_books(counted: EngineClient) -> None:
     counted("SET", "k", "v")
     counted("CONFIG", "SET", "maxmemory", 0)
-    assert counted.engine.memory.accounting is None
+    assert counted.engine.keys.memory.accounting is None
     assert counted.db.accounting is None
     assert counted.db.usage is None
     assert counted.pipeline(["SET", "k", "w"], ["GET", "k"]) == b"+OK\r\n$1\r\nw\r\n"

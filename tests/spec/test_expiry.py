@@ -103,7 +103,7 @@ def test_the_active_cycle_finds_keys_that_nobody_asks_for(kv: EngineClient) -> N
     for number in range(200):
         kv("SET", number, "v", "PX", number + 1)
     kv.wait(101)
-    kv.engine.expiring.step(kv.now, 1.0)
+    kv.engine.keys.expiring.step(kv.now, 1.0)
     assert kv.db.size == 100
     kv.db.check()
 

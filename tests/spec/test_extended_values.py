@@ -30,11 +30,11 @@ def test_snapshots_have_the_lowest_version_that_holds_the_data(kv: EngineClient)
         ("SET a x", 10),
     ):
         kv(*line.split())
-        assert version_for(kv.engine.databases) == version, line
+        assert version_for(kv.engine.keys.databases) == version, line
         kv.wait(61_000)
-        kv.engine.expiring.step(kv.now, 1.0)
-        assert version_for(kv.engine.databases) == version, line
-    assert not any(database.extended for database in kv.engine.databases.opened)
+        kv.engine.keys.expiring.step(kv.now, 1.0)
+        assert version_for(kv.engine.keys.databases) == version, line
+    assert not any(database.extended for database in kv.engine.keys.databases.opened)
 
 
 def test_idempotent_ids_expire_even_in_an_idle_stream(kv: EngineClient) -> None:
@@ -46,9 +46,9 @@ def test_idempotent_ids_expire_even_in_an_idle_stream(kv: EngineClient) -> None:
     assert kv(*add) != first
     before = kv("MEMORY", "USAGE", "s")
     kv.wait(100_000)
-    kv.engine.expiring.step(kv.now, 1.0)
+    kv.engine.keys.expiring.step(kv.now, 1.0)
     assert kv("MEMORY", "USAGE", "s") < before
-    kv.engine.begin(kv.now, obeying=True)
+    kv.engine.time.begin(kv.now, obeying=True)
     kv(*add)  # how Redis propagates a duplicate
     assert kv("XLEN", "s") == 2
 

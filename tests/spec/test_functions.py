@@ -105,7 +105,7 @@ def test_a_library_that_is_none_changes_nothing(kv: EngineClient, code: str, err
 
 def test_loading_takes_half_a_second_at_most() -> None:
     kv = EngineClient(config=Config())
-    kv.engine.stopwatch = iter(range(10**9)).__next__  # one second per reading
+    kv.engine.time.stopwatch = iter(range(10**9)).__next__  # one second per reading
     with refused("ERR Error registering functions: ERR FUNCTION LOAD timeout"):
         kv("FUNCTION", "LOAD", "#!lua name=a\nwhile true do end")
     assert kv("EVAL", "return 1", 0) == 1
@@ -181,7 +181,7 @@ def test_a_slow_function_is_told_of_and_ended_by_function_kill() -> None:
     config = Config()
     config.set([(b"busy-reply-threshold", b"1")])
     kv = EngineClient(config=config)
-    kv.engine.stopwatch = iter(range(10**9)).__next__
+    kv.engine.time.stopwatch = iter(range(10**9)).__next__
     kv("FUNCTION", "LOAD", "#!lua name=a\nredis.register_function('loop', function() while true do end end)")
     other = kv.other()
     replies: list[bytes] = []

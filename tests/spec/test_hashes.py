@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.commands.hashes.expired_fields import expire_fields
 from tests.support.engine_client import EngineClient, refused
 
 WRONGTYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
@@ -154,10 +153,10 @@ def test_fields_expire_in_bounded_steps_without_being_asked_for(kv: EngineClient
     kv("HPEXPIRE", "g", 7, "FIELDS", 1, "a")
     kv.wait(100)
     events, sent = kv.events(), kv.propagated()
-    assert expire_fields(kv.engine, kv.db, kv.now, 10)
-    kv.engine.propagation.leave(together=False)
+    assert kv.engine.keys.expiring.expire_fields(kv.db, kv.now, 10)
+    kv.engine.replication.propagation.leave(together=False)
     assert len(sent[0]) == 2 + 10
-    while expire_fields(kv.engine, kv.db, kv.now, 10):
+    while kv.engine.keys.expiring.expire_fields(kv.db, kv.now, 10):
         pass
     assert events[-2:] == [("hexpired", "g"), ("del", "g")]
     assert kv("HLEN", "h") == 5

@@ -62,7 +62,7 @@ def test_a_history_is_told_as_ever(filled: EngineClient) -> None:
 
 def test_replicas_hear_who_has_what(filled: EngineClient) -> None:
     told: list[list[bytes]] = []
-    filled.engine.sinks.append(lambda database, words: told.append(words))
+    filled.engine.replication.propagation.sinks.append(lambda database, words: told.append(words))
     filled(*READ, "CLAIM", 100, "COUNT", 1, "STREAMS", "x", ">")
     time = b"%d" % filled.now
     words = [b"XCLAIM", b"x", b"g", b"bob", b"0", b"2-0", b"TIME", time, b"RETRYCOUNT", b"2"]

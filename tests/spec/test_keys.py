@@ -65,8 +65,8 @@ def test_a_copy_lives_on_its_own(kv: EngineClient) -> None:
 def test_a_copy_may_go_to_another_database(kv: EngineClient) -> None:
     kv("SET", "k", "v", "EX", 100)
     assert kv("COPY", "k", "k", "DB", 3) == 1
-    assert kv.engine.databases.open(3).get(b"k") == b"v"
-    assert kv.engine.databases.open(3).expiry(b"k") == kv.db.expiry(b"k")
+    assert kv.engine.keys.databases.open(3).get(b"k") == b"v"
+    assert kv.engine.keys.databases.open(3).expiry(b"k") == kv.db.expiry(b"k")
     with refused("ERR DB index is out of range"):
         kv("COPY", "k", "k", "DB", 16)
 
@@ -75,7 +75,7 @@ def test_a_moved_key_is_in_one_database_only(kv: EngineClient) -> None:
     kv("SET", "k", "v", "EX", 100)
     assert kv("MOVE", "k", 3) == 1
     assert kv("EXISTS", "k") == 0
-    assert kv.engine.databases.open(3).get(b"k") == b"v"
+    assert kv.engine.keys.databases.open(3).get(b"k") == b"v"
     kv("SET", "k", "w")
     assert kv("MOVE", "k", 3) == 0
     assert kv("GET", "k") == "w"
@@ -109,7 +109,7 @@ class Cluster:
 
 
 def test_a_cluster_keeps_keys_in_their_database(kv: EngineClient) -> None:
-    kv.engine.cluster = Cluster()  # type: ignore[assignment]  # a partial stand-in
+    kv.engine.sharding.cluster = Cluster()  # type: ignore[assignment]  # a partial stand-in
     kv("SET", "k", "v")
     with refused("ERR MOVE is not allowed in cluster mode"):
         kv("MOVE", "k", 1)

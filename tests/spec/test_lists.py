@@ -158,9 +158,9 @@ def test_waits_that_have_ended_before_their_time_are_forgotten(kv: EngineClient,
     for _ in range(1000):
         kv.send("BLPOP", "tasks", 3600)
         other("RPUSH", "tasks", "a")
-    assert len(kv.engine.waiting._deadlines) < 100
-    assert kv.engine.waiting.deadline == kv.now + 3_600_000
-    assert kv.engine.waiting.keys == 1
+    assert len(kv.engine.observers.waiting._deadlines) < 100
+    assert kv.engine.observers.waiting.deadline == kv.now + 3_600_000
+    assert kv.engine.observers.waiting.keys == 1
 
 
 def test_a_key_of_another_type_wakes_nobody(kv: EngineClient, other: EngineClient) -> None:

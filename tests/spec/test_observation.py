@@ -14,7 +14,7 @@ class SlowClock:
         self.seconds = 0.0
         self.each = 0.0
         engine = engine_client.engine
-        engine.stopwatch = self
+        engine.time.stopwatch = self
 
     def __call__(self) -> float:
         self.seconds += self.each
@@ -136,7 +136,7 @@ def test_slow_moments_are_told_by_event(kv: EngineClient, clock: SlowClock) -> N
 
 
 def test_latency_reset_forgets_events_and_counts_them(kv: EngineClient) -> None:
-    monitor = kv.engine.latency
+    monitor = kv.engine.statistics.instruments.latency
     for event in ("fork", "command", "expire-cycle"):
         monitor.add(event, 1, 200)
     assert kv("LATENCY", "RESET", "fork", "nothing") == 1
@@ -148,7 +148,7 @@ def test_latency_reset_forgets_events_and_counts_them(kv: EngineClient) -> None:
 def test_a_graph_has_a_column_for_each_moment(kv: EngineClient) -> None:
     now = BEGIN // 1000
     for before, duration in ((7200, 100), (300, 300), (15, 200), (1, 500)):
-        kv.engine.latency.add("command", now - before, duration)
+        kv.engine.statistics.instruments.latency.add("command", now - before, duration)
     assert kv("LATENCY", "GRAPH", "command").split("\n") == [
         "command - high 500 ms, low 100 ms (all time high 500 ms)",
         "-" * 80,
@@ -170,7 +170,7 @@ def test_the_doctor_tells_what_was_slow(kv: EngineClient) -> None:
     assert "off" in kv("LATENCY", "DOCTOR")
     kv("CONFIG", "SET", "latency-monitor-threshold", 100)
     assert "No event" in kv("LATENCY", "DOCTOR")
-    kv.engine.latency.add("fork", BEGIN // 1000, 250)
+    kv.engine.statistics.instruments.latency.add("fork", BEGIN // 1000, 250)
     assert "fork: 1 times (mean 250 ms" in kv("LATENCY", "DOCTOR")
 
 
@@ -269,7 +269,7 @@ def test_an_onlooker_leaves_the_keys_alone_until_reset(kv: EngineClient) -> None
     assert kv.raw("RESET").startswith(b"+RESET\r\n")
     kv("SET", "a", "1")
     assert kv("GET", "a") == "1"
-    assert not kv.engine.observer.onlookers
+    assert not kv.engine.observers.monitors.sessions
 
 
 def test_a_wait_that_takes_long_to_end_is_an_event(kv: EngineClient, other: EngineClient, clock: SlowClock) -> None:

@@ -43,7 +43,7 @@ def test_one_snapshot_at_a_time(kv: EngineClient) -> None:
         for words in (("SAVE",), ("BGSAVE",), ("BGSAVE", "SCHEDULE")):
             with refused("ERR Background save already in progress"):
                 kv(*words)
-    assert not kv.engine.snapshots.scheduled
+    assert not kv.engine.readiness.snapshots.scheduled
 
 
 def test_a_snapshot_waits_for_another_child_only_when_told_to(kv: EngineClient) -> None:
@@ -54,7 +54,7 @@ def test_a_snapshot_waits_for_another_child_only_when_told_to(kv: EngineClient) 
     ):
         kv("BGSAVE")
     assert kv("BGSAVE", "SCHEDULE") == "Background saving scheduled"
-    assert kv.engine.snapshots.scheduled
+    assert kv.engine.readiness.snapshots.scheduled
     assert kv("SAVE") == "OK"
 
 
@@ -80,18 +80,18 @@ def test_a_snapshot_inside_a_transaction_waits_for_its_end(kv: EngineClient) -> 
     kv("MULTI")
     kv("BGSAVE")
     assert kv("EXEC") == ["Background saving scheduled"]
-    assert kv.engine.snapshots.scheduled
+    assert kv.engine.readiness.snapshots.scheduled
 
 
 def test_lastsave_is_the_time_of_the_last_one(kv: EngineClient) -> None:
-    kv.engine.snapshots.last_save = 1_700_000_123
+    kv.engine.readiness.snapshots.last_save = 1_700_000_123
     assert kv("LASTSAVE") == 1_700_000_123
 
 
 def test_writes_and_ping_are_refused_while_snapshots_fail(kv: EngineClient) -> None:
     kv("SET", "name", "ada")
-    kv.engine.snapshots.ok = False
-    kv.engine.refresh_calm()
+    kv.engine.readiness.snapshots.ok = False
+    kv.engine.readiness.check_disk()
     for words in (("SET", "a", "b"), ("DEL", "name"), ("PING",), ("LPUSH", "l", "x")):
         with refused(MISCONF):
             kv(*words)
@@ -111,8 +111,8 @@ def test_writes_and_ping_are_refused_while_snapshots_fail(kv: EngineClient) -> N
 def test_a_transaction_that_was_queued_before_is_refused_as_a_whole(kv: EngineClient) -> None:
     kv("MULTI")
     kv("SET", "a", "b")
-    kv.engine.snapshots.ok = False
-    kv.engine.refresh_calm()
+    kv.engine.readiness.snapshots.ok = False
+    kv.engine.readiness.check_disk()
     with pytest.raises(ReplyError, match="EXECABORT Transaction discarded because of: MISCONF Redis is configured"):
         kv("EXEC")
     assert kv("EXISTS", "a") == 0
@@ -147,7 +147,7 @@ def test_loading_is_told_with_its_progress(kv: EngineClient) -> None:
 def test_info_counts_changes_since_the_last_snapshot(kv: EngineClient) -> None:
     kv("MSET", "a", "1", "b", "2")
     assert info(kv)["rdb_changes_since_last_save"] == "2"
-    kv.engine.snapshots.stored(kv.now // 1000, kv.engine.databases.changes)
+    kv.engine.readiness.snapshots.stored(kv.now // 1000, kv.engine.keys.databases.changes)
     kv("SELECT", "3")
     kv("SET", "c", "3")
     assert info(kv)["rdb_changes_since_last_save"] == "1"

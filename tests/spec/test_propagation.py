@@ -13,7 +13,7 @@ def _stream(kv: EngineClient) -> list[str]:
     def sink(database: Database | None, words: list[bytes]) -> None:
         told.append(f"{'-' if database is None else database.index} {b' '.join(words).decode()}")
 
-    kv.engine.sinks.append(sink)
+    kv.engine.replication.propagation.sinks.append(sink)
     return told
 
 
@@ -67,7 +67,7 @@ def test_the_active_cycle_propagates_each_key_by_itself(kv: EngineClient) -> Non
     kv("PEXPIRE", "a", 5)
     kv("PEXPIRE", "b", 5)
     del told[:]
-    kv.engine.expiring.step(kv.now + 10, 1.0)
+    kv.engine.keys.expiring.step(kv.now + 10, 1.0)
     assert sorted(told) == ["0 DEL a", "0 DEL b"]
 
 
@@ -92,7 +92,7 @@ def test_a_message_goes_to_replicas_only_and_in_its_place(kv: EngineClient) -> N
     told = _stream(kv)
     heard: list[bytes] = []
     kv("PUBLISH", "ch", "nobody follows")
-    kv.engine.propagation.listeners.append(lambda database, words: heard.append(b" ".join(words)))
+    kv.engine.replication.propagation.listeners.append(lambda database, words: heard.append(b" ".join(words)))
     kv("MULTI")
     kv("SET", "a", 1)
     kv("PUBLISH", "ch", "m")

@@ -167,7 +167,7 @@ def test_one_pattern_at_most_is_taken(kv: EngineClient) -> None:
 def test_a_client_that_goes_leaves_no_subscription_behind(kv: EngineClient, other: EngineClient) -> None:
     listen(other, "SUBSCRIBE", "news")
     listen(other, "PSUBSCRIBE", "n*")
-    kv.engine.leave(other.session)
+    kv.engine.clients.leave(other.session)
     assert kv("PUBLISH", "news", "rain") == 0
     assert kv("PUBSUB", "NUMPAT") == 0
 
@@ -211,7 +211,7 @@ class FakeCluster:
 
 
 def test_in_a_cluster_a_message_goes_to_the_other_nodes_too(kv: EngineClient, other: EngineClient) -> None:
-    cluster = kv.engine.cluster = FakeCluster()  # type: ignore[assignment]  # a partial stand-in
+    cluster = kv.engine.sharding.cluster = FakeCluster()  # type: ignore[assignment]  # a partial stand-in
     listen(other, "SUBSCRIBE", "news")
     assert kv("PUBLISH", "news", "rain") == 1
     assert kv("SPUBLISH", "news", "rain") == 0
@@ -222,11 +222,11 @@ def test_in_a_cluster_a_message_goes_to_the_other_nodes_too(kv: EngineClient, ot
 
 
 def test_a_message_from_another_node_goes_no_further(kv: EngineClient, other: EngineClient) -> None:
-    cluster = kv.engine.cluster = FakeCluster()  # type: ignore[assignment]  # as above
+    cluster = kv.engine.sharding.cluster = FakeCluster()  # type: ignore[assignment]  # as above
     listen(other, "SUBSCRIBE", "news")
     listen(other, "SSUBSCRIBE", "news")
-    kv.engine.deliver(b"news", b"rain", False)
-    kv.engine.deliver(b"news", b"snow", True)
+    kv.engine.observers.messages.deliver(b"news", b"rain", False)
+    kv.engine.observers.messages.deliver(b"news", b"snow", True)
     assert heard(other) == [["message", "news", "rain"], ["smessage", "news", "snow"]]
     assert cluster.orders == []
 

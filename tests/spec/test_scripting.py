@@ -293,7 +293,7 @@ def hasty() -> EngineClient:
     config = Config()
     config.set([(b"busy-reply-threshold", b"1")])
     client = EngineClient(config=config)
-    client.engine.stopwatch = iter(range(10**9)).__next__  # one second per reading
+    client.engine.time.stopwatch = iter(range(10**9)).__next__  # one second per reading
     return client
 
 

@@ -285,10 +285,10 @@ def test_a_client_that_a_long_transaction_wakes_does_not_get_what_has_expired_in
 def test_debug_set_active_expire_stops_the_background_cycle(kv: EngineClient) -> None:
     kv("SET", "a", "1", "PX", 1)
     kv("DEBUG", "SET-ACTIVE-EXPIRE", 0)
-    kv.engine.expiring.step(BEGIN + 10, 1.0)
+    kv.engine.keys.expiring.step(BEGIN + 10, 1.0)
     assert kv("DBSIZE") == 1
     kv("DEBUG", "SET-ACTIVE-EXPIRE", 1)
-    kv.engine.expiring.step(BEGIN + 10, 1.0)
+    kv.engine.keys.expiring.step(BEGIN + 10, 1.0)
     assert kv("DBSIZE") == 0
 
 

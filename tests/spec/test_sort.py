@@ -97,7 +97,7 @@ def test_only_some_types_can_be_sorted(kv: EngineClient) -> None:
 
 def test_in_a_cluster_patterns_stay_in_the_slot_of_the_key(kv: EngineClient) -> None:
     kv("RPUSH", "{x}l", 1)
-    kv.engine.cluster = _Anything()
+    kv.engine.sharding.cluster = _Anything()
     denied = "option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."
     with refused(f"ERR BY {denied}"):
         kv("SORT", "{x}l", "BY", "w_*")
@@ -122,7 +122,7 @@ class _Anything:
 
 
 def test_texts_compare_by_the_locale_unless_they_are_stored(kv: EngineClient) -> None:
-    kv.engine.collation = lambda text: text.lower().decode()
+    kv.engine.keys.collation = lambda text: text.lower().decode()
     kv("RPUSH", "list", "b", "A", "c", "B")
     assert kv("SORT", "list", "ALPHA") == ["A", "b", "B", "c"]
     assert kv("SORT", "list", "ALPHA", "DESC") == ["c", "b", "B", "A"]

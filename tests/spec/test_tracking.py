@@ -65,7 +65,7 @@ def test_a_table_that_may_hold_less_forgets_the_oldest_keys_at_once(kv: EngineCl
 def test_an_expired_key_is_told_of(kv: EngineClient, cache: EngineClient) -> None:
     kv("SET", "name", "ada", "PX", 10)
     read(cache, "name")
-    kv.engine.expiring.step(kv.now + 11, 1.0)
+    kv.engine.keys.expiring.step(kv.now + 11, 1.0)
     assert told(cache) == [["name"]]
 
 
@@ -152,7 +152,7 @@ def test_a_broadcast_outlives_the_client_that_was_to_be_woken_for_it(kv: EngineC
         client("CLIENT", "TRACKING", "ON", "BCAST")
     kv.engine.run(kv.session, [[b"SET", b"a", b"1"]])
     kv.world.woken.clear()  # the node has not handled it yet
-    kv.engine.leave(first.session)
+    kv.engine.clients.leave(first.session)
     kv.settle()
     assert told(second) == [["a"]]
 
@@ -175,7 +175,7 @@ def test_a_client_hears_when_the_connection_it_named_is_gone(kv: EngineClient, c
     ear = kv.other(resp3=True)
     cache("CLIENT", "TRACKING", "ON", "REDIRECT", ear.session.id)
     read(cache, "name")
-    kv.engine.leave(ear.session)
+    kv.engine.clients.leave(ear.session)
     kv("SET", "name", "ada")
     [push] = decode_all(cache.taken())
     assert push == Push((b"tracking-redir-broken", ear.session.id))
@@ -213,7 +213,7 @@ def test_reset_ends_tracking_as_well(kv: EngineClient, cache: EngineClient) -> N
     cache("RESET")
     kv("SET", "name", "ada")
     assert cache.taken() == b""
-    assert not kv.engine.attentive
+    assert not kv.engine.observers.interests.attentive
 
 
 def test_the_mode_is_changed_only_by_way_of_off(cache: EngineClient) -> None:

@@ -62,7 +62,7 @@ class FakeWorld:
         """Disconnect a client and notify the engine, as a real node does."""
         self.asked.append(("close", session.id))
         if self.engine is not None:
-            self.engine.leave(session)
+            self.engine.clients.leave(session)
 
     def wake(self, session: Session) -> None:
         """A session has output, or may go on; see ``EngineClient.settle``."""
@@ -135,9 +135,9 @@ class FakeWorld:
         """DEBUG SLEEP: advances the stopwatch and the clock without waiting."""
         self.asked.append(("sleep", seconds))
         assert self.engine is not None
-        assert isinstance(self.engine.stopwatch, Stopwatch)
-        self.engine.stopwatch.seconds += seconds
-        self.woken_at = self.engine.now + int(seconds * 1000)
+        assert isinstance(self.engine.time.stopwatch, Stopwatch)
+        self.engine.time.stopwatch.seconds += seconds
+        self.woken_at = self.engine.time.now + int(seconds * 1000)
 
     def part_from(self, nodes: frozenset[str]) -> None:
         """DEBUG PARTITION."""
@@ -168,7 +168,7 @@ class FakeWorld:
     def microseconds(self) -> int:
         """The engine's time, including any sleep, plus 7 microseconds."""
         assert self.engine is not None
-        return max(self.engine.now, self.woken_at) * 1000 + 7
+        return max(self.engine.time.now, self.woken_at) * 1000 + 7
 
     def log(self, level: str, text: str) -> None:
         """One line of the log."""
@@ -198,9 +198,9 @@ class EngineClient:
             world = FakeWorld()
             engine = Engine(config or Config(), world, Random(0), Stopwatch())
             world.engine = engine
-            engine.begin(BEGIN)
+            engine.time.begin(BEGIN)
         self.engine = engine
-        self.session = engine.open()
+        self.session = engine.clients.open()
         self.session.resp3 = resp3
 
     # ---- requests
@@ -241,14 +241,14 @@ class EngineClient:
         while woken:
             while woken:
                 self.engine.resume(woken.pop(0))
-            self.engine.end_round()
+            self.engine.observers.messages.end_round()
 
     # ---- time and internals
 
     @property
     def now(self) -> int:
         """The engine's time, in Unix milliseconds."""
-        return self.engine.now
+        return self.engine.time.now
 
     @now.setter
     def now(self, at: int) -> None:
@@ -274,16 +274,16 @@ class EngineClient:
     def propagated(self) -> list[list[bytes]]:
         """From now on everything that replicas would get is appended to the list returned."""
         sent: list[list[bytes]] = []
-        self.engine.sinks.append(lambda database, words: sent.append(words))
+        self.engine.replication.propagation.sinks.append(lambda database, words: sent.append(words))
         return sent
 
     def events(self) -> list[tuple[str, str]]:
         """From now on keyspace events are appended to the list returned, as pairs of event and key."""
         told: list[tuple[str, str]] = []
         # A watcher makes the engine report key changes.
-        self.engine.transactions.watch(Session(id=-1, db=self.db, created=0), [b""])
+        self.engine.clients.transactions.watch(Session(id=-1, db=self.db, created=0), [b""])
         engine: Any = self.engine
-        engine.notice = lambda database, key, event: told.append((event, key.decode()))
+        engine.observers.notice = lambda database, key, event: told.append((event, key.decode()))
         return told
 
 

@@ -20,7 +20,7 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
         view=view, liveness=lambda: seen, messages_sent=dict[str, int], messages_received=dict[str, int]
     )
     port = SimpleNamespace(machine=machine, slot_migrations=lambda: list(jobs), links_exceeded=lambda: 0, links=list)
-    engine.cluster = cast(Any, port)
+    engine.sharding.cluster = cast(Any, port)
 
 
 def thirty_shards() -> ClusterView:

@@ -128,7 +128,7 @@ class Player:
         self.client.engine.config.enable_debug_command = "yes"
         self.client.now = RECORDED_AT
         self.stream = self.client.propagated()
-        self.lane = make_lane(self.client.engine, None, self.client.engine.stopwatch) if lane else None
+        self.lane = make_lane(self.client.engine, None, self.client.engine.time.stopwatch) if lane else None
         self._listener = self.client.other()
         if not lane:
             self._listener("CONFIG", "SET", "notify-keyspace-events", "KEAdmn")

@@ -10,7 +10,7 @@ from collections import deque
 from typing import Any
 
 from shardkv.config import Config
-from shardkv.engine.replication.primary_stream import StreamFault
+from shardkv.engine.replication.primary_stream import PrimaryFeed, StreamFault
 from shardkv.keyspace.database import Database
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
@@ -54,7 +54,7 @@ class Connection:
     def __init__(self, primary: SimNode, replica: SimNode) -> None:
         self.primary = primary
         self.replica = replica
-        self.session: Session = primary.engine.open(address=f"{replica.name}:1")
+        self.session: Session = primary.engine.clients.open(address=f"{replica.name}:1")
         self.parser = RequestParser()
         self.up = bytearray()  #: to the primary
         self.down = bytearray()  #: to the replica
@@ -83,8 +83,8 @@ class SimNode(EngineClient):
         self._loader: RdbLoader | None = None
         self._aside: dict[int, Database] = {}
         self.replication = self.engine.replication
-        self.replication.transport = self
-        self.engine.stopwatch = world.seconds
+        self.replication.downstream.transport = self
+        self.engine.time.stopwatch = world.seconds
         self.engine.world.close = self._close  # type: ignore[method-assign]  # the simulated world closes clients itself
 
     @property
@@ -94,7 +94,7 @@ class SimNode(EngineClient):
         return self.replication.history.offset
 
     def _close(self, session: Session) -> None:
-        self.engine.leave(session)
+        self.engine.clients.leave(session)
         for connection in self.sim.connections:
             if connection.session is session and connection.open:
                 self.sim.end(connection)
@@ -104,7 +104,7 @@ class SimNode(EngineClient):
     def snapshot(self, order: Snapshot) -> None:
         """See ``Transport``: the content is fixed now, and sent when the answer to PSYNC is."""
         remarks = [(b"repl-stream-db", b"%d" % self.replication.selected)]
-        data = b"".join(RdbSnapshot(self.engine.databases, self.engine.config, self.engine.now, remarks))
+        data = b"".join(RdbSnapshot(self.engine.keys.databases, self.engine.config, self.engine.time.now, remarks))
         self.replication.syncs.snapshot_begins(order)
         for replica in order.replicas:
             self.snapshots[replica.id] = (
@@ -168,7 +168,7 @@ class SimNode(EngineClient):
             case Streamed(data):
                 assert replication.feed_in is not None
                 try:
-                    replication.feed_in.feed(data)
+                    PrimaryFeed(self.engine, replication.feed_in).feed(data)
                 except StreamFault as fault:
                     self._fail(str(fault))
             case Send(data):
@@ -185,7 +185,7 @@ class SimNode(EngineClient):
             case Incoming(size):
                 self._aside = {}
                 self._loader = RdbLoader(
-                    self.engine.config, self._database, self.engine.now, keep_expired=True, size=size
+                    self.engine.config, self._database, self.engine.time.now, keep_expired=True, size=size
                 )
             case Chunk(data):
                 assert self._loader is not None
@@ -206,7 +206,7 @@ class SimNode(EngineClient):
 
     def _database(self, index: int) -> Database:
         if index not in self._aside:
-            self._aside[index] = Database(index, self.engine.served)
+            self._aside[index] = Database(index, self.engine.sharding.served)
         return self._aside[index]
 
     def _load(self) -> None:
@@ -219,9 +219,9 @@ class SimNode(EngineClient):
             self._fail(str(fault))
             return
         self.replication.replacing()
-        self.engine.databases.empty()
+        self.engine.keys.empty()
         for index, database in self._aside.items():
-            self.engine.databases.open(index).take_over(database)
+            self.engine.keys.databases.open(index).take_over(database)
         sync = self._full_sync
         selected = int(loader.remarks.get(b"repl-stream-db", b"0"))
         self.replication.replaced(sync.replication_id, sync.offset, selected)
@@ -278,7 +278,7 @@ class SimWorld:
         connection.open = False
         self.connections.remove(connection)
         if not connection.session.closed:
-            connection.primary.engine.leave(connection.session)
+            connection.primary.engine.clients.leave(connection.session)
         replica = connection.replica
         if replica.connection is connection:
             replica.connection = None
@@ -309,7 +309,7 @@ class SimWorld:
                 del connection.up[: len(data)]
                 moved += len(data)
                 requests = connection.parser.feed(data)
-                connection.primary.engine.begin(connection.primary.engine.now)
+                connection.primary.engine.time.begin(connection.primary.engine.time.now)
                 connection.primary.engine.run(connection.session, requests)
                 connection.primary.settle()
                 connection.collect()
@@ -327,7 +327,7 @@ class SimWorld:
         """Advance time and run due timers."""
         self._seconds += seconds
         for node in self.nodes:
-            node.engine.begin(node.engine.now + int(seconds * 1000))
+            node.engine.time.begin(node.engine.time.now + int(seconds * 1000))
             node.replication.tick()
             link = node.replication.link
             if link is not None and link.deadline <= self._seconds:

@@ -30,7 +30,7 @@ def file(tmp_path: Path) -> Path:
     kv("XADD", "stream", "1-1", "a", "b")
     path = tmp_path / "dump.rdb"
     remarks = [(b"redis-ver", b"7.4.0")]
-    path.write_bytes(b"".join(Snapshot(kv.engine.databases, Config(), BEGIN, remarks, [b"#!lua name=m\n"])))
+    path.write_bytes(b"".join(Snapshot(kv.engine.keys.databases, Config(), BEGIN, remarks, [b"#!lua name=m\n"])))
     return path
 
 

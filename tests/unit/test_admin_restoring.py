@@ -24,7 +24,7 @@ def file(tmp_path: Path, request: pytest.FixtureRequest) -> Path:
     config = Config()
     config.rdbcompression = False
     path = tmp_path / "dump.rdb"
-    path.write_bytes(b"".join(Snapshot(kv.engine.databases, config, BEGIN, [], [])))
+    path.write_bytes(b"".join(Snapshot(kv.engine.keys.databases, config, BEGIN, [], [])))
     return path
 
 

@@ -86,7 +86,7 @@ class Logged:
         self.log.open()
         for _ in AofLoader(engine, self.log.folder, disk, self._log).steps():
             pass
-        if engine.loading:
+        if engine.readiness.loading:
             engine.end_loading()
         self.log.start()
 
@@ -229,7 +229,7 @@ def test_on_a_full_disk_writes_are_refused_and_none_is_lost(tmp_path: Path, poli
     logged.do("SET", "a", 1)
     disk.full = True
     logged.do("SET", "b", 2)
-    state = logged.kv.engine.aof
+    state = logged.kv.engine.readiness.aof
     assert state.write_fault == "No space left on device"
     assert state.buffered > 0
     with pytest.raises(ReplyError, match="MISCONF Errors writing to the AOF file: No space left"):
@@ -280,7 +280,7 @@ def test_a_rewrite_that_finds_no_room_leaves_the_log_as_it_is(tmp_path: Path) ->
     disk.full = True
     with pytest.raises(OSError, match="No space left"):
         logged.log.rewrite()
-    assert not logged.kv.engine.aof.rewrite_ok
+    assert not logged.kv.engine.readiness.aof.rewrite_ok
     disk.full = False
     logged.do("SET", "b", 2)
     assert sorted(_recovered(tmp_path, True).kv("KEYS", "*")) == ["a", "b"]
@@ -294,7 +294,7 @@ def test_a_rewrite_whose_manifest_cannot_be_written_is_thrown_away(tmp_path: Pat
     disk.full = True
     logged.children.finish()
     disk.full = False
-    assert not logged.kv.engine.aof.rewrite_ok
+    assert not logged.kv.engine.readiness.aof.rewrite_ok
     logged.do("SET", "b", 2)
     names = {path.name for path in (tmp_path / "appendonlydir").iterdir()}
     assert "appendonly.aof.2.base.rdb" not in names
@@ -347,4 +347,4 @@ def test_under_everysec_a_sync_that_fails_refuses_writes_until_it_works_and_the_
     logged.log.writer.flushing._last = 0.0  # a second later
     trio.run(_sync, logged)
     assert logged.do("SET", "b", 2) == "OK"
-    assert logged.kv.engine.aof.scheduled
+    assert logged.kv.engine.readiness.aof.scheduled

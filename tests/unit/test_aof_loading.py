@@ -42,10 +42,10 @@ class Log:
     def load(self, config: Config | None = None, *, follows: bool = False) -> EngineClient:
         """An engine with what is in the log; ``follows``: that of a replica. Raises LoadFault."""
         kv = EngineClient(config=config)
-        kv.engine.following = follows
+        kv.engine.readiness.following = follows
         files = AofFolder(self.folder, NAME, Disk(), lambda level, text: self.told.append(text))
         files.read()
-        lane = make_lane(kv.engine, None, kv.engine.stopwatch) if self.compiled else None
+        lane = make_lane(kv.engine, None, kv.engine.time.stopwatch) if self.compiled else None
         loader = AofLoader(kv.engine, files, Disk(), lambda level, text: self.told.append(text), lane=lane)
         for _ in loader.steps():
             pass
@@ -110,7 +110,7 @@ def test_scripts_of_older_servers_write_where_the_log_stands_whatever_this_node_
     for follows in (False, True):
         kv = log.load(config, follows=follows)
         assert not [line for line in log.told if "refused" in line]
-        kv.engine.following = False
+        kv.engine.readiness.following = False
         assert kv("DBSIZE") == 0
         kv("SELECT", 9)
         assert kv("GET", "k") == "22"

@@ -18,7 +18,7 @@ def kv() -> EngineClient:
 def limits_of(kv: EngineClient, **options: str) -> ClientLimits:
     """The limits of its engine, under these options."""
     kv.engine.config.set([(name.replace("_", "-").encode(), value.encode()) for name, value in options.items()])
-    return kv.engine.limits
+    return kv.engine.clients.limits
 
 
 def test_the_hard_limit_is_reached_at_once(kv: EngineClient) -> None:
@@ -107,7 +107,7 @@ def test_what_comes_behind_a_wait_is_bounded_by_its_memory(kv: EngineClient) -> 
 
 
 def test_the_names_that_a_client_keeps_count_until_it_gives_them_up(kv: EngineClient) -> None:
-    limits = kv.engine.limits
+    limits = kv.engine.clients.limits
     name = "x" * 5000
     for keep, give_up in (
         (["WATCH", name, "b"], ["UNWATCH"]),
@@ -127,7 +127,7 @@ def test_the_names_that_a_client_keeps_count_until_it_gives_them_up(kv: EngineCl
     assert limits.total == 0  # a few small ones are part of the session
     kv.send("SUBSCRIBE", name)
     assert limits.total > 5000
-    kv.engine.leave(kv.session)
+    kv.engine.clients.leave(kv.session)
     assert limits.total == 0
 
 
@@ -138,7 +138,7 @@ def test_the_largest_clients_make_room(kv: EngineClient) -> None:
         client.session.unsent = unsent
         limits.weigh(client.session)
     kept("CLIENT", "NO-EVICT", "ON")
-    kv.engine.limits.evict()
+    kv.engine.clients.limits.evict()
     gone = [client.session.closed for client in (small, large, huge, kept)]
     assert gone == [False, True, True, False]
     assert "evicted_clients:2\r\n" in kv("INFO", "stats")
@@ -148,7 +148,7 @@ def test_the_largest_clients_make_room(kv: EngineClient) -> None:
 def test_a_limit_that_is_lowered_holds_at_once(kv: EngineClient) -> None:
     lazy = kv.other()
     lazy.session.unsent = 500_000
-    kv.engine.limits.weigh(lazy.session)
+    kv.engine.clients.limits.weigh(lazy.session)
     kv("CONFIG", "SET", "maxmemory-clients", "1mb")
     assert not lazy.session.closed
     kv("CONFIG", "SET", "maxmemory-clients", "300kb")
@@ -157,7 +157,7 @@ def test_a_limit_that_is_lowered_holds_at_once(kv: EngineClient) -> None:
 
 def test_percent_are_of_maxmemory(kv: EngineClient) -> None:
     config = kv.engine.config
-    limits = kv.engine.limits
+    limits = kv.engine.clients.limits
     config.set([(b"maxmemory-clients", b"5%")])
     assert limits.most == 0
     config.set([(b"maxmemory", b"100mb")])
@@ -167,10 +167,10 @@ def test_percent_are_of_maxmemory(kv: EngineClient) -> None:
 
 
 def test_who_is_gone_weighs_nothing(kv: EngineClient) -> None:
-    limits = kv.engine.limits
+    limits = kv.engine.clients.limits
     session: Session = kv.session
     session.unsent = 10
     limits.weigh(session)
-    kv.engine.leave(session)
+    kv.engine.clients.leave(session)
     limits.weigh(session)
     assert limits.total == 0

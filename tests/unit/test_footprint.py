@@ -18,14 +18,14 @@ def limited() -> EngineClient:
     kv("CONFIG", "SET", "maxmemory", LIMIT, "maxmemory-policy", "allkeys-random")
     for number in range(4000):
         kv("SET", f"key:{number}", "x" * 2000)
-    kv.engine.memory.measure()
+    kv.engine.keys.memory.measure()
     return kv
 
 
 def looked(kv: EngineClient, grown: int, times: int = 1) -> float:
     """What is used for each byte in the accounting after so many looks at a process that has grown so far, and a bit
     more each time."""
-    memory, facts = kv.engine.memory, kv.world.known
+    memory, facts = kv.engine.keys.memory, kv.world.known
     for more in range(times):
         facts["rss"] = facts["rss_startup"] + grown + more
         memory.learn()
@@ -35,7 +35,7 @@ def looked(kv: EngineClient, grown: int, times: int = 1) -> float:
 
 
 def test_more_in_the_books_is_more_used_and_less_room(limited: EngineClient) -> None:
-    footprint = limited.engine.memory.footprint
+    footprint = limited.engine.keys.memory.footprint
     assert footprint.used(0) == footprint.beside >= STARTUP
     assert footprint.used(10 * MB) > footprint.beside + 10 * MB * LEAST_WASTE
     assert abs(footprint.used(footprint.room(LIMIT)) - LIMIT) < 2
@@ -50,13 +50,13 @@ def test_a_process_that_grows_by_more_than_is_known_wastes_memory(limited: Engin
 def test_it_is_unlearnt_little_by_little_when_it_grows_no_more(limited: EngineClient) -> None:
     high = looked(limited, 14 * MB, 30)
     for _ in range(100):
-        limited.engine.memory.learn()
+        limited.engine.keys.memory.learn()
     lower = looked(limited, 14 * MB)
     assert high - 0.05 < lower < high
 
 
 def test_a_limit_is_exceeded_sooner_where_memory_is_wasted(limited: EngineClient) -> None:
-    accounting = limited.engine.memory.accounting
+    accounting = limited.engine.keys.memory.accounting
     assert accounting is not None
     room = accounting.limit
     looked(limited, 14 * MB, 30)

@@ -31,7 +31,7 @@ def test_a_sparse_database_is_walked_and_flushed(prefix: str, count: int) -> Non
     assert set(client.keys()) == set(client.scan_iter(count=1000)) == keys
     client.flushall()
     assert client.keys() == []
-    client.server._host.engine.databases.open(0).check()
+    client.server._host.engine.keys.databases.open(0).check()
 
 
 def observed(client: Any) -> list[Any]:
@@ -73,7 +73,7 @@ def test_an_engine_is_reused_only_as_good_as_new(requests: str, reusable: bool) 
     connection: Any = used.connection_pool.get_connection()
     for request in requests.split("; "):
         connection.send_command(*request.split())
-    engine.slow_log.reset()  # on a busy machine any command may be slow
+    engine.statistics.instruments.slow_log.reset()  # on a busy machine any command may be slow
     del used
     gc.collect()
     assert not reuse._retired, "a connection still uses it"

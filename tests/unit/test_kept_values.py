@@ -46,7 +46,7 @@ def file_of(blob: bytes, names: Iterable[bytes] = BODIES, *, checked: bool = Tru
 
 def load(engine: Engine, data: bytes, config: Config | None = None) -> None:
     """Loads a file into the databases of an engine."""
-    loader = RdbLoader(config or engine.config, engine.databases.open, BEGIN)
+    loader = RdbLoader(config or engine.config, engine.keys.databases.open, BEGIN)
     loader.feed(data)
     loader.finish()
 
@@ -73,7 +73,7 @@ def test_they_are_kept_and_saved_as_they_are(kv: EngineClient) -> None:
     assert (len(held(kv)[0]), len(held(kv)[1]), len(held(kv)[2])) == (3, 3, 6)
     config = Config()
     config.set([(b"rdbcompression", b"no")])
-    assert b"".join(Snapshot(kv.engine.databases, config, BEGIN)).count(BLOB) == 3
+    assert b"".join(Snapshot(kv.engine.keys.databases, config, BEGIN)).count(BLOB) == 3
     assert all(value.listpack is not None for value in held(kv))
 
 
@@ -125,7 +125,7 @@ def test_they_have_the_digest_that_they_have_when_unpacked(kv: EngineClient) -> 
     for value in held(other):
         assert value.listpack is None
         value.check()
-    assert digest_all(kv.engine.databases) == digest_all(other.engine.databases)
+    assert digest_all(kv.engine.keys.databases) == digest_all(other.engine.keys.databases)
 
 
 def _wrong_size(blob: bytes) -> bytes:
@@ -178,7 +178,7 @@ def test_a_pipeline_of_equal_requests_that_meets_a_damaged_one_answers_for_each(
 ) -> None:
     kv = EngineClient()
     load(kv.engine, file_of(_wrong_size(BLOB), [name]))
-    kv.engine.begin(BEGIN)
+    kv.engine.time.begin(BEGIN)
     kv.engine.run(kv.session, [list(words) for _ in range(8)])
     assert b"".join(kv.session.out).count(b"-ERR The value of the key is damaged: ") == 8
     kv.session.out.clear()
@@ -216,7 +216,7 @@ def two_of_a_stream(seed: int) -> tuple[EngineClient, EngineClient]:
     made("XDEL", "s", *(f"{number * 3}-{number % 2}" for number in rng.sample(range(1, 120), 30)))
     made("XGROUP", "CREATE", "s", "g", "0")
     made("XREADGROUP", "GROUP", "g", "c", "COUNT", 9, "STREAMS", "s", ">")
-    data = b"".join(Snapshot(made.engine.databases, Config(), BEGIN))
+    data = b"".join(Snapshot(made.engine.keys.databases, Config(), BEGIN))
     unchecked = Config()
     unchecked.assign(Config.rdbchecksum, False)
     kept, read = EngineClient(), EngineClient()
@@ -263,20 +263,20 @@ def test_a_kept_stream_answers_as_one_that_was_read(words: tuple[Word, ...], see
     rng = random.Random(seed)
     for then in (words, *rng.sample(ON_STREAMS, 4)):
         assert kept.raw(*then) == read.raw(*then), then
-    saved = [b"".join(Snapshot(client.engine.databases, Config(), BEGIN)) for client in (kept, read)]
-    assert digest_all(kept.engine.databases) == digest_all(read.engine.databases)
+    saved = [b"".join(Snapshot(client.engine.keys.databases, Config(), BEGIN)) for client in (kept, read)]
+    assert digest_all(kept.engine.keys.databases) == digest_all(read.engine.keys.databases)
     for client in (kept, read):
         stream(client).check()
     again = [EngineClient(), EngineClient()]
     for client, data in zip(again, saved, strict=True):
         load(client.engine, data)
-        assert digest_all(client.engine.databases) == digest_all(kept.engine.databases)
+        assert digest_all(client.engine.keys.databases) == digest_all(kept.engine.keys.databases)
 
 
 def test_a_damaged_stream_is_refused_without_a_check_sum_and_told_of_with_one() -> None:
     made = EngineClient()
     made("XADD", "s", "1-1", "field", "value")
-    body = b"".join(Snapshot(made.engine.databases, Config(), BEGIN))[:-8]
+    body = b"".join(Snapshot(made.engine.keys.databases, Config(), BEGIN))[:-8]
     damaged = body.replace(b"\x85value\x06", b"\x85value\x07")
     assert damaged != body
     with pytest.raises(RdbFault):

@@ -19,7 +19,7 @@ def test_a_scrape_of_a_busy_node_goes_in_short_steps() -> None:
     """Between which clients are served: each is a few samples, however much there is to tell."""
     kv = EngineClient()
     for name in TABLE:
-        stats = kv.engine.stats.by_command[name]
+        stats = kv.engine.statistics.stats.by_command[name]
         stats.calls += 1
         for microseconds in (1, 100, 5000, 70_000):
             stats.durations.add(microseconds)

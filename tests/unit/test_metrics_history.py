@@ -23,18 +23,18 @@ def rows(history: History, after: int = 0) -> list[dict[str, Any]]:
 
 def test_a_sample_tells_what_has_happened_since_the_last(kv: EngineClient) -> None:
     history = History()
-    durations = kv.engine.stats.by_command["get"].durations
+    durations = kv.engine.statistics.stats.by_command["get"].durations
     durations.add(500_000)
     history.sample(kv.engine, 100.0)
     assert rows(history) == []
     for number in range(10):
         kv("SET", number, "x")
-    kv.engine.stats.commands += 40
+    kv.engine.statistics.stats.commands += 40
     durations.reset()  # the engine has measured its own, which took as long as they did
     history.sample(kv.engine, 101.0)
     durations.add(10, 98)
     durations.add(3_000, 2)
-    kv.engine.stats.commands += 40
+    kv.engine.statistics.stats.commands += 40
     history.sample(kv.engine, 105.0)
     newest = rows(history)[-1]
     assert newest["commands"] == 10
@@ -47,13 +47,13 @@ def test_a_sample_tells_what_has_happened_since_the_last(kv: EngineClient) -> No
 
 def test_counters_that_begin_anew_are_no_negative_rate(kv: EngineClient) -> None:
     history = History()
-    kv.engine.stats.commands = 1000
-    kv.engine.stats.by_command["get"].durations.add(10, 50)
+    kv.engine.statistics.stats.commands = 1000
+    kv.engine.statistics.stats.by_command["get"].durations.add(10, 50)
     history.sample(kv.engine, 0.0)
     kv("CONFIG", "RESETSTAT")
-    kv.engine.stats.commands = 6
-    kv.engine.stats.by_command["get"].durations.reset()
-    kv.engine.stats.by_command["get"].durations.add(20, 6)
+    kv.engine.statistics.stats.commands = 6
+    kv.engine.statistics.stats.by_command["get"].durations.reset()
+    kv.engine.statistics.stats.by_command["get"].durations.add(20, 6)
     history.sample(kv.engine, 2.0)
     newest = rows(history)[-1]
     assert newest["commands"] == 3
@@ -75,6 +75,6 @@ def test_a_pause_is_no_slow_time(kv: EngineClient) -> None:
     history = History()
     history.sample(kv.engine, 0.0)
     history.pause()
-    kv.engine.stats.commands += 100
+    kv.engine.statistics.stats.commands += 100
     history.sample(kv.engine, 1000.0)
     assert rows(history) == []

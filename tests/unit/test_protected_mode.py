@@ -54,7 +54,7 @@ def test_this_machine_is_let_in(door: Door, host: str) -> None:
 @pytest.mark.parametrize("host", AWAY)
 def test_others_are_told_why_not(door: Door, host: str) -> None:
     assert door.answer(host).startswith(b"-DENIED Redis is running in protected mode because protected mode is enabled")
-    assert door.kv.engine.stats.rejected_connections == 1
+    assert door.kv.engine.statistics.stats.rejected_connections == 1
 
 
 @pytest.mark.parametrize(

@@ -71,5 +71,5 @@ def test_stale_data_are_shown_only_where_they_may_be(replica: EngineClient) -> N
 
 def test_a_primary_again_accepts_writes(replica: EngineClient) -> None:
     replica("REPLICAOF", "NO", "ONE")
-    assert not replica.engine.replica_reads.open
+    assert not replica.engine.sharding.replica_reads.open
     assert replica("SET", "text", "new") == "OK"

@@ -31,7 +31,7 @@ def _snapshot() -> bytes:
     source = EngineClient()
     for number in range(200):
         source("SET", f"new{number}", "v" * number)
-    return b"".join(Snapshot(source.engine.databases, Config(), BEGIN))
+    return b"".join(Snapshot(source.engine.keys.databases, Config(), BEGIN))
 
 
 SNAPSHOT = _snapshot()

@@ -56,7 +56,7 @@ class Reception:
     ) -> None:
         self._engine = engine
         self._config = engine.config
-        self._stats = engine.stats
+        self._stats = engine.statistics.stats
         self._poller = poller
         self._log = log
         self._take = take
@@ -132,7 +132,7 @@ class Reception:
         sock.setblocking(False)
         stats = self._stats
         refusal = b""
-        cluster = self._engine.cluster
+        cluster = self._engine.sharding.cluster
         links = 0 if cluster is None else len(cluster.links())
         if self._clients() + links >= self._config.maxclients:
             refusal = _TOO_MANY if cluster is None else _TOO_MANY_WITH_LINKS
@@ -158,7 +158,7 @@ class Reception:
             try:
                 taken = secure(sock)
             except OSError:
-                self._engine.leave(session)
+                self._engine.clients.leave(session)
                 sock.close()
                 return
         parser = RequestParser(max_bulk=self._config.proto_max_bulk_len, probe=self._probe)
@@ -170,22 +170,24 @@ class Reception:
     def _log_in_by_certificate(self, session: Session, parser: RequestParser, secure: SecureSocket) -> None:
         field = self._config.tls_auth_clients_user
         if field != "off":
-            self._engine.access.log_in_by_certificate(session, secure.peer_names(field))
+            self._engine.clients.access.log_in_by_certificate(session, secure.peer_names(field))
             parser.authenticated = session.authenticated
 
     def _open(self, sock: socket.socket, peer: object) -> Session:
         if sock.family == socket.AF_UNIX:
             path = str(sock.getsockname())
-            return self._engine.open(fd=sock.fileno(), address=f"{path}:0", local_address=f"{path}:0", unix_socket=True)
+            return self._engine.clients.open(
+                fd=sock.fileno(), address=f"{path}:0", local_address=f"{path}:0", unix_socket=True
+            )
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         keepalive(sock, self._config.tcp_keepalive)
-        return self._engine.open(
+        return self._engine.clients.open(
             fd=sock.fileno(), address=show_address(peer), local_address=show_address(sock.getsockname())
         )
 
     def denies(self, peer: object) -> bool:
         """Protected mode: without a password only this machine may connect."""
-        if not self._config.protected_mode or not self._engine.access.users.default.needs_no_password:
+        if not self._config.protected_mode or not self._engine.clients.access.users.default.needs_no_password:
             return False
         host = peer[0] if isinstance(peer, tuple) else ""
         return host not in ("127.0.0.1", "::1", "::ffff:127.0.0.1") and not host.startswith("127.")

@@ -28,7 +28,7 @@ class Connections:
     def __init__(self, engine: Engine, poller: Poller, log: Callable[[str, str], None]) -> None:
         self._engine = engine
         self._config = engine.config
-        self._stats = engine.stats
+        self._stats = engine.statistics.stats
         self._poller = poller
         self._log = log
         self.by_fd: dict[int, Connection] = {}
@@ -70,7 +70,7 @@ class Connections:
         del self.by_session[session.id]
         self.woken.pop(session, None)
         self.postponed.pop(session, None)
-        self._engine.leave(session)
+        self._engine.clients.leave(session)
 
     def watch(self, connection: Connection) -> None:
         """Enforce a client's output limit, and update the events that it is polled for."""
@@ -78,7 +78,7 @@ class Connections:
         if session.unsent > session.unsent_peak:
             session.unsent_peak = session.unsent
             self._stats.peak_output = max(self._stats.peak_output, session.unsent)
-        limits = self._engine.limits
+        limits = self._engine.clients.limits
         limits.weigh(session)
         if connection.unsent and limits.output_exceeded(session, stopwatch()):
             limits.cut_off(session)
@@ -120,7 +120,7 @@ class Connections:
     def sweep(self) -> None:
         """Close idle clients, and apply soft output limits and changed options."""
         if self._config.maxmemory_clients:
-            self._engine.limits.evict()
+            self._engine.clients.limits.evict()
         timeout = self._config.timeout
         now = unix_ms()
         for connection in self._next_to_sweep():

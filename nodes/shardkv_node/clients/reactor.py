@@ -125,7 +125,7 @@ class Reactor:
         while True:
             served = self._serve(0.0 if self._postponed else wait, until)
             if self._postponed:
-                self._engine.begin(unix_ms())
+                self._engine.time.begin(unix_ms())
                 self._reader.serve_postponed()
                 self.end_round()
             elif not served:
@@ -139,7 +139,7 @@ class Reactor:
         ready = self._poller.poll(wait)
         if not ready:
             return False
-        self._engine.begin(unix_ms())
+        self._engine.time.begin(unix_ms())
         for fd, bits in ready:
             self.handle(fd, bits)
         self.end_round()
@@ -223,7 +223,7 @@ class Reactor:
     def serve_meanwhile(self) -> None:
         """Serve the other clients from inside a long-running script."""
         running = self._engine.scripts.running
-        self._engine.begin(unix_ms())
+        self._engine.time.begin(unix_ms())
         if self._engine.lane is not None:
             self._engine.lane.give_way()
         for fd, bits in self._poller.poll(0):

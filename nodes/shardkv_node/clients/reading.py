@@ -36,7 +36,7 @@ class Reader:
         self, engine: Engine, connections: Connections, sender: Sender, log: Callable[[str, str], None]
     ) -> None:
         self._engine = engine
-        self._stats = engine.stats
+        self._stats = engine.statistics.stats
         self._connections = connections
         self._sender = sender
         self._log = log
@@ -113,9 +113,9 @@ class Reader:
             self._check_unparsed(connection)
         elif session.query_pending:
             session.query_pending = 0
-            self._engine.limits.weigh(session)
+            self._engine.clients.limits.weigh(session)
             if session.bulky:
-                self._engine.observer.came(session)
+                self._engine.statistics.instruments.came(session)
         self.answered(connection)
 
     def _run(self, session: Session, requests: list[list[bytes]]) -> None:
@@ -140,10 +140,10 @@ class Reader:
                 self._protocol_error(session, parser.fault)
             return
         session.query_pending = parser.pending
-        self._engine.observer.expect(session, parser.pending)
-        session.last_seen = self._engine.now  # a client that sends a large request slowly is not idle
-        if not self._engine.limits.bound_input(session) and self._engine.config.maxmemory_clients:
-            self._engine.limits.evict()
+        self._engine.statistics.instruments.expect(session, parser.pending)
+        session.last_seen = self._engine.time.now  # a client that sends a large request slowly is not idle
+        if not self._engine.clients.limits.bound_input(session) and self._engine.config.maxmemory_clients:
+            self._engine.clients.limits.evict()
 
     def _protocol_error(self, session: Session, fault: str) -> None:
         self._stats.protocol_faults += 1
@@ -166,7 +166,7 @@ class Reader:
                     self._run_waiting(connection)
                 self._finish(connection)
             if not woken:
-                self._engine.end_round()
+                self._engine.observers.messages.end_round()
 
     def serve_postponed(self) -> None:
         """Continue with the pipeline that has waited longest."""

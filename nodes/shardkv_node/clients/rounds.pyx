@@ -120,7 +120,7 @@ cdef class Rounds:
         self.lane = lane
         self.reactor = reactor
         self.engine = engine
-        self.stats = engine.stats
+        self.stats = engine.statistics.stats
         self.epoll = epoll
         self.answered = connections.answered
         self.woken = connections.woken
@@ -210,7 +210,7 @@ cdef class Rounds:
         cdef size_t before
         cdef long long now = unix_ms()
         if now != self.lane.begun:
-            self.engine.begin(now)
+            self.engine.time.begin(now)
         for i in range(ready):
             fd = events[i].data.fd
             client = &self.clients[fd] if fd < self.places else NULL

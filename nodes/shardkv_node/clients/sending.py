@@ -23,8 +23,8 @@ class Sender:
 
     def __init__(self, engine: Engine, connections: Connections) -> None:
         self._engine = engine
-        self._stats = engine.stats
-        self._observer = engine.observer
+        self._stats = engine.statistics.stats
+        self._observer = engine.statistics.instruments
         self._connections = connections
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.commit: Callable[[], None] | None = None  #: writes the AOF; called before replies are sent
@@ -77,7 +77,7 @@ class Sender:
         session = connection.session
         out = session.out
         size = len(out[0]) if len(out) == 1 else sum(map(len, out))
-        if size >= self._observer.long_output and not self._engine.limits.admits(session, size):
+        if size >= self._observer.long_output and not self._engine.clients.limits.admits(session, size):
             return
         if connection.unsent or size > SEND:
             connection.keep(size)
@@ -94,7 +94,7 @@ class Sender:
             return
         self._stats.bytes_out += sent
         self._stats.writes += 1
-        session.last_seen = self._engine.now  # time spent blocked or paused is not idle time
+        session.last_seen = self._engine.time.now  # time spent blocked or paused is not idle time
         if sent < size:
             connection.unsent.append(data)
             connection.unsent_at = sent
@@ -114,7 +114,7 @@ class Sender:
         if pushed:
             self._stats.bytes_out += pushed
             self._stats.writes += 1
-            session.last_seen = self._engine.now  # a client that reads a large reply slowly is not idle
+            session.last_seen = self._engine.time.now  # a client that reads a large reply slowly is not idle
         if not connection.unsent:
             session.unsent = 0
             if session.close_after_reply and not connection.held:

@@ -26,7 +26,6 @@ from shardkv.cluster.settings import Endpoint, Settings
 from shardkv.cluster.validation import sound_name
 from shardkv.cluster.view import ClusterView
 from shardkv.config.texts import read_text
-from shardkv.engine.cluster.proxying import Proxying
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.state.client_pause import Reason
@@ -162,11 +161,9 @@ class ClusterNode:
             log=self._log,
         )
         self._search = SearchDefinitions(self._engine, self._forwarder, lambda: self.view, self.flush_woken)
-        self._engine.proxy = Proxying(self._engine, self._forwarder)
-        self._engine.proxy.on = self._config.cluster_proxy
-        self._engine.cluster = self
-        self._engine.refresh_calm()
-        self._engine.migrating_keys.route(bytes(len(self._engine.served)))
+        self._engine.join_cluster(self, self._forwarder)
+        self._engine.sharding.proxying = self._config.cluster_proxy
+        self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
         self._engine.world.on_options_changed.append(self._options_changed)  # type: ignore[attr-defined]  # a node's world, which has more than engines need
 
     def _read(self, port: int, bus_port: int) -> ClusterView:
@@ -204,7 +201,7 @@ class ClusterNode:
     def claim_loaded(self) -> None:
         """After loading, claim or set to importing the foreign slots that hold keys. Skips slots that are left from
         interrupted migrations or were lost during loading."""
-        filled = {slot for database in self._engine.databases.opened for slot in database.live}
+        filled = {slot for database in self._engine.keys.databases.opened for slot in database.live}
         strays = [slot for slot in filled if (self._strays & ~self.machine.view.me.slots) >> slot & 1]
         self._loading, self._strays = False, 0
         if strays:
@@ -290,9 +287,9 @@ class ClusterNode:
         if self._dropping.slots and view.me.is_primary:
             back = view.me.slots
             self._dropping.finish([s for s in self._dropping.slots if back >> s & 1 or s in view.importing])
-        self._engine.migrating_keys.route(served_bitmap(view))
-        self._engine.imported, self._engine.exported = imported_slots(view), exported_slots(view)
-        self._engine.replica_reads.route(readable_bitmap(view))
+        self._engine.sharding.migrating_keys.route(served_bitmap(view))
+        self._engine.sharding.imported, self._engine.sharding.exported = imported_slots(view), exported_slots(view)
+        self._engine.sharding.replica_reads.route(readable_bitmap(view))
         # A replica serves the shard channels of its primary's slots; subscriptions made after ASKING are for slots
         # still being imported.
         shard = view.my_shard_primary.id
@@ -313,7 +310,7 @@ class ClusterNode:
         if node.ip and replication.address != address:
             replication.follow(*address)
         else:
-            replication.transport.go_on()  # its address may have only just been confirmed
+            replication.downstream.transport.go_on()  # its address may have only just been confirmed
 
     def may_copy(self) -> bool:
         """Whether this replica may sync from its primary's address."""
@@ -322,10 +319,10 @@ class ClusterNode:
     def _pause_writes(self, seconds: float) -> None:
         """Pause writes for a manual failover and report the final offset."""
         if seconds:
-            self._engine.pause(clock.unix_ms() + int(seconds * 1000), True, Reason.FAILOVER)
+            self._engine.readiness.pause(clock.unix_ms() + int(seconds * 1000), True, Reason.FAILOVER)
             self.driver.submit(self._progress())
         else:
-            self._engine.unpause(Reason.FAILOVER)
+            self._engine.readiness.unpause(Reason.FAILOVER)
 
     def _renew_lease_while_ok(self) -> None:
         """Renew the lease while the cluster is up. Once it is down, the machine decides when to resume."""
@@ -335,31 +332,31 @@ class ClusterNode:
     def _renew_lease(self) -> bool:
         """Pass the lease's end to the engine. Returns whether the lease is still valid."""
         left = self.machine.leased_until - self._clock()
-        self._engine.lease = clock.unix_ms() + int(min(left, FOREVER_SECONDS) * 1000)
-        self._engine.replica_reads.bound(late=left <= 0)
+        self._engine.time.lease = clock.unix_ms() + int(min(left, FOREVER_SECONDS) * 1000)
+        self._engine.sharding.replica_reads.bound(late=left <= 0)
         return left > 0
 
     def lease_over(self) -> None:
         """See ``ClusterPort``. A primary's machine now detects that it is in a minority; a replica's data is too
         stale."""
         if not self._renew_lease():
-            self._engine.lease = 1 << 62  # the machine now decides when to resume
+            self._engine.time.lease = 1 << 62  # the machine now decides when to resume
             self.driver.submit(Tick())
 
     def _progress(self) -> Progress:
         """The current ``Progress``."""
         replication = self._engine.replication
-        keys = sum(database.shown for database in self._engine.databases.opened)
+        keys = sum(database.shown for database in self._engine.keys.databases.opened)
         replication.flush()
         loading = self._loading or not replication.restored
-        copies, serial = replication.copies(), replication.answers.order.serial
+        copies, serial = replication.downstream.copies(), replication.answers.order.serial
         offset, life = replication.history.offset, "" if loading else replication.life
         return Progress(offset, keys, replication.silence, replication.linked, loading, life, copies, serial)
 
     def _await_copies(self, order: AwaitCopies) -> None:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
         until = order.until - self._clock() + clock.stopwatch()
-        self._engine.replication.await_copies(replace(order, until=until))
+        self._engine.replication.downstream.await_copies(replace(order, until=until))
         answers = self._engine.replication.answers
         # While keys are refused there is nothing in a reply that could be lost.
         waits = answers.waits and not order.refusal
@@ -375,7 +372,7 @@ class ClusterNode:
     def _count_keys(self, slots: int) -> None:
         """Report which of these lost slots hold keys. During loading, ``claim_loaded`` does that later."""
         if not self._loading:
-            holds, going = self._engine.databases.holds, self._dropping.slots
+            holds, going = self._engine.keys.databases.holds, self._dropping.slots
             filled = bitmap_of(slot for slot in slots_of(slots) if slot not in going and holds(slot))
             if filled:
                 self.driver.submit(KeysLeft(filled))
@@ -392,7 +389,7 @@ class ClusterNode:
 
     def hide(self) -> None:
         """Hide keys that this node no longer owns, or does not own yet, from scans, and record their slots as stray."""
-        hidden = self._engine.hidden
+        hidden = self._engine.sharding.hidden
         hidden.clear()
         hidden.update(dict.fromkeys(self._jobs.arriving, False))
         hidden.update(dict.fromkeys(self._dropping.slots, True))
@@ -401,7 +398,7 @@ class ClusterNode:
             self.driver.submit(Strayed(strays))
 
     def _publish(self, channel: bytes, payload: bytes, sharded: bool) -> None:
-        self._engine.deliver(channel, payload, sharded)
+        self._engine.observers.messages.deliver(channel, payload, sharded)
 
     # ---- options
 
@@ -433,8 +430,7 @@ class ClusterNode:
         )
 
     def _options_changed(self, names: frozenset[str]) -> None:
-        if self._engine.proxy is not None:
-            self._engine.proxy.on = self._config.cluster_proxy
+        self._engine.sharding.proxying = self._config.cluster_proxy
         if names & {"port", "tls-port", "availability-zone", "durability"} or any(
             name.startswith("cluster-") for name in names
         ):
@@ -454,7 +450,7 @@ class ClusterNode:
             self._reactor.hasten()  # messages are to be sent
         if isinstance(order, ResetNode) and was_replica and not isinstance(reply, ReplyError):
             self._file.settle()  # it stops replicating now
-            self._engine.databases.empty()  # its keys were another node's
+            self._engine.keys.empty()  # its keys were another node's
         return reply
 
     @property

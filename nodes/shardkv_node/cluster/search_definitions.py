@@ -41,7 +41,7 @@ class SearchDefinitions:
         while True:
             await self._wanted.wait()
             self._wanted = trio.Event()
-            while self._engine.loading or not await self._adopt():  # noqa: ASYNC110 - a retry
+            while self._engine.readiness.loading or not await self._adopt():  # noqa: ASYNC110 - a retry
                 await trio.sleep(_RETRY_SECONDS)
 
     async def _adopt(self) -> bool:
@@ -49,7 +49,7 @@ class SearchDefinitions:
         view = self._views()
         others = (node.slots for node in view.nodes.values() if node.id != view.myself)
         largest = max(others, key=int.bit_count, default=0)
-        if not largest or view.me.is_replica or self._engine.look_up(_DEFINITIONS) is None:
+        if not largest or view.me.is_replica or self._engine.commands.look_up(_DEFINITIONS) is None:
             return True
         own = self._call(_DEFINITIONS)
         reply = await self._fetch(largest.bit_length() - 1)
@@ -64,14 +64,14 @@ class SearchDefinitions:
 
     def _call(self, words: list[bytes]) -> Any:
         engine = self._engine
-        return engine.apart(engine.databases.open(0), words, lambda ctx: engine.run_inside(words))
+        return engine.commands.apart(engine.keys.databases.open(0), words, lambda: engine.commands.run_inside(words))
 
     async def _fetch(self, slot: int) -> bytes | None:
         def plan() -> Plan:
             return (yield [RemoteRequest((_DEFINITIONS,), slot, repeatable=True)])[0]
 
         send, receive = trio.open_memory_channel[bytes | None](1)
-        session = Session(id=0, db=self._engine.databases.open(0), created=self._engine.now)
+        session = Session(id=0, db=self._engine.keys.databases.open(0), created=self._engine.time.now)
         self._forwarder.carry(session, plan(), send.send_nowait)
         self._flush()
         return await receive.receive()

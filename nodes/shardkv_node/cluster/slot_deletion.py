@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 
 import trio
 
+from shardkv.engine.cluster.slot_deletion import drop_slots
 from shardkv.engine.engine import Engine
 
 #: Keys deleted before yielding to other tasks.
@@ -27,7 +28,7 @@ class Dropping:
 
     def begin(self, slots: Iterable[int]) -> None:
         """Empty these slots soon."""
-        filled = [slot for slot in slots if self._engine.databases.holds(slot)]
+        filled = [slot for slot in slots if self._engine.keys.databases.holds(slot)]
         if filled:
             self.slots.update(dict.fromkeys(filled))
             self._changed()
@@ -37,7 +38,7 @@ class Dropping:
         """Finish emptying these slots now, because they are about to be reused."""
         left = [slot for slot in slots if slot in self.slots]
         if left:
-            self._engine.databases.drop_slots(left)
+            drop_slots(self._engine.context, left)
             self._forget(left)
 
     def give_up(self) -> None:
@@ -57,7 +58,7 @@ class Dropping:
             self._wake = trio.Event()
             while self.slots:
                 slot = next(iter(self.slots))
-                self._engine.databases.drop_slots((slot,), PORTION)
-                if not self._engine.databases.holds(slot):
+                drop_slots(self._engine.context, (slot,), PORTION)
+                if not self._engine.keys.databases.holds(slot):
                     self._forget((slot,))
                 await trio.lowlevel.checkpoint()

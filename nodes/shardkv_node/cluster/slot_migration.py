@@ -21,6 +21,7 @@ from hiredis import ReplyError as TargetError
 
 from shardkv.cluster.nodes import ranges_of, slots_of
 from shardkv.cluster.orders import GiveSlots, OfferSlots, TakeSlots
+from shardkv.engine.cluster.slot_deletion import drop_slots
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
@@ -174,10 +175,10 @@ class SlotJobs:
         """Subscribe to the engine's propagated writes while a migration is running."""
         engine = self._engine
         wanted = any(not job.over for job in self.jobs)
-        if wanted and self._propagated not in engine.sinks:
-            engine.sinks.append(self._propagated)
-        elif not wanted and self._propagated in engine.sinks:
-            engine.sinks.remove(self._propagated)
+        if wanted and self._propagated not in engine.replication.propagation.sinks:
+            engine.replication.propagation.sinks.append(self._propagated)
+        elif not wanted and self._propagated in engine.replication.propagation.sinks:
+            engine.replication.propagation.sinks.remove(self._propagated)
         self._node.hide()
         self._node.hurry(wanted)
 
@@ -192,7 +193,7 @@ class SlotJobs:
 
     def _propagated(self, database: Database | None, words: list[bytes]) -> None:
         """Record changed keys of migrating slots. A flush fails the migrations."""
-        command = self._engine.look_up(words)
+        command = self._engine.commands.look_up(words)
         if database is None or command is None:
             return
         if words[0].upper() in _EMPTIED:
@@ -277,7 +278,7 @@ class SlotJobs:
         """The keys of the job's slots, with their databases. Each slot is listed when it is reached; later keys count
         as changes."""
         for slot in slots_of(job.slots):
-            for database in self._engine.databases.opened:
+            for database in self._engine.keys.databases.opened:
                 for key in list(database.values[slot]):
                     yield database.index, key
 
@@ -301,7 +302,7 @@ class SlotJobs:
         self._still_mine(job)
         restore, delete = [b"CLUSTER", b"SYNCSLOTS", b"RESTORE"], [b"CLUSTER", b"SYNCSLOTS", b"DEL"]
         for index, key in places:
-            database = self._engine.databases[index]
+            database = self._engine.keys.databases[index]
             held = None if database is None else database.get(key)
             number = b"%d" % index
             if held is None or database is None:
@@ -326,8 +327,7 @@ class SlotJobs:
         """Pause writes, send the last changes and transfer ownership."""
         engine, slots, began = self._engine, slots_of(job.slots), trio.current_time()
         job.enter("failover-paused")
-        engine.migrating_keys.shut(slots)
-        engine.refresh_calm()
+        engine.sharding.migrating_keys.shut(slots)
         try:
             with trio.fail_after(engine.config.cluster_slot_migration_write_pause_timeout / 1000):
                 # The target must confirm all data before it is asked to take the slots.
@@ -340,8 +340,7 @@ class SlotJobs:
                 with trio.CancelScope(shield=True):  # from here on the target decides the outcome
                     await self._take(job, target)
         finally:
-            engine.migrating_keys.open(slots)
-            engine.refresh_calm()
+            engine.sharding.migrating_keys.open(slots)
             self._node.flush_woken()
             waited = 1000 * (trio.current_time() - began)
             job.paused_ms = round(waited)
@@ -381,7 +380,7 @@ class SlotJobs:
         for job in former:
             self._clear_away(job, "The source restarted the migration")
         self._node.finish_dropping(slots_of(slots))
-        kept = next(filter(self._engine.databases.holds, slots_of(slots)), None)
+        kept = next(filter(self._engine.keys.databases.holds, slots_of(slots)), None)
         if kept is not None:
             raise ReplyError(
                 f"ERR slot {kept} holds keys here that the sender may lack. Move them to it first: redis-cli --cluster"
@@ -418,7 +417,7 @@ class SlotJobs:
         taken."""
         self._fail(job, reason)
         if job.state != "success":
-            self._engine.databases.drop_slots(slots_of(job.slots & ~self._node.machine.view.me.slots))
+            drop_slots(self._engine.context, slots_of(job.slots & ~self._node.machine.view.me.slots))
         job.session = None
 
 

@@ -12,7 +12,8 @@ from shardkv.acl.user import User
 from shardkv.acl.users import FileFault
 from shardkv.config import Config, ConfigFault, Line
 from shardkv.config.texts import doubt, read_text
-from shardkv.state.clients.access_control import Access, users_of
+from shardkv.engine.modules.tables import users_of
+from shardkv.state.clients.access_control import Access
 
 from .durable_files import write_atomically
 

@@ -64,10 +64,12 @@ class AppendOnly:
         self._children = children
         self._log = log
         self._disk = disk or Disk()
-        self.state = engine.aof
+        self.state = engine.readiness.aof
         self.reactor: Reactor | None = None  #: its replies wait for the AOF write
-        held_up = engine.observer.held_up
-        self.writer = AofWriter(self._config, self.state, self._disk, log, engine.refresh_calm, give_up, held_up)
+        held_up = engine.statistics.instruments.held_up
+        self.writer = AofWriter(
+            self._config, self.state, self._disk, log, engine.readiness.check_disk, give_up, held_up
+        )
         self.writer.child_is_working = lambda: children.running is not None
         self._rewriter = AofRewriter(
             engine, snapshots, children, self.writer, self._disk, log, self._record, self._stop_recording
@@ -105,8 +107,8 @@ class AppendOnly:
     async def load(self) -> None:
         """Load the AOF into the empty databases of the engine. Raises LoadFault."""
         engine = self._engine
-        progress = engine.progress
-        if not engine.loading or progress is None:
+        progress = engine.readiness.progress
+        if not engine.readiness.loading or progress is None:
             return
         started = clock.stopwatch()
         gc.disable()  # everything allocated now is long-lived
@@ -118,7 +120,7 @@ class AppendOnly:
         finally:
             gc.enable()
             gc.freeze()
-        engine.snapshots.settled = engine.databases.changes
+        engine.readiness.snapshots.settled = engine.keys.databases.changes
         engine.end_loading()
         self._log("notice", f"DB loaded from append only file: {clock.stopwatch() - started:.3f} seconds")
 
@@ -160,21 +162,21 @@ class AppendOnly:
             self._sink = self._take_stamped
         else:
             self._sink = recorder.take
-            engine.propagation.in_one_go[self._sink] = recorder.take_all
-            engine.propagation.encoded[self._sink] = recorder.take_encoded
-        engine.sinks.append(self._sink)
+            engine.replication.propagation.in_one_go[self._sink] = recorder.take_all
+            engine.replication.propagation.encoded[self._sink] = recorder.take_encoded
+        engine.replication.propagation.sinks.append(self._sink)
         if self.reactor is not None:
             self.reactor.hold_replies(self.writer.commit)
 
     def _take_stamped(self, database: Database | None, words: list[bytes]) -> None:
-        self.writer.recorder.stamp(self._engine.now // 1000)
+        self.writer.recorder.stamp(self._engine.time.now // 1000)
         self.writer.recorder.take(database, words)
 
     def _stop_recording(self) -> None:
         if self._sink is not None:
-            self._engine.sinks.remove(self._sink)
-            self._engine.propagation.in_one_go.pop(self._sink, None)
-            self._engine.propagation.encoded.pop(self._sink, None)
+            self._engine.replication.propagation.sinks.remove(self._sink)
+            self._engine.replication.propagation.in_one_go.pop(self._sink, None)
+            self._engine.replication.propagation.encoded.pop(self._sink, None)
             self._sink = None
         if self.reactor is not None:
             self.reactor.hold_replies(None)
@@ -282,15 +284,15 @@ class AppendOnly:
     def reload(self) -> None:
         """Empty the databases and load the AOF (DEBUG LOADAOF). Raises LoadFault; what was loaded before it stays."""
         engine = self._engine
-        if engine.loading:
+        if engine.readiness.loading:
             raise LoadFault("The AOF cannot be loaded while the data set is loading")
-        now = engine.now
+        now = engine.time.now
         if self.writer.is_open:
             self.writer.sync_now()
-        sinks, engine.sinks[:] = engine.sinks[:], []
+        sinks, engine.replication.propagation.sinks[:] = engine.replication.propagation.sinks[:], []
         try:
-            engine.databases.flushed(None)
-            for database in engine.databases.opened:
+            engine.keys.flushed(None)
+            for database in engine.keys.databases.opened:
                 database.clear()
             self.folder.read()
             progress = LoadProgress(now // 1000, self.folder.total_size)
@@ -299,9 +301,9 @@ class AppendOnly:
                 pass
         finally:
             engine.end_loading()
-            engine.sinks[:] = sinks
-            engine.begin(now)
-        engine.snapshots.settled = engine.databases.changes
+            engine.replication.propagation.sinks[:] = sinks
+            engine.time.begin(now)
+        engine.readiness.snapshots.settled = engine.keys.databases.changes
 
     def say_farewell(self, order: Shutdown) -> None:
         """Flush and fsync before shutdown. Raises OSError if the node must not exit now."""

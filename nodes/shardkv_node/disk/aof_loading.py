@@ -18,14 +18,13 @@ from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.reader import AofFault, AofReader, Run
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
+from shardkv.state.ports import DataPlane
 
 from ..process import clock
 from .durable_files import Disk
 from .loading import STEP_BYTES, LoadFault, database_finder, feed_steps, restore_definitions, tell_repairs
 
 if TYPE_CHECKING:
-    from shardkv.engine.lane.core import Lane
-
     from .aof_files import AofFolder
 
 _MAGICS: Final = (b"REDIS", b"VALKEY")
@@ -45,7 +44,7 @@ class AofLoader:
         disk: Disk,
         log: Callable[[str, str], None],
         *,
-        lane: Lane | None = None,
+        lane: DataPlane | None = None,
     ) -> None:
         self._engine = engine
         self._folder = folder
@@ -89,7 +88,7 @@ class AofLoader:
     def _load_snapshot(self, file: BinaryIO, path: Path) -> Generator[int, None, tuple[int, bytes]]:
         """Load the RDB preamble. Returns its size and the bytes read beyond it."""
         engine = self._engine
-        find = database_finder(engine.config.databases, engine.databases.open)
+        find = database_finder(engine.config.databases, engine.keys.databases.open)
         loader = RdbLoader(engine.config, find, clock.unix_ms(), keep_expired=True)
         try:
             for offset in feed_steps(file, loader, STEP_BYTES):
@@ -98,7 +97,7 @@ class AofLoader:
         except RdbFault as fault:
             raise LoadFault(f"The snapshot that the AOF file {path} begins with cannot be loaded: {fault}") from None
         tell_repairs(loader, f"The snapshot that the AOF file {path} begins with", self._log)
-        engine.services.loaded()  # the commands that follow may use them
+        engine.keys.services.loaded()  # the commands that follow may use them
         self.keys += loader.keys
         return loader.offset, loader.reader.rest
 
@@ -106,7 +105,7 @@ class AofLoader:
 
     def obey(self) -> Replay:
         """A new replay on the engine."""
-        self._engine.begin(clock.unix_ms(), obeying=True)
+        self._engine.time.begin(clock.unix_ms(), obeying=True)
         return Replay(self._engine)
 
     def carry_out(self, replay: Replay, run: Run) -> int | None:
@@ -114,7 +113,7 @@ class AofLoader:
         with self._time_of_the_log():
             return replay.feed(run.commands)
 
-    def carry_out_fast(self, replay: Replay, lane: Lane, data: bytes, begin: int) -> tuple[int, int]:
+    def carry_out_fast(self, replay: Replay, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
         """The same for bytes from ``begin`` on, as far as the compiled data plane can; see ``Replay.feed_bytes``."""
         with self._time_of_the_log():
             return replay.feed_bytes(lane, data, begin)
@@ -122,11 +121,11 @@ class AofLoader:
     @contextmanager
     def _time_of_the_log(self) -> Iterator[None]:
         now = clock.unix_ms()
-        self._engine.begin(now, obeying=True)
+        self._engine.time.begin(now, obeying=True)
         try:
             yield
         finally:
-            self._engine.begin(now)
+            self._engine.time.begin(now)
 
     def cut(self, path: Path, size: int) -> None:
         """Truncate an incomplete tail if the options allow it. Raises LoadFault."""

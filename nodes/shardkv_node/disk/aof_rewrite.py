@@ -53,8 +53,8 @@ class AofRewriter:
     ) -> None:
         self._engine = engine
         self._config = engine.config
-        self._state = engine.aof
-        self._held_up = engine.observer.held_up
+        self._state = engine.readiness.aof
+        self._held_up = engine.statistics.instruments.held_up
         self._snapshots = snapshots
         self._children = children
         self._writer = writer
@@ -159,7 +159,10 @@ class AofRewriter:
             return self._snapshots.snapshot(for_log=True)
         seconds = clock.unix_ms() // 1000 if config.aof_timestamp_enabled else None
         return CommandSnapshot(
-            self._engine.databases, self._engine.scripts.library_codes(), seconds, self._engine.services.requests()
+            self._engine.keys.databases,
+            self._engine.scripts.library_codes(),
+            seconds,
+            self._engine.keys.services.requests(),
         )
 
     def write_base(self, path: Path, base: Snapshot | CommandSnapshot, report: Report | None = None) -> None:

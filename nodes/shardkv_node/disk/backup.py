@@ -104,8 +104,8 @@ class Backup:
         self.status.state, self.status.files = state, list(map(str, files))
         self.status.end_time = clock.unix_ms() // 1000
         if self._increment is not None:
-            self._engine.sinks.remove(self._recorder.take)
-            del self._engine.propagation.encoded[self._recorder.take]
+            self._engine.replication.propagation.sinks.remove(self._recorder.take)
+            del self._engine.replication.propagation.encoded[self._recorder.take]
             close(self._increment)
             self._increment, self._recorder = None, Recorder()
 
@@ -127,7 +127,7 @@ class Backup:
 
     async def _advance(self) -> None:
         try:
-            if self.status.state == "pending" and self._children.running is None and not self._engine.loading:
+            if self.status.state == "pending" and self._children.running is None and not self._engine.readiness.loading:
                 self._take_snapshot()
             elif self._increment is not None and self._recorder:
                 write_all(self._increment, self._recorder.give())
@@ -142,8 +142,8 @@ class Backup:
     def _take_snapshot(self) -> None:
         base, increment, _ = self._paths
         self._increment = self._disk.open_to_append(increment)
-        self._engine.sinks.append(self._recorder.take)
-        self._engine.propagation.encoded[self._recorder.take] = self._recorder.take_encoded
+        self._engine.replication.propagation.sinks.append(self._recorder.take)
+        self._engine.replication.propagation.encoded[self._recorder.take] = self._recorder.take_encoded
         snapshot, delay = self._snapshots.snapshot(for_log=True), self._config.rdb_key_save_delay
 
         def write(report: Report) -> None:

@@ -74,7 +74,7 @@ def restore_definitions(
     """Install a snapshot's functions. ``flush`` removes the existing ones first; ``replace`` overwrites those of the
     same name. Module data takes effect with ``Services.loaded``. On RdbFault nothing is changed."""
     try:
-        services = engine.services.read(loader.module_data, engine.modules.tables.services)
+        services = engine.keys.services.read(loader.module_data, engine.modules.tables.services)
         engine.scripts.restore_libraries(loader.libraries, flush=flush, replace=replace, patient=True)
     except ReplyError as error:
         reason = error.text.removeprefix("ERR ")
@@ -82,7 +82,7 @@ def restore_definitions(
     except Malformed as malformed:
         raise RdbFault(loader.offset, str(malformed)) from None
     if isinstance(loader, RdbLoader):
-        engine.services.stage(services)
+        engine.keys.services.stage(services)
 
 
 def load_aside(path: Path, config: Config, now: int, served: bytearray) -> tuple[RdbLoader, dict[int, Database]]:

@@ -63,7 +63,7 @@ class Snapshots:
         self._config = engine.config
         self._children = children
         self._log = log
-        self.state = engine.snapshots
+        self.state = engine.readiness.snapshots
         self.replication_remarks: Callable[[], Remarks] = nothing_to_add
         """Returns a snapshot's replication AUX fields (``repl-id`` ...)."""
         self.remarks: dict[bytes, bytes] = {}  #: the AUX fields of the last file loaded
@@ -96,10 +96,10 @@ class Snapshots:
             *self.replication_remarks(),
             (b"aof-base", b"%d" % for_log),
         ]
-        databases = [] if without_data else self._engine.databases
+        databases = [] if without_data else self._engine.keys.databases
         libraries = [] if without_functions else self._engine.scripts.library_codes()
         stepwise = config.rdb_key_save_delay != 0
-        records = () if without_data else self._engine.services.records()
+        records = () if without_data else self._engine.keys.services.records()
         return Snapshot(
             databases,
             config,
@@ -113,20 +113,20 @@ class Snapshots:
 
     def save(self) -> None:
         """Save synchronously. Raises OSError."""
-        changes = self._engine.databases.changes
+        changes = self._engine.keys.databases.changes
         try:
             self._write(self.snapshot(), self.path)
         except OSError as error:
             self._complain(error)
             raise
         self.state.stored(clock.unix_ms() // 1000, changes)
-        self._engine.refresh_calm()
+        self._engine.readiness.check_disk()
         self._log("notice", "DB saved on disk")
 
     def save_in_background(self, done: Callable[[Outcome], None] | None = None) -> None:
         """Start saving in a child. ``done`` gets the outcome after the state is updated. Raises OSError."""
         now = clock.unix_ms() // 1000
-        self.state.began(now, self._engine.databases.changes)
+        self.state.began(now, self._engine.keys.databases.changes)
         self.state.saves += 1
         snapshot, path = self.snapshot(), self.path
         try:
@@ -138,7 +138,7 @@ class Snapshots:
             )
         except OSError as error:
             self.state.ended(now, 0, 0, ok=False)
-            self._engine.refresh_calm()
+            self._engine.readiness.check_disk()
             self._log("warning", f"Can't save in background: fork: {error.strerror}")
             raise
         self._log("notice", f"Background saving started by pid {child.pid}")
@@ -154,14 +154,14 @@ class Snapshots:
     def _ended(self, path: Path, done: Callable[[Outcome], None] | None, outcome: Outcome) -> None:
         now = clock.unix_ms() // 1000
         self.state.ended(now, outcome.seconds, outcome.copied, ok=outcome.ok, aborted=outcome.aborted)
-        self._engine.refresh_calm()
+        self._engine.readiness.check_disk()
         if outcome.ok:
             delete_leftovers()
             copied = outcome.copied // _MEBIBYTE
             self._log("notice", f"Fork CoW for RDB: current {copied} MB, peak {copied} MB, average {copied} MB")
             self._log("notice", "Background saving terminated with success")
         else:
-            with clock.measured(self._engine.observer.held_up, "rdb-unlink-temp-file"):
+            with clock.measured(self._engine.statistics.instruments.held_up, "rdb-unlink-temp-file"):
                 discard(temporary_path(path, outcome.pid))
             self._log("warning", f"Background saving error: {outcome.reason}")
         if done is not None:
@@ -190,7 +190,7 @@ class Snapshots:
         if self._children.running is not None:
             return
         now = clock.unix_ms() // 1000
-        rule = self.state.wanted(now, self._engine.databases.changes, self._config.save)
+        rule = self.state.wanted(now, self._engine.keys.databases.changes, self._config.save)
         if rule is not None:
             seconds, changes = rule
             self._log("notice", f"{changes} changes in {seconds} seconds. Saving...")
@@ -208,11 +208,11 @@ class Snapshots:
             self._log("warning", f"There is a child saving ({child.kind}). Killing it!")
             self._children.end()
         save = bool(self._config.save) if order.save is None else order.save
-        if not save or self._engine.loading:
+        if not save or self._engine.readiness.loading:
             return
         self._log("notice", "Saving the final RDB snapshot before exiting.")
         try:
-            with process.insistence(heard=self._engine.stopping.by_signal):
+            with process.insistence(heard=self._engine.replication.stopping.by_signal):
                 self.save()
         except process.Insisted:
             self._log("warning", "You insist... exiting now.")
@@ -250,9 +250,9 @@ class Snapshots:
 
     async def _load_slowly(self, file: BinaryIO) -> RdbLoader:
         """Load in steps between which clients are served."""
-        engine, config, progress = self._engine, self._config, self._engine.progress
+        engine, config, progress = self._engine, self._config, self._engine.readiness.progress
         assert progress is not None
-        find = database_finder(config.databases, engine.databases.open)
+        find = database_finder(config.databases, engine.keys.databases.open)
         # Replicas can resume from the snapshot's offset if they are sent deletions for its expired keys, provided these
         # fit in the backlog.
         remembered = config.repl_backlog_size
@@ -278,8 +278,8 @@ class Snapshots:
         """Whether this node loads as a replica. It then keeps expired keys, since the primary may have extended their
         TTL."""
         engine = self._engine
-        if engine.cluster is not None:
-            return bool(engine.cluster.view.me.is_replica)
+        if engine.sharding.cluster is not None:
+            return bool(engine.sharding.cluster.view.me.is_replica)
         return engine.replication.address is not None or self._config.replicaof is not None
 
     def _restore_definitions(self, loader: RdbLoader, *, flush: bool = True, replace: bool = False) -> None:
@@ -291,26 +291,26 @@ class Snapshots:
     def reload(self, *, flush: bool, merge: bool) -> None:
         """See ``shardkv.state.world.World``. Raises LoadFault."""
         engine = self._engine
-        loader, found = load_aside(self.path, self._config, engine.now, engine.served)
+        loader, found = load_aside(self.path, self._config, engine.time.now, engine.sharding.served)
         if not flush and not merge:
             self._refuse_known(found)
         self._restore_definitions(loader, flush=flush, replace=merge)
-        engine.databases.flushed(None)
+        engine.keys.flushed(None)
         if flush:
-            for database in engine.databases.opened:
+            for database in engine.keys.databases.opened:
                 database.clear()
         for index, database in found.items():
-            target = engine.databases.open(index)
+            target = engine.keys.databases.open(index)
             if flush:
                 target.take_over(database)
             else:
                 target.merge(database)
-        engine.services.loaded()
+        engine.keys.services.loaded()
         self._loaded(loader)
 
     def _refuse_known(self, found: dict[int, Database]) -> None:
         for index, database in found.items():
-            known = self._engine.databases.open(index)
+            known = self._engine.keys.databases.open(index)
             for key in database:
                 if known.get(key) is not None:
                     raise LoadFault(f"The key {key[:64]!r} of the snapshot {self.path} is in database {index} already")
@@ -318,7 +318,7 @@ class Snapshots:
     def _loaded(self, loader: RdbLoader) -> None:
         state, remarks = self.state, loader.remarks
         state.loaded_keys, state.expired_keys = loader.keys, loader.expired
-        state.settled = self._engine.databases.changes
+        state.settled = self._engine.keys.databases.changes
         self.remarks = remarks
         self.left_out = loader.left_out
         tell_repairs(loader, f"The snapshot {self.path}", self._log)

@@ -46,7 +46,7 @@ class Dashboard:
         """Take samples while the dashboard is enabled, until cancelled."""
         while True:
             if wanted():
-                self._engine.begin(clock.unix_ms())
+                self._engine.time.begin(clock.unix_ms())
                 self._history.sample(self._engine, clock.stopwatch())
             else:
                 self._history.pause()
@@ -64,17 +64,17 @@ class Dashboard:
                 "these, or set a password.",
             )
         who = credentials(request)
-        if not self._engine.access.admits(who, TABLE["info"], [b"INFO"]):
+        if not self._engine.clients.access.admits(who, TABLE["info"], [b"INFO"]):
             return WHO_ASKS
         if path == b"/":
             return await _page()
         document, command, words = DOCUMENTS[path]
-        if command != "info" and not self._engine.access.admits(who, TABLE[command], words):
+        if command != "info" and not self._engine.clients.access.admits(who, TABLE[command], words):
             return refusal(403, f"This user may not run {b' '.join(words).decode()}.")
         after = _AFTER.fullmatch(query)
         if after is None:
             return refusal(400, "The only query parameter is after=NUMBER, the first sample to return.")
-        self._engine.begin(clock.unix_ms())
+        self._engine.time.begin(clock.unix_ms())
         pieces = []
         for piece in document(self._engine, self._history, int(after[1] or 0)):
             pieces.append(piece)
@@ -83,7 +83,7 @@ class Dashboard:
 
     def _called_by_its_name(self, request: h11.Request) -> bool:
         """Whether the Host header names this machine, which rules out DNS rebinding."""
-        if not self._engine.config.protected_mode or not self._engine.access.users.default.lets_everybody_in:
+        if not self._engine.config.protected_mode or not self._engine.clients.access.users.default.lets_everybody_in:
             return True
         called = next((value for name, value in request.headers if name == b"host"), b"localhost").decode("latin-1")
         host = called.rpartition(":")[0] if not called.endswith("]") and ":" in called else called

@@ -36,9 +36,9 @@ def node(engine: Engine, history: History, after: int) -> Iterator[bytes]:
     ``after`` on."""
     facts = engine.world.facts()
     config = engine.config
-    newest = engine.observer.slow_log.newest(1)
+    newest = engine.statistics.instruments.slow_log.newest(1)
     told: dict[str, Any] = {
-        "info": {name: value for title in _SECTIONS for name, value in SECTIONS[title](engine, facts)},
+        "info": {name: value for title in _SECTIONS for name, value in SECTIONS[title](engine.context, facts)},
         "maxmemory": config.maxmemory,
         "maxmemory_policy": str(config.maxmemory_policy),
         "system_memory": facts["memory_total"],
@@ -53,7 +53,7 @@ def node(engine: Engine, history: History, after: int) -> Iterator[bytes]:
     yield _json(told)[:-1]
     used = {
         name: [stats.calls, round(stats.microseconds), stats.failed]
-        for name, stats in engine.stats.by_command.items()
+        for name, stats in engine.statistics.stats.by_command.items()
         if stats.calls
     }
     yield b',"commands":' + _json(used)
@@ -62,7 +62,7 @@ def node(engine: Engine, history: History, after: int) -> Iterator[bytes]:
 
 def cluster(engine: Engine, history: History, after: int) -> Iterator[bytes]:
     """The cluster as this node sees it, and the slots that move to or from this node; null where there is none."""
-    port = engine.cluster
+    port = engine.sharding.cluster
     if port is None:
         yield b"null"
         return
@@ -131,7 +131,7 @@ def slow_commands(engine: Engine, history: History, after: int) -> Iterator[byte
                 "client": entry.address,
                 "name": entry.name.decode("utf-8", "backslashreplace"),
             }
-            for entry in engine.observer.slow_log.newest(SLOW)
+            for entry in engine.statistics.instruments.slow_log.newest(SLOW)
         ]
     )
 

@@ -54,7 +54,7 @@ class History:
     def sample(self, engine: Engine, now: float) -> None:
         """Record the activity since the last call, at monotonic time ``now``. The first call only sets the baseline."""
         facts = engine.world.facts()
-        stats = engine.stats
+        stats = engine.statistics.stats
         hits, misses = stats.hits, stats.misses
         counters: Numbers = [
             stats.commands,
@@ -78,13 +78,13 @@ class History:
             for value, last in zip(counters, before[1], strict=True)
         )
         row: list[Any] = [
-            round(engine.now / 1000, 1),
+            round(engine.time.now / 1000, 1),
             commands,
             *_latency(_between(durations, self._durations)),
-            in_use(engine, facts["rss"] - facts["rss_startup"])[0],
+            in_use(engine.context, facts["rss"] - facts["rss_startup"])[0],
             facts["rss"],
-            len(engine.sessions) - len(engine.replication.primary),
-            sum(database.size for database in engine.databases.opened),
+            len(engine.clients.sessions) - len(engine.replication.primary),
+            sum(database.size for database in engine.keys.databases.opened),
             *others,
         ]
         self._samples.append(json.dumps(row, separators=(",", ":")).encode())
@@ -104,7 +104,7 @@ class History:
 def _all_durations(engine: Engine) -> Durations:
     """The durations of all commands together."""
     total = Durations()
-    each = [stats.durations for stats in engine.stats.by_command.values()]
+    each = [stats.durations for stats in engine.statistics.stats.by_command.values()]
     total.fine = list(map(sum, zip(total.prepare(), *(one.fine for one in each if one.fine), strict=True)))
     for durations in each:
         for place, count in durations.coarse.items():

@@ -79,12 +79,12 @@ def families(engine: Engine) -> Iterator[Metric]:
     yield _gauge("up", "Whether the node is up.", 1)
     known: Fields = {}
     for title in _PLAIN:
-        fields = dict(SECTIONS[title](engine, facts))
+        fields = dict(SECTIONS[title](engine.context, facts))
         known |= fields
         yield from plain(fields)
     yield from _identity(known)
     yield from _replicas(known)
-    yield from _keyspace(dict(SECTIONS["Keyspace"](engine, facts)))
+    yield from _keyspace(dict(SECTIONS["Keyspace"](engine.context, facts)))
     yield from _commands(engine)
     yield from _durations(engine)
     yield from _errors(engine)
@@ -189,7 +189,7 @@ def _keyspace(fields: Fields) -> Iterator[Metric]:
 
 
 def _commands(engine: Engine) -> Iterator[Metric]:
-    used = [(name, stats) for name, stats in engine.stats.by_command.items() if _was_sent(stats)]
+    used = [(name, stats) for name, stats in engine.statistics.stats.by_command.items() if _was_sent(stats)]
     for name, doc in (
         ("commands_total", "Calls of a command."),
         ("commands_duration_seconds_total", "Total time spent in the command."),
@@ -216,7 +216,7 @@ def _was_sent(stats: Any) -> bool:
 
 def _durations(engine: Engine) -> Iterator[Metric]:
     """As LATENCY HISTOGRAM and INFO latencystats show them, in microseconds; a few commands at a time."""
-    timed = [(name, stats) for name, stats in engine.stats.by_command.items() if stats.durations.calls]
+    timed = [(name, stats) for name, stats in engine.statistics.stats.by_command.items() if stats.durations.calls]
     for start in range(0, len(timed), COMMANDS):
         histogram = HistogramMetricFamily(
             "redis_commands_latencies_usec", "Command latency histogram.", labels=("cmd",)
@@ -239,13 +239,13 @@ def _durations(engine: Engine) -> Iterator[Metric]:
 
 def _errors(engine: Engine) -> Iterator[Metric]:
     family = CounterMetricFamily("redis_errors_total", "Error replies by their code.", labels=("err",))
-    for code, count in sorted(engine.stats.errors.items()):
+    for code, count in sorted(engine.statistics.stats.errors.items()):
         family.add_metric((code,), count)
     yield family
 
 
 def _cluster(engine: Engine) -> Iterator[Metric]:
-    port = engine.cluster
+    port = engine.sharding.cluster
     if port is None:
         return
     machine = port.machine
@@ -265,16 +265,16 @@ def _observed(engine: Engine) -> Iterator[Metric]:
     took = GaugeMetricFamily(
         "redis_latency_spike_duration_seconds", "Duration of the event's last latency spike.", labels=("event_name",)
     )
-    for event, at, milliseconds, _ in engine.observer.latency.latest():
+    for event, at, milliseconds, _ in engine.statistics.instruments.latency.latest():
         last.add_metric((event,), at)
         took.add_metric((event,), milliseconds / 1e3)
     yield from (last, took)
-    slow_log = engine.observer.slow_log
+    slow_log = engine.statistics.instruments.slow_log
     newest = slow_log.newest(1)
     yield _gauge("slowlog_length", "Entries in the slow log.", len(slow_log))
     yield _gauge("slowlog_last_id", "ID of the last slow log entry.", newest[0].id if newest else 0)
     took_last = newest[0].amount / 1e6 if newest else 0.0
     yield _gauge("last_slow_execution_duration_seconds", "Duration of the last slow command.", took_last)
-    for kind, log in engine.command_logs.items():
+    for kind, log in engine.statistics.command_logs.items():
         name = f"commandlog_{kind.decode().replace('-', '_')}_length"
         yield _gauge(name, "Entries in each COMMANDLOG log.", len(log))

@@ -111,10 +111,10 @@ class MetricsServer:
         return self._dashboard
 
     async def _metrics(self, request: h11.Request) -> Answer:
-        if not self._engine.access.admits(credentials(request), TABLE["info"], [b"INFO"]):
+        if not self._engine.clients.access.admits(credentials(request), TABLE["info"], [b"INFO"]):
             return WHO_ASKS
         metrics = await _imported("shardkv_node.metrics.metrics")
-        self._engine.begin(clock.unix_ms())
+        self._engine.time.begin(clock.unix_ms())
         pieces = []
         for piece in metrics.steps(self._engine):
             pieces.append(piece)

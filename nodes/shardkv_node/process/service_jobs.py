@@ -23,7 +23,7 @@ class ServiceJobs:
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         self._work = trio.Event()
-        engine.services.scheduler = self._wake
+        engine.keys.services.scheduler = self._wake
 
     def _wake(self) -> None:
         self._work.set()
@@ -39,16 +39,16 @@ class ServiceJobs:
             if more:
                 await trio.lowlevel.checkpoint()
             else:
-                with trio.move_on_after(TICK_MS / 1000 if engine.services else inf):
+                with trio.move_on_after(TICK_MS / 1000 if engine.keys.services else inf):
                     await self._work.wait()
 
     def _slice(self) -> bool:
         engine = self._engine
-        if engine.loading:
+        if engine.readiness.loading:
             return False
-        engine.begin(clock.unix_ms())
-        engine.services.tick()
+        engine.time.begin(clock.unix_ms())
+        engine.keys.services.tick()
         started = clock.stopwatch()
-        more = engine.services.step(lambda: clock.stopwatch() >= started + SLICE_SECONDS)
-        engine.observer.held_up("module-job", clock.stopwatch() - started)
+        more = engine.keys.services.step(lambda: clock.stopwatch() >= started + SLICE_SECONDS)
+        engine.statistics.instruments.held_up("module-job", clock.stopwatch() - started)
         return more

@@ -27,7 +27,7 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
     """The active expire cycle, ``hz`` times a second, and more often while there is much to do."""
 
     def step() -> bool:
-        more = engine.expiring.step(clock.unix_ms(), EXPIRE_STEP_SECONDS)
+        more = engine.keys.expiring.step(clock.unix_ms(), EXPIRE_STEP_SECONDS)
         reactor.flush_woken()
         return more
 
@@ -64,15 +64,15 @@ async def free_values(engine: Engine) -> None:
 
     def step() -> bool:
         more = new_collections.step(_spent_in(TIDY_STEP_SECONDS))
-        return engine.databases.free(_spent_in(TIDY_STEP_SECONDS)) or more
+        return engine.keys.databases.free(_spent_in(TIDY_STEP_SECONDS)) or more
 
     def has_work() -> bool:
-        return engine.databases.changes != seen or step()
+        return engine.keys.databases.changes != seen or step()
 
     while True:
         more = step()
-        if more or engine.databases.changes != seen:
-            seen = engine.databases.changes
+        if more or engine.keys.databases.changes != seen:
+            seen = engine.keys.databases.changes
             await trio.sleep(TIDY_STEP_SECONDS if more else FREE_SECONDS)
         else:
             await poll(BEAT_SECONDS, has_work)
@@ -100,20 +100,20 @@ async def watch_memory(engine: Engine, reactor: Reactor) -> None:
     """Measure the memory overhead ten times a second, and continue any unfinished eviction."""
 
     def needs_room() -> bool:
-        if engine.memory.accounting is not None:
-            engine.memory.learn()
-        return engine.memory.deadline is not None
+        if engine.keys.memory.accounting is not None:
+            engine.keys.memory.learn()
+        return engine.keys.memory.deadline is not None
 
     while True:
         await poll(BEAT_SECONDS, needs_room)
-        while engine.memory.deadline is not None:
+        while engine.keys.memory.deadline is not None:
             reactor.tick()
             await trio.sleep(TIDY_STEP_SECONDS)
 
 
 async def sample(engine: Engine) -> None:
     """The rates of INFO stats."""
-    await repeat(BEAT_SECONDS, lambda: engine.stats.sample(clock.stopwatch()))
+    await repeat(BEAT_SECONDS, lambda: engine.statistics.stats.sample(clock.stopwatch()))
 
 
 #: After this many seconds without a command, periodic jobs run only every IDLE_BEAT_SECONDS.
@@ -124,11 +124,11 @@ IDLE_BEAT_SECONDS: Final = 0.5
 def _needs_punctuality(engine: Engine) -> bool:
     """Whether something may become due without a client's request: an expiry, a timeout, a message to another node."""
     return bool(
-        engine.cluster is not None
-        or engine.following
+        engine.sharding.cluster is not None
+        or engine.readiness.following
         or engine.replication.primary.replicas
         or engine.config.timeout
-        or any(database.expiring or database.hash_times for database in engine.databases.opened)
+        or any(database.expiring or database.hash_times for database in engine.keys.databases.opened)
     )
 
 
@@ -138,8 +138,8 @@ async def slow_down_when_idle(engine: Engine) -> None:
 
     def check() -> None:
         nonlocal seen
-        idle = engine.stats.commands == seen and not _needs_punctuality(engine)
+        idle = engine.statistics.stats.commands == seen and not _needs_punctuality(engine)
         set_shortest_interval(IDLE_BEAT_SECONDS if idle else 0.0)
-        seen = engine.stats.commands
+        seen = engine.statistics.stats.commands
 
     await repeat(IDLE_AFTER_SECONDS, check)

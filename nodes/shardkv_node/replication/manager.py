@@ -81,7 +81,7 @@ class ReplicationManager:
         self.client.loaded.append(append_only.begin_anew)
         self._logged = LoggedOffset(engine, append_only)
         self.role_changed: Callable[[], None] = lambda: None
-        engine.replication.transport = self
+        engine.replication.downstream.transport = self
         engine.replication.restored = False
         snapshots.replication_remarks = self._remarks
 
@@ -95,13 +95,13 @@ class ReplicationManager:
         if known and offset is not None:
             name = replication_id.decode("ascii", "replace")
             left_out, self._snapshots.left_out = self._snapshots.left_out, []
-            complete = len(left_out) == self._engine.snapshots.expired_keys
+            complete = len(left_out) == self._engine.readiness.snapshots.expired_keys
             copy = self._snapshots.is_replica()
             self._replication.restore(name, offset, left_out, complete=complete, copy=copy)
         if address is not None:
             self._replication.follow(*address)
             if known and self._replication.feed_in is not None and selected < self._engine.config.databases:
-                self._replication.feed_in.session.db = self._engine.databases.open(selected)
+                self._replication.feed_in.session.db = self._engine.keys.databases.open(selected)
         self._replication.restored = True
 
     async def run(self) -> None:
@@ -111,7 +111,7 @@ class ReplicationManager:
             await repeat(TICK_SECONDS, self._tick)
 
     def _tick(self) -> None:
-        self._engine.begin(clock.unix_ms())
+        self._engine.time.begin(clock.unix_ms())
         self._logged.look()
         self._replication.tick()
         self._reactor.flush_woken()
@@ -153,8 +153,8 @@ class ReplicationManager:
     async def _begin_snapshot(self) -> None:
         """Fork outside PSYNC, so that the other clients of that round get their replies first. The fork is the latency
         event ``fork``, as when it follows ``repl-diskless-sync-delay``. Replicas may have come or gone meanwhile."""
-        self._engine.begin(clock.unix_ms())
-        order = self._replication.primary.snapshot_due(self._engine.now, self._replication.rules())
+        self._engine.time.begin(clock.unix_ms())
+        order = self._replication.primary.snapshot_due(self._engine.time.now, self._replication.downstream.rules())
         if order is not None:
             self.sender.make(order)
             self._reactor.flush_woken()
@@ -162,7 +162,7 @@ class ReplicationManager:
     def attached(self, replica: Replica) -> None:
         """See ``Transport``."""
         if self._engine.config.repl_disable_tcp_nodelay:
-            sock = self._reactor.duplicate(self._engine.sessions[replica.id])
+            sock = self._reactor.duplicate(self._engine.clients.sessions[replica.id])
             if sock is not None:
                 with sock:
                     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 0)

@@ -12,7 +12,7 @@ from typing import Final
 import trio
 
 from shardkv.engine.engine import Engine
-from shardkv.engine.replication.primary_stream import LostTrack, StreamFault
+from shardkv.engine.replication.primary_stream import LostTrack, PrimaryFeed, StreamFault
 from shardkv.replication.replica import (
     Chunk,
     Continued,
@@ -90,7 +90,7 @@ class ReplicaClient:
         """Send a few bytes to the primary without blocking. A dropped acknowledgement is superseded by the next. With
         quorum durability and ``appendfsync always``, it is sent only after the AOF write."""
         config = self._engine.config
-        if config.durability == "quorum" and config.appendfsync == "always" and self._engine.aof.enabled:
+        if config.durability == "quorum" and config.appendfsync == "always" and self._engine.readiness.aof.enabled:
             self._unlogged.append(data)
         else:
             self._say(data)
@@ -133,12 +133,12 @@ class ReplicaClient:
             self._answer()
             data = await self._receive(link)
             now = clock.stopwatch()
-            self._engine.begin(clock.unix_ms())
+            self._engine.time.begin(clock.unix_ms())
             if data is None:
-                logged = replication.transport.logged_offset()
+                logged = replication.downstream.transport.logged_offset()
                 self._todo += link.tick(now, replication.history.offset, replication.offer(), logged)
             elif data:
-                self._engine.stats.replication_bytes_in += len(data)
+                self._engine.statistics.stats.replication_bytes_in += len(data)
                 self._todo += link.received(data, now)
             else:
                 self._hang_up()
@@ -188,8 +188,8 @@ class ReplicaClient:
             return
         self._ended = not data
         if data:
-            self._engine.begin(clock.unix_ms())
-            self._engine.stats.replication_bytes_in += len(data)
+            self._engine.time.begin(clock.unix_ms())
+            self._engine.statistics.stats.replication_bytes_in += len(data)
             link.heard(clock.stopwatch())
             self._apply(link, data)
             feed = self._replication.feed_in
@@ -316,7 +316,7 @@ class ReplicaClient:
         if feed is None:
             return
         try:
-            feed.feed(data)
+            PrimaryFeed(self._engine, feed).feed(data)
         except LostTrack as lost:
             self._fail(link, str(lost))
         except StreamFault as fault:
@@ -367,7 +367,7 @@ class ReplicaClient:
     async def _go_through(self, link: ReplicaLink, steps: Iterator[None]) -> None:
         """Run long steps, serving clients and the link between them. Raises IntakeFault."""
         for _ in steps:
-            self._engine.begin(clock.unix_ms())
+            self._engine.time.begin(clock.unix_ms())
             for effect in link.tick(clock.stopwatch(), 0, None):
                 if isinstance(effect, Send):
                     self.tell(effect.data)

@@ -48,13 +48,13 @@ class DirectIntake:
         self._serving = serving
         self._progress = LoadProgress(clock.unix_ms() // 1000, size or 0)
         if serving:
-            engine.loading_aside = True
+            engine.readiness.loading_aside = True
         else:
             engine.begin_loading(self._progress)
 
     def _database(self, index: int) -> Database:
         if index not in self._found:
-            self._found[index] = Database(index, self._engine.served)
+            self._found[index] = Database(index, self._engine.sharding.served)
         return self._found[index]
 
     def take(self, data: bytes) -> None:
@@ -77,16 +77,16 @@ class DirectIntake:
     def steps(self) -> Iterator[None]:
         """Swap in the new data."""
         engine = self._engine
-        engine.databases.empty()
+        engine.keys.empty()
         for index, database in self._found.items():
-            engine.databases.open(index).take_over(database)
-        engine.services.loaded()
+            engine.keys.databases.open(index).take_over(database)
+        engine.keys.services.loaded()
         yield None
 
     def close(self) -> None:
         """Clean up after success or failure."""
         if self._serving:
-            self._engine.loading_aside = False
+            self._engine.readiness.loading_aside = False
         else:
             self._engine.end_loading()
 
@@ -111,7 +111,7 @@ class FileIntake:
 
     def _new_loader(self) -> RdbLoader:
         engine = self._engine
-        find = database_finder(engine.config.databases, engine.databases.open)
+        find = database_finder(engine.config.databases, engine.keys.databases.open)
         return RdbLoader(engine.config, find, clock.unix_ms(), keep_expired=True, size=self._size)
 
     def take(self, data: bytes) -> None:
@@ -145,7 +145,7 @@ class FileIntake:
             return
         try:
             with self._file.path.open("rb") as file:
-                proof = RdbProof(engine.config, len(engine.databases), size_of(file), checked=checked)
+                proof = RdbProof(engine.config, len(engine.keys.databases), size_of(file), checked=checked)
                 while not proof.done:
                     proof.feed(file.read(STEP_BYTES))
                     yield None
@@ -182,7 +182,7 @@ class FileIntake:
         engine = self._engine
         progress = LoadProgress(clock.unix_ms() // 1000, size_of(file))
         self._loading = True
-        engine.databases.empty()
+        engine.keys.empty()
         engine.begin_loading(progress)
         loader = self.loader
         try:
@@ -191,7 +191,7 @@ class FileIntake:
                 yield None
             restore_definitions(engine, loader)
         except (RdbFault, OSError) as fault:
-            engine.databases.empty()  # a part of a data set is worse than none
+            engine.keys.empty()  # a part of a data set is worse than none
             raise IntakeFault(f"the snapshot cannot be loaded: {fault}") from None
 
     def _keep(self) -> None:
@@ -216,7 +216,7 @@ Intake = DirectIntake | FileIntake
 
 def _holds_nothing(engine: Engine) -> bool:
     """Whether a node has neither keys nor functions."""
-    return not any(database.size for database in engine.databases.opened) and not engine.scripts.library_codes()
+    return not any(database.size for database in engine.keys.databases.opened) and not engine.scripts.library_codes()
 
 
 def intake_for(
@@ -224,7 +224,7 @@ def intake_for(
 ) -> DirectIntake | FileIntake:
     """The intake that ``repl-diskless-load`` selects. Raises OSError."""
     config = engine.config
-    empty = not any(database.size for database in engine.databases.opened)
+    empty = not any(database.size for database in engine.keys.databases.opened)
     choice = config.repl_diskless_load
     if choice in ("swapdb", "flush-before-load", "flushdb") or (choice == "on-empty-db" and empty):
         log("notice", "MASTER <-> REPLICA sync: Loading DB in memory")

@@ -96,7 +96,7 @@ class SnapshotSender:
         """Start a snapshot, unless a child is running; it is then requested again soon."""
         if self._children.running is not None:
             return
-        if order.to_file and order.for_valkey and have_field_times(self._engine.databases):
+        if order.to_file and order.for_valkey and have_field_times(self._engine.keys.databases):
             order = replace(order, to_file=False)  # the node's own file must be in Redis's format
         target = "disk" if order.to_file else "replicas sockets"
         self._log("notice", f"Starting BGSAVE for SYNC with target: {target}")
@@ -185,7 +185,7 @@ class SnapshotSender:
                 size = os.fstat(opened.fileno()).st_size
                 await transfer.send(b"$%d\r\n" % size, timeout)
                 while data := opened.read(PORTION):
-                    self._engine.stats.replication_bytes_out += await transfer.send(data, timeout)
+                    self._engine.statistics.stats.replication_bytes_out += await transfer.send(data, timeout)
                     await trio.lowlevel.checkpoint()
             except OSError as error:
                 self._close(transfer)
@@ -258,7 +258,7 @@ class SnapshotSender:
         for transfer in transfers:
             try:
                 sent = await transfer.send(data, self._engine.config.repl_timeout)
-                self._engine.stats.replication_bytes_out += sent
+                self._engine.statistics.stats.replication_bytes_out += sent
                 left.append(transfer)
             except OSError as error:
                 self._close(transfer)
@@ -269,7 +269,7 @@ class SnapshotSender:
 
     async def _open(self, replica: Replica) -> Transfer | None:
         """The replica's socket, once its pending output is sent; None if the replica is gone or must be dropped."""
-        session = self._engine.sessions.get(replica.id)
+        session = self._engine.clients.sessions.get(replica.id)
         # The reactor has no notification for a drained socket, so poll.
         while session is not None and not session.closed and (session.out or session.unsent):  # noqa: ASYNC110  # so
             await trio.sleep(_SHORT)
@@ -301,7 +301,7 @@ class SnapshotSender:
         self._drop(replica, f"sending the snapshot failed: {error.strerror or error}")
 
     def _drop(self, replica: Replica, reason: str) -> None:
-        session = self._engine.sessions.get(replica.id)
+        session = self._engine.clients.sessions.get(replica.id)
         if session is not None and not session.closed:
             self._log("warning", f"Closing the connection of replica {replica.shown_address}:{replica.port}: {reason}")
             self._reactor.close(session)

@@ -112,7 +112,7 @@ def arinfo(ctx: Context, words: list[bytes]) -> dict[bytes, Any]:
     held = read_array(ctx, words[1])
     if not held:
         raise ReplyError("ERR no such key")
-    config = ctx.host.config
+    config = ctx.config
     slices = _slices(held, config.array_slice_size)
     top = max(slices)
     blocks = len({number // SLICES_PER_BLOCK for number in slices}) if top >= SLICES_PER_BLOCK else 0

@@ -140,7 +140,7 @@ def client_pause(ctx: Context, words: list[bytes]) -> Simple:
     if timeout > INT64_MAX - ctx.now:
         raise ReplyError("ERR timeout is out of range")
     if timeout:
-        ctx.host.pause(ctx.now + timeout, mode == b"WRITE")
+        ctx.readiness.pause(ctx.now + timeout, mode == b"WRITE")
     return OK
 
 
@@ -153,7 +153,7 @@ def client_pause(ctx: Context, words: list[bytes]) -> Simple:
 )
 def client_unpause(ctx: Context) -> Simple:
     """Ends a CLIENT PAUSE and resumes the paused clients."""
-    ctx.host.unpause()
+    ctx.readiness.unpause()
     return OK
 
 
@@ -173,9 +173,9 @@ def client_unblock(ctx: Context, words: list[bytes]) -> int:
     way = words[3].upper() if len(words) == 4 else b"TIMEOUT"
     if way not in (b"TIMEOUT", b"ERROR"):
         raise ReplyError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
-    session = ctx.host.sessions.get(parse_int(words[2]))
+    session = ctx.clients.sessions.get(parse_int(words[2]))
     if session is None or session.blocked is None:
         return 0
     error = ReplyError("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-    ctx.host.waiting.end(session, error if way == b"ERROR" else session.blocked.on_timeout)
+    ctx.observers.waiting.end(session, error if way == b"ERROR" else session.blocked.on_timeout)
     return 1

@@ -41,7 +41,7 @@ def client_capa(ctx: Context, *capabilities: bytes) -> Simple:
 def client_import_source(ctx: Context, words: list[bytes]) -> Simple:
     """Marks the connection as an import source, which can see expired keys while `import-mode` is on."""
     enabled = words[2].upper()
-    if enabled != b"OFF" and not ctx.host.config.import_mode:
+    if enabled != b"OFF" and not ctx.config.import_mode:
         raise ReplyError("ERR Server is not in import mode")
     if enabled not in (b"ON", b"OFF"):
         raise SyntaxFault

@@ -13,7 +13,6 @@ from ...errors import NotAnInteger, OutOfRange, ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, PONG, Reply, Simple
 from ...state.context import Context
-from ...state.host import Host
 from ...state.session import Session
 from ...state.versions import REDIS_VERSION
 
@@ -48,21 +47,21 @@ def database_index(word: bytes) -> int:
     return index
 
 
-def mode_of(host: Host) -> str:
+def mode_of(ctx: Context) -> str:
     """``standalone`` or ``cluster``, for HELLO and INFO."""
-    return "standalone" if host.cluster is None else "cluster"
+    return "standalone" if ctx.sharding.cluster is None else "cluster"
 
 
-def has_one_database(host: Host) -> bool:
+def has_one_database(ctx: Context) -> bool:
     """Whether this is a cluster node with a single database, as in Redis. With more (``cluster-databases``), an invalid
     index gets the same error as in standalone mode.
     """
-    return host.cluster is not None and host.config.cluster_databases == 1
+    return ctx.sharding.cluster is not None and ctx.config.cluster_databases == 1
 
 
 def _authenticate(ctx: Context, name: bytes, password: bytes) -> None:
     """Authenticate the client as ``name``. Raises ReplyError."""
-    if not ctx.host.access.log_in(ctx.session, name, password):
+    if not ctx.clients.access.log_in(ctx.session, name, password):
         raise ReplyError(WRONG_PASSWORD)
 
 
@@ -106,7 +105,7 @@ def auth(ctx: Context, *words: bytes) -> Simple:
     """Authenticates the connection with a password, as the default user or as another one."""
     if len(words) > 2:
         raise SyntaxFault
-    if len(words) == 1 and ctx.host.access.users.default.needs_no_password:
+    if len(words) == 1 and ctx.clients.access.users.default.needs_no_password:
         raise ReplyError(_NO_PASSWORD_SET)
     _authenticate(ctx, words[0] if len(words) == 2 else DEFAULT, words[-1])
     return OK
@@ -152,21 +151,21 @@ def hello(ctx: Context, words: list[bytes]) -> dict[bytes, Any]:
             raise ReplyError(f"ERR Syntax error in HELLO option '{shown}'")
     if credentials is not None:
         _authenticate(ctx, *credentials)
-    elif not ctx.host.access.knows(session):
+    elif not ctx.clients.access.knows(session):
         raise ReplyError(_HELLO_NEEDS_AUTH)
     if name is not None:
         session.name = name
     session.resp3 = resp3
     session.refresh()
-    zone = ctx.host.config.availability_zone
+    zone = ctx.config.availability_zone
     return {
         b"server": b"redis",
         b"version": REDIS_VERSION.encode(),
         b"proto": 3 if resp3 else 2,
         b"id": session.id,
-        b"mode": mode_of(ctx.host).encode(),
+        b"mode": mode_of(ctx).encode(),
         b"role": b"master",
-        b"modules": ctx.host.modules.listing(),
+        b"modules": ctx.modules.listing(),
         **({b"availability_zone": to_bytes(zone)} if zone else {}),
     }
 
@@ -186,7 +185,7 @@ def _protocol(word: bytes) -> bool:
 def select(ctx: Context, word: bytes) -> Simple:
     """Changes the database that the connection uses."""
     index = database_index(word)
-    if has_one_database(ctx.host) and index != 0:
+    if has_one_database(ctx) and index != 0:
         raise ReplyError("ERR SELECT is not allowed in cluster mode")
     ctx.session.db = ctx.db = ctx.database(index)
     return OK
@@ -206,13 +205,13 @@ def reset(ctx: Context) -> Simple:
     session = ctx.session
     if session.is_replica or session.is_primary:
         raise ReplyError("ERR can only reset normal client connections")
-    ctx.host.transactions.end(session)
+    ctx.clients.transactions.end(session)
     session.db = ctx.db = ctx.database(0)
     session.fieldsets, session.fieldsets_bytes = {}, 0
-    ctx.host.forget_messages(session)
-    ctx.host.hide_requests(session)
+    ctx.clients.forget_messages(session)
+    ctx.observers.monitors.remove(session)
     _forget(session)
-    ctx.host.access.greet(session)
+    ctx.clients.access.greet(session)
     return Simple("RESET")
 
 

@@ -13,6 +13,7 @@ from typing import Final, TypeAlias
 from ...config.quoting import to_text
 from ...errors import NotAnInteger, ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
+from ...state.clients.client_info import flags_of
 from ...state.context import Context
 from ...state.session import Session
 
@@ -32,30 +33,6 @@ _LETTERS: Final = frozenset("bcdeirtuxABEIMNOPRSTU")
 #: Capability letters: r is redirect.
 _CAPABILITIES: Final = frozenset("r")
 _NOT: Final = b"NOT-"
-
-
-def flags_of(session: Session) -> str:
-    """The letters of ``flags=``, in Redis's order."""
-    tracking = session.tracking
-    letters = [  # kept cheap: monitoring tools list thousands of clients
-        "O" if session.is_replica and session.monitoring else "",
-        "S" if session.is_replica and not session.monitoring else "",
-        "M" if session.is_primary else "",
-        "P" if session.subscribed else "",
-        "x" if session.queue is not None else "",
-        "b" if session.held else "",
-        "t" if tracking is not None else "",
-        "R" if tracking is not None and tracking.broken else "",
-        "B" if tracking is not None and tracking.broadcast else "",
-        "d" if session.watch_broken else "",
-        "c" if session.close_after_reply else "",
-        "U" if session.unix_socket else "",
-        "r" if session.readonly else "",
-        "e" if session.no_evict else "",
-        "T" if session.no_touch else "",
-        "I" if session.imports else "",
-    ]
-    return "".join(letters) or "N"
 
 
 def client_type(word: bytes) -> str:
@@ -164,7 +141,7 @@ def _by_type(ctx: Context, word: bytes, option: str) -> Filter:
 
 
 def _by_user(ctx: Context, word: bytes, option: str) -> Filter:
-    user = ctx.host.access.users.get(word)
+    user = ctx.clients.access.users.get(word)
     if user is None:
         raise ReplyError(f"ERR No such user '{to_text(word)}'")
     return lambda session: session.user is user
@@ -208,7 +185,7 @@ def _by_library_version(ctx: Context, word: bytes, option: str) -> Filter:
 
 def _by_database(ctx: Context, word: bytes, option: str) -> Filter:
     number = _number(word, option)
-    most = len(ctx.host.databases) - 1
+    most = len(ctx.keys.databases) - 1
     if not 0 <= number <= most:
         raise ReplyError(f"ERR {option} number should be between 0 and {most}")
     return lambda session: session.db.index == number

@@ -5,17 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from ...config.quoting import to_text
 from ...declaration.flags import Flags
 from ...declaration.grammar import flag, integer, maybe, one_of, value
 from ...declaration.spec import command
 from ...errors import NotAnInteger, ReplyError
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, Verbatim
-from ...resp.sizes import request_size
+from ...state.clients.client_info import client_line
 from ...state.context import Context
-from ...state.session import SESSION_BYTES, Session
-from .filters import chosen, flags_of, is_option
+from ...state.session import Session
+from .filters import chosen, is_option
 
 _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _ADMIN = _FLAGS | Flags.ADMIN
@@ -31,39 +30,6 @@ _LATER: Final = (
     maybe(value("capa", token="CAPA")),
     maybe(value("ip", token="IP")),
 )
-
-
-def _size(words: Iterable[bytes]) -> int:
-    return sum(map(len, words))
-
-
-def client_line(ctx: Context, session: Session) -> bytes:
-    """One line of CLIENT LIST, without its line end."""
-    queue = session.queue
-    queued = sum(_size(words) for _, words in queue) if queue else 0
-    asks = session is ctx.session
-    running = _size(ctx.words) if asks else 0
-    waiting = _size(session.out)
-    tracking = session.tracking
-    held = SESSION_BYTES + session.query_pending + session.waiting_bytes + session.names_bytes
-    # A single f-string for speed: monitoring tools list thousands of clients.
-    line = (
-        f"id={session.id} addr={session.address} laddr={session.local_address} fd={session.fd} "
-        f"name={session.name.decode()} age={(ctx.now - session.created) // 1000} "
-        f"idle={(ctx.now - session.last_seen) // 1000} flags={flags_of(session)} db={session.db.index} "
-        f"sub={len(session.channels)} psub={len(session.patterns)} ssub={len(session.shard_channels)} "
-        f"multi={-1 if queue is None else len(queue)} watch={len(session.watching)} "
-        f"qbuf={session.query_pending + (request_size(ctx.words) if asks else 0)} "
-        "qbuf-free=0 "  # the parser grows its buffer as it needs
-        f"argv-mem={running} multi-mem={queued} rbs={waiting} rbp={max(session.unsent_peak, waiting)} obl={waiting} "
-        f"oll={int(session.unsent > 0)} "  # unsent output is a single buffer
-        f"omem={session.unsent} tot-mem={held + running + queued + waiting + session.unsent} "
-        f"events={'rw' if session.unsent else 'r'} cmd={session.last_command} "
-        f"user={'(superuser)' if session.user is None else to_text(session.user.name)} "
-        f"redir={-1 if tracking is None else tracking.redirect} resp={3 if session.resp3 else 2} "
-        f"lib-name={session.library_name.decode()} lib-ver={session.library_version.decode()}"
-    )
-    return line.encode("utf-8", "surrogateescape")
 
 
 def _lines(ctx: Context, sessions: Iterable[Session]) -> Verbatim:
@@ -107,7 +73,7 @@ def client_list(ctx: Context, words: list[bytes]) -> Verbatim:
     """Lists the connections that match all filters, one per line, oldest first. Most filters can be negated with
     NOT-.
     """
-    sessions = ctx.host.sessions
+    sessions = ctx.clients.sessions
     filters = words[2:]
     if not filters:
         return _lines(ctx, sessions.values())
@@ -176,16 +142,23 @@ def _ids_alone(filters: list[bytes]) -> list[int] | None:
 def client_kill(ctx: Context, words: list[bytes]) -> Reply:
     """Closes the connection from an address, or closes all that match the filters and returns their number."""
     if len(words) == 3:
-        for session in list(ctx.host.sessions.values()):
+        for session in list(ctx.clients.sessions.values()):
             if session.address.encode() == words[2]:
-                ctx.host.kill(session)
+                _kill(ctx, session)
                 return OK
         raise ReplyError("ERR No such client")
     choice = chosen(ctx, words[2:])
     killed = 0
-    for session in list(ctx.host.sessions.values()):
+    for session in list(ctx.clients.sessions.values()):
         if (choice.skip_me is not False and session is ctx.session) or not choice.passes(session):
             continue
-        ctx.host.kill(session)
+        _kill(ctx, session)
         killed += 1
     return killed
+
+
+def _kill(ctx: Context, session: Session) -> None:
+    if session.is_primary:
+        ctx.replication.downstream.transport.break_link()
+    else:
+        ctx.clients.sessions.kill(session)

@@ -24,5 +24,5 @@ def monitor(ctx: Context) -> Any:
         raise ReplyError("ERR MONITOR isn't allowed for DENY BLOCKING client")
     if ctx.session.monitoring:
         return NO_REPLY
-    ctx.host.show_requests(ctx.session)
+    ctx.observers.monitors.add(ctx.session)
     return OK

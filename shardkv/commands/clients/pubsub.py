@@ -40,7 +40,7 @@ def _confirm(ctx: Context, frames: Iterable[bytes]) -> Reply:
     """Reply with one frame per name. Like all pushes, these are sent even if replies are off."""
     session = ctx.session
     session.refresh()
-    ctx.host.limits.weigh(session)
+    ctx.clients.limits.weigh(session)
     if ctx.inside and not session.reply_off and not session.reply_skip:
         return Encoded(b"".join(frames))  # in its place among the replies of the transaction
     session.out.extend(frames)
@@ -52,7 +52,7 @@ def _subscribe(ctx: Context, names: Iterable[bytes], way: Way) -> Reply:
     verb = b"%bsubscribe" % way.value.encode()
     frames = []
     for name in names:
-        if ctx.host.messages.channels.subscribe(session, name, way):
+        if ctx.observers.messages.channels.subscribe(session, name, way):
             session.subscribed_bytes += NAME_BYTES + len(name)
         frames.append(encode(Push([verb, name, _left(session, way)]), session.resp3))
     return _confirm(ctx, frames)
@@ -64,7 +64,7 @@ def _unsubscribe(ctx: Context, names: Iterable[bytes], way: Way) -> Reply:
     verb = b"%bunsubscribe" % way.value.encode()
     frames = []
     for name in names or list(own_names(session, way)) or (None,):
-        if name is not None and ctx.host.messages.channels.unsubscribe(session, name, way):
+        if name is not None and ctx.observers.messages.channels.unsubscribe(session, name, way):
             session.subscribed_bytes -= NAME_BYTES + len(name)
         frames.append(encode(Push([verb, name, _left(session, way)]), session.resp3))
     return _confirm(ctx, frames)
@@ -157,11 +157,11 @@ def sunsubscribe(ctx: Context, *channels: bytes) -> Reply:
 
 
 def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> int:
-    count = ctx.host.messages.publish(channel, message, sharded=sharded)
-    if ctx.host.cluster is not None:
-        ctx.host.cluster.order(SendPublish(channel, message, sharded))
+    count = ctx.observers.messages.publish(channel, message, sharded=sharded)
+    if ctx.sharding.cluster is not None:
+        ctx.sharding.cluster.order(SendPublish(channel, message, sharded))
     else:
-        ctx.host.propagation.add_message(ctx.db, ctx.words)
+        ctx.replication.propagation.add_message(ctx.db, ctx.words)
     return count
 
 
@@ -207,12 +207,12 @@ container(
 def _channels(ctx: Context, words: list[bytes], way: Way) -> list[bytes]:
     if len(words) > 3:
         raise WrongSubcommand("PUBSUB", words[1])
-    names = ctx.host.messages.channels.names(way)
+    names = ctx.observers.messages.channels.names(way)
     return names if len(words) == 2 else list(filter(glob(words[2]), names))
 
 
 def _counts(ctx: Context, names: Iterable[bytes], way: Way) -> list[bytes | int]:
-    channels = ctx.host.messages.channels
+    channels = ctx.observers.messages.channels
     reply: list[bytes | int] = []
     for name in names:
         reply += (name, channels.count(name, way))
@@ -276,4 +276,4 @@ def pubsub_shardnumsub(ctx: Context, *channels: bytes) -> list[bytes | int]:
 @command("PUBSUB NUMPAT", flags=_ASK, group="pubsub", since="2.8.0")
 def pubsub_numpat(ctx: Context) -> int:
     """Returns how many different patterns are subscribed to."""
-    return ctx.host.messages.channels.total(Way.PATTERN)
+    return ctx.observers.messages.channels.total(Way.PATTERN)

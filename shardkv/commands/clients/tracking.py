@@ -36,7 +36,7 @@ def client_tracking(ctx: Context, words: list[bytes]) -> Simple:
     requested, prefixes = _parse_options(ctx, words)
     status = words[2].upper()
     session = ctx.session
-    table = ctx.host.messages.tracking
+    table = ctx.observers.messages.tracking
     if status == b"ON":
         session.tracking = table.turn_on(session.id, requested, prefixes)
     elif status == b"OFF":
@@ -45,8 +45,8 @@ def client_tracking(ctx: Context, words: list[bytes]) -> Simple:
     else:
         raise SyntaxFault
     session.refresh()
-    ctx.host.limits.weigh(session)
-    ctx.host.refresh_calm()
+    ctx.clients.limits.weigh(session)
+    ctx.observers.messages.configure()
     return OK
 
 
@@ -79,7 +79,7 @@ def _redirect(ctx: Context, given: bytes, before: int) -> int:
     if before:
         raise ReplyError("ERR A client can only redirect to a single other client")
     client_id = parse_int(given)
-    if client_id not in ctx.host.sessions:
+    if client_id not in ctx.clients.sessions:
         raise ReplyError("ERR The client ID you want redirect to does not exist")
     return client_id
 

@@ -32,7 +32,7 @@ def multi(ctx: Context) -> Simple:
 )
 def exec_(ctx: Context) -> Reply:
     """Executes all commands of a transaction; none if a watched key has changed."""
-    return ctx.host.transactions.execute(ctx.session)
+    return ctx.clients.transactions.execute(ctx.session)
 
 
 @command(
@@ -46,7 +46,7 @@ def discard(ctx: Context) -> Simple:
     """Discards a transaction: its queued commands and the watched keys."""
     if ctx.session.queue is None:
         raise ReplyError("ERR DISCARD without MULTI")
-    ctx.host.transactions.end(ctx.session)
+    ctx.clients.transactions.end(ctx.session)
     return OK
 
 
@@ -62,12 +62,12 @@ def watch(ctx: Context, *keys: bytes) -> Simple:
     """Watches keys: the next EXEC does nothing if one of them was modified before it."""
     if ctx.session.queue is not None:
         raise ReplyError("ERR WATCH inside MULTI is not allowed")
-    ctx.host.transactions.watch(ctx.session, keys)
+    ctx.clients.transactions.watch(ctx.session, keys)
     return OK
 
 
 @command("UNWATCH", flags=_OPEN, group="transactions", since="2.2.0")
 def unwatch(ctx: Context) -> Simple:
     """Forgets all watched keys."""
-    ctx.host.transactions.unwatch(ctx.session)
+    ctx.clients.transactions.unwatch(ctx.session)
     return OK

@@ -18,7 +18,6 @@ from ...errors import ReplyError, SyntaxFault, WrongSubcommand
 from ...keyspace.slots import key_slot
 from ...resp.replies import OK, Reply, Verbatim
 from ...state.context import Context
-from ...state.host import Host
 from ...state.ports import ClusterPort
 
 _ADMIN = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
@@ -30,7 +29,7 @@ container("CLUSTER", group="cluster", since="3.0.0", doc="A container for Redis 
 
 def cluster_port(ctx: Context) -> ClusterPort:
     """The node's cluster interface. Raises ReplyError outside cluster mode."""
-    port = ctx.host.cluster
+    port = ctx.sharding.cluster
     if port is None:
         raise ReplyError("ERR This instance has cluster support disabled")
     return port
@@ -54,14 +53,14 @@ def lasting(ctx: Context, reply: Reply) -> Reply:
 
     def told() -> None:
         if session.blocked is blocked is not None:
-            ctx.host.waiting.end(session, reply)
+            ctx.observers.waiting.end(session, reply)
 
     port.when_lasting(told)
     return pending
 
 
 def _empty(ctx: Context) -> bool:
-    return all(database is None or not database.size for database in ctx.host.databases)
+    return all(database is None or not database.size for database in ctx.keys.databases)
 
 
 def _text(word: bytes) -> str:
@@ -256,9 +255,9 @@ def cluster_getkeysinslot(ctx: Context, slot: int, count: int) -> Reply:
     return [] if ctx.db.hidden.get(slot) else ctx.db.keys_in_slot(slot, count)
 
 
-def count_in_slot(host: Host, slot: int) -> int:
+def count_in_slot(ctx: Context, slot: int) -> int:
     """How many keys of a slot all databases hold."""
-    return sum(database.count_in_slot(slot) for database in host.databases if database is not None)
+    return sum(database.count_in_slot(slot) for database in ctx.keys.databases if database is not None)
 
 
 # ---- slot assignment
@@ -359,7 +358,7 @@ def cluster_setslot(ctx: Context, words: list[bytes]) -> Reply:
             # No need to wait for the disk: MIGRATE does before it deletes a key, and until then losing the state is
             # harmless.
             return port.order(orders.SetSlotMigrating(slot, node))
-        return _order(ctx, orders.SetSlotNode(slot, node, count_in_slot(ctx.host, slot)))
+        return _order(ctx, orders.SetSlotNode(slot, node, count_in_slot(ctx, slot)))
     if len(words) == 4 and action == b"STABLE":
         return _order(ctx, orders.SetSlotStable(slot))
     raise ReplyError("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")

@@ -121,7 +121,7 @@ def _read(ctx: Context, words: list[bytes]) -> _Options:
                 raise SyntaxFault
         elif token == b"TYPE":
             options.kind = word.decode("utf-8", "surrogateescape")
-            if not ctx.host.modules.has_type(options.kind.lower()):
+            if not ctx.modules.has_type(options.kind.lower()):
                 raise ReplyError(f"ERR unknown type name '{options.kind}'")
             options.kind = options.kind.lower()
         elif token == b"SLOT":

@@ -111,7 +111,7 @@ def trimslots(ctx: Context, words: list[bytes]) -> Reply:
         arriving = [task.slots for task in port.migration_tasks() if task.end_time < 0]
         if any(slots & some for some in (*arriving, *(1 << slot for slot in port.view.importing))):
             raise ReplyError("ERR one of these slots is being imported")
-    for database in filter(None, ctx.host.databases):
+    for database in filter(None, ctx.keys.databases):
         with Elsewhere(ctx, database):
             for name in [name for slot in slots_of(slots) for name in database.values[slot]]:
                 if ctx.delete(name):

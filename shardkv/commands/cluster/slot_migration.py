@@ -184,7 +184,7 @@ def _inside(ctx: Context, database: bytes, words: list[bytes]) -> None:
     """Run a request in a database. Raises its ReplyError."""
     kept = ctx.db
     ctx.db = ctx.database(parse_int(database))
-    reply = ctx.host.run_inside(words)
+    reply = ctx.commands.run_inside(words)
     ctx.db = kept
     if isinstance(reply, ReplyError):
         raise reply

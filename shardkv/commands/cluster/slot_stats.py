@@ -68,8 +68,8 @@ def cluster_slot_stats(ctx: Context, words: list[bytes]) -> Reply:
 
 def _metrics(ctx: Context) -> Metrics:
     """The metrics that are enabled, each as a function of the slot."""
-    enabled, counts = ctx.host.config.cluster_slot_stats_enabled, ctx.host.slot_counts
-    found: Metrics = {b"key-count": partial(count_in_slot, ctx.host)}
+    enabled, counts = ctx.config.cluster_slot_stats_enabled, ctx.statistics.slot_counts
+    found: Metrics = {b"key-count": partial(count_in_slot, ctx)}
     if "mem" in enabled:
         found[b"memory-bytes"] = partial(_memory, ctx)
     for name, switch in zip(METRICS, ("cpu", "net", "net"), strict=True):
@@ -80,7 +80,7 @@ def _metrics(ctx: Context) -> Metrics:
 
 def _memory(ctx: Context, slot: int) -> float:
     total = 0.0
-    for database in filter(None, ctx.host.databases):
+    for database in filter(None, ctx.keys.databases):
         held, times = database.values[slot], database.expires[slot] or ()
         for key, stored in islice(held.items(), _SAMPLES):
             total += weight(key, stored, expires=key in times, samples=_SAMPLES) * max(1, len(held) / _SAMPLES)

@@ -10,14 +10,12 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from ...state.context import Context
-from ...state.host import Host
+from ...state.keys.expiration import HDEL_FIELDS
 from ...values.hashes import HashValue
 
 if TYPE_CHECKING:
     from ...keyspace.database import Database
 
-#: Fields named in one HDEL.
-BATCH: Final = 1024
 #: INFO checks at most this many hashes. Above that it reports the registered count, which may include deleted ones.
 _COUNTED: Final = 1000
 
@@ -48,12 +46,12 @@ def peek_hash(ctx: Context, name: bytes) -> HashValue | None:
     held = ctx.read(name, HashValue)
     if held is None or held.times is None:
         return held
-    if len(held) <= BATCH:
+    if len(held) <= HDEL_FIELDS:
         return without_expired(ctx, name, held, None)
     now = ctx.db.now
     first = held.next_expiry
-    if first is not None and first < now and not ctx.host.expiring.suspended:
-        announce(ctx.host, ctx.db, name, held, held.expire_fields(now, BATCH))
+    if first is not None and first < now and not ctx.keys.expiring.suspended:
+        ctx.keys.expiring.fields_expired(ctx.db, name, held, held.expire_fields(now, HDEL_FIELDS))
     return held if len(held) else None
 
 
@@ -69,68 +67,22 @@ def without_expired(ctx: Context, name: bytes, held: HashValue, fields: Sequence
     first = held.next_expiry
     if first is None or first >= now:
         return held
-    if ctx.host.expiring.suspended and not ctx.command.is_write:
+    if ctx.keys.expiring.suspended and not ctx.command.is_write:
         # Nothing may be deleted here, so return a filtered copy.
         if fields is not None:
             return held.among(now, fields)
         held = held.copy()
-        while held.expire_fields(now, BATCH):
+        while held.expire_fields(now, HDEL_FIELDS):
             pass
         return held if len(held) else None
     if fields is not None:
         gone = held.expire_among(now, fields)
         if gone:
-            announce(ctx.host, ctx.db, name, held, gone)
+            ctx.keys.expiring.fields_expired(ctx.db, name, held, gone)
     else:
-        while gone := held.expire_fields(now, BATCH):
-            announce(ctx.host, ctx.db, name, held, gone)
+        while gone := held.expire_fields(now, HDEL_FIELDS):
+            ctx.keys.expiring.fields_expired(ctx.db, name, held, gone)
     return held if len(held) else None
-
-
-def announce(host: Host, db: Database, name: bytes, held: HashValue, gone: Sequence[bytes]) -> None:
-    """Propagate and notify the deletion of expired fields. The key is deleted with its last field."""
-    emptied = not len(held)
-    if emptied:
-        db.remove(name)
-    db.dirty += len(gone)
-    host.expiring.count_fields(len(gone))
-    if host.attentive:
-        host.attend(db, name, "hexpired")
-        host.messages.notice_fields(db.index, name, "hexpired", gone)
-        if emptied:
-            host.attend(db, name, "del")
-    host.propagation.add(db, [b"HDEL", name, *gone])
-
-
-def note_expiry(db: Database, name: bytes, held: HashValue) -> None:
-    """Register a hash for active field expiration. Call this when it is stored or a field gets a TTL."""
-    first = held.next_expiry
-    if first is not None:
-        db.note_fields(name, first)
-
-
-def expire_fields(host: Host, db: Database, now: int, limit: int) -> bool:
-    """Delete up to ``limit`` fields of the database that expired before ``now``. True if more are due.
-
-    A registered hash that was deleted or has no TTLs left is skipped and counts as one field.
-    """
-    left = limit
-    while left > 0:
-        names = db.hash_times.due(now, 1)
-        if not names:
-            return False
-        left -= 1
-        held = db.get(names[0])
-        if type(held) is not HashValue:
-            continue
-        gone = held.expire_fields(now, min(BATCH, left + 1))
-        left -= len(gone)
-        if gone:
-            announce(host, db, names[0], held, gone)
-        if len(held):
-            note_expiry(db, names[0], held)
-    first = db.hash_times.next
-    return first is not None and first < now
 
 
 def hashes_that_expire(db: Database) -> int:
@@ -151,5 +103,5 @@ def forget_if_empty(ctx: Context, name: bytes, held: HashValue) -> None:
 def touch_fields(ctx: Context, name: bytes, event: str, fields: Sequence[bytes]) -> None:
     """Touch a hash of which these fields have changed."""
     ctx.touch(name, event, len(fields))
-    if ctx.host.attentive:
-        ctx.host.messages.notice_fields(ctx.db.index, name, event, fields)
+    if ctx.observers.interests.attentive:
+        ctx.observers.messages.notice_fields(ctx.db.index, name, event, fields)

@@ -14,8 +14,9 @@ from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.numbers import parse_int
 from ...state.context import Context
+from ...state.keys.expiration import note_expiry
 from ...values.hashes import HashValue
-from .expired_fields import find_hash, forget_if_empty, note_expiry, touch_fields, without_expired
+from .expired_fields import find_hash, forget_if_empty, touch_fields, without_expired
 from .field_options import read_fields
 
 #: The maximum expiration time of a field, in Unix milliseconds.

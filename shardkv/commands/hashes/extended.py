@@ -10,9 +10,10 @@ from ...declaration.grammar import block, flag, integer, key, maybe, one_of, val
 from ...declaration.spec import command
 from ...errors import ReplyError
 from ...state.context import Context
+from ...state.keys.expiration import note_expiry
 from ...values.hashes import HashValue
 from ..strings.options import TIMES
-from .expired_fields import find_hash, forget_if_empty, note_expiry, touch_fields
+from .expired_fields import find_hash, forget_if_empty, touch_fields
 from .expiry import FIELDS, field_names, field_time, set_times
 from .field_options import read_fields
 
@@ -162,7 +163,7 @@ def hsetex(ctx: Context, words: list[bytes]) -> int:
     held = find_hash(ctx, name, fields)
     if not _may_set(options, held, fields):
         return 0
-    config = ctx.host.config
+    config = ctx.config
     if held is None:
         held = HashValue.of(pairs, config)
         ctx.create(name, held)

@@ -39,13 +39,13 @@ def _set(ctx: Context, name: bytes, pairs: tuple[bytes, ...]) -> int:
     if held is not None and held.times is not None:
         held = without_expired(ctx, name, held, pairs[::2])
     if held is None:
-        held = HashValue.of(pairs, ctx.host.config)
+        held = HashValue.of(pairs, ctx.config)
         created = len(held)
         ctx.create(name, held)
     else:
         if held.rests:
             ctx.db.newborn.append(name)  # so that it is packed again
-        created = held.update(pairs, ctx.host.config)
+        created = held.update(pairs, ctx.config)
     touch_fields(ctx, name, "hset", pairs[::2])
     return created
 
@@ -96,11 +96,11 @@ def hsetnx(ctx: Context, name: bytes, field: bytes, text: bytes) -> int:
     """Sets a hash field only if it does not exist."""
     held = find_hash(ctx, name, (field,))
     if held is None:
-        ctx.create(name, HashValue.of((field, text), ctx.host.config))
+        ctx.create(name, HashValue.of((field, text), ctx.config))
     elif field in held:
         return 0
     else:
-        held.update((field, text), ctx.host.config)
+        held.update((field, text), ctx.config)
     touch_fields(ctx, name, "hset", (field,))
     return 1
 
@@ -130,9 +130,9 @@ def hdel(ctx: Context, name: bytes, *fields: bytes) -> int:
 def _put(ctx: Context, name: bytes, held: HashValue | None, field: bytes, text: bytes) -> None:
     """Set one field, keeping its TTL."""
     if held is None:
-        ctx.create(name, HashValue.of((field, text), ctx.host.config))
+        ctx.create(name, HashValue.of((field, text), ctx.config))
     else:
-        held.update((field, text), ctx.host.config, keep_times=True)
+        held.update((field, text), ctx.config, keep_times=True)
 
 
 @command(
@@ -311,7 +311,7 @@ def hrandfield(ctx: Context, words: list[bytes]) -> Any:
         if held is not None and is_due(ctx, held):
             drawn = _drawn(ctx, words[1], held, 1, different=True)
             return drawn[0] if drawn else None
-        return None if held is None else held.pick(ctx.host.rng)
+        return None if held is None else held.pick(ctx.rng)
     count = parse_signed_count(words[2])
     with_values = len(words) == 4 and words[3].upper() == b"WITHVALUES"
     if len(words) > 3 and not with_values:
@@ -326,11 +326,11 @@ def hrandfield(ctx: Context, words: list[bytes]) -> Any:
     elif is_due(ctx, held):
         fields = _drawn(ctx, words[1], held, abs(count), different=count > 0)
     elif count < 0:
-        fields = [held.pick(ctx.host.rng) for _ in range(-count)]
+        fields = [held.pick(ctx.rng) for _ in range(-count)]
     elif count >= len(held):
         fields = list(held.as_dict())
     else:
-        fields = held.sample(ctx.host.rng, count)
+        fields = held.sample(ctx.rng, count)
     if not with_values or held is None:
         return fields
     return Pairs(list(zip(fields, held.get_many(fields), strict=True)))
@@ -338,7 +338,7 @@ def hrandfield(ctx: Context, words: list[bytes]) -> Any:
 
 def _drawn(ctx: Context, name: bytes, held: HashValue, count: int, *, different: bool) -> list[bytes]:
     """Sample a large hash that has expired fields, redrawing those a limited number of times."""
-    rng = ctx.host.rng
+    rng = ctx.rng
     wanted = min(count, len(held)) if different else count
     if not different or wanted * _DRAWS < len(held):
         found: list[bytes] = []

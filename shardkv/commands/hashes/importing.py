@@ -62,7 +62,7 @@ def himport_prepare(ctx: Context, fieldset: bytes, *fields: bytes) -> Simple:
     himport_discard(ctx, fieldset)
     ctx.session.fieldsets[fieldset] = fields
     ctx.session.fieldsets_bytes += _memory(fieldset, fields)
-    ctx.host.limits.weigh(ctx.session)
+    ctx.clients.limits.weigh(ctx.session)
     return OK
 
 
@@ -79,7 +79,7 @@ def himport_set(ctx: Context, name: bytes, fieldset: bytes, *values: bytes) -> S
     pairs = _pairs(ctx.session, fieldset, values)
     if ctx.peek(name) is not None:
         ctx.replicate(b"DEL", name)
-    ctx.store(name, HashValue.of(pairs, ctx.host.config))
+    ctx.store(name, HashValue.of(pairs, ctx.config))
     touch_fields(ctx, name, "hset", pairs[::2])
     ctx.replicate(b"HSET", name, *pairs)
     return OK
@@ -92,7 +92,7 @@ def himport_discard(ctx: Context, fieldset: bytes) -> int:
     if fields is None:
         return 0
     ctx.session.fieldsets_bytes -= _memory(fieldset, fields)
-    ctx.host.limits.weigh(ctx.session)
+    ctx.clients.limits.weigh(ctx.session)
     return 1
 
 

@@ -16,9 +16,9 @@ from ...persist.rdb.versions import version_of
 from ...resp.numbers import INT64_MAX, parse_int
 from ...resp.replies import OK, Simple
 from ...state.context import Context
+from ...state.keys.expiration import note_expiry
 from ...state.upgrades import RELEASED_MODULE, require_current_replicas
 from ...values.hashes import HashValue
-from ..hashes.expired_fields import note_expiry
 
 _GRAMMAR: Final = (
     key("key", KeyUse.OW | KeyUse.UPDATE),
@@ -50,7 +50,7 @@ _INT64: Final = 1 << 64
 def dump_(ctx: Context, name: bytes) -> bytes | None:
     """Returns the value at a key serialized for RESTORE, or null if the key does not exist."""
     held = ctx.look(name)
-    return None if held is None else dump(held, ctx.host.config, name)
+    return None if held is None else dump(held, ctx.config, name)
 
 
 @command(
@@ -100,7 +100,7 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
     if opened is None:
         raise ReplyError("ERR DUMP payload version or checksum are wrong")
     try:
-        held = load(*opened, ctx.host.config)
+        held = load(*opened, ctx.config)
     except RdbFault:
         raise ReplyError("ERR Bad data format") from None
 
@@ -108,7 +108,7 @@ def _restore(ctx: Context, words: list[bytes]) -> Simple:
         require_current_replicas(ctx, f"this kind of {held.type_name} value")
     recent = VERSION_FIELD_TIMES < opened[1] < VERSION_VALKEY and version_of(held) < opened[1]
     if recent:  # replicas and the AOF get the lowest version that holds the value
-        words = [*words[:3], dump(held, ctx.host.config, name, whole=True), *words[4:]]
+        words = [*words[:3], dump(held, ctx.config, name, whole=True), *words[4:]]
     if expires_at and not absolute:
         expires_at += ctx.now
         if expires_at > INT64_MAX:

@@ -139,8 +139,8 @@ def unlink(ctx: Context, *names: bytes) -> int:
 )
 def randomkey(ctx: Context) -> bytes | None:
     """Returns a random key, or null when there are none."""
-    tries = _RANDOM_TRIES if ctx.host.expiring.suspended else 0
-    while (name := ctx.db.choose(ctx.host.rng)) is not None:
+    tries = _RANDOM_TRIES if ctx.keys.expiring.suspended else 0
+    while (name := ctx.db.choose(ctx.rng)) is not None:
         tries -= 1
         if ctx.peek(name) is not None or tries == 0:
             return name  # the lookup deletes expired keys; if expiration is suspended, all keys may be expired
@@ -270,7 +270,7 @@ def _copy_options(ctx: Context, words: list[bytes]) -> tuple[Database, bool]:
 def move(ctx: Context, words: list[bytes]) -> int:
     """Moves a key to another database, unless the key exists there."""
     _, name, number = words
-    if has_one_database(ctx.host):
+    if has_one_database(ctx):
         raise ReplyError("ERR MOVE is not allowed in cluster mode")
     here = ctx.db
     target = ctx.database(database_index(number))

@@ -1,7 +1,7 @@
 """MIGRATE: transfers keys to another node and deletes them once the target has confirmed.
 
 The command serializes the values and passes a ``Shipment`` to the world. The client blocks; inside a transaction or
-script the whole node does. Writes to these keys also wait until the target replies (``engine.migrating_keys``). The
+script the whole node does. Writes to these keys also wait until the target replies (``MigratingKeys``). The
 result is an ``Outcome`` with one reply per key.
 """
 
@@ -145,11 +145,11 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
     timeout = parse_int(words[5])
     database = parse_int(words[4])
     port = parse_int(words[2])
-    verb = b"RESTORE-ASKING" if ctx.host.cluster is not None else b"RESTORE"
+    verb = b"RESTORE-ASKING" if ctx.sharding.cluster is not None else b"RESTORE"
     tail = (b"REPLACE",) if parsed.replace else ()
     keys: list[bytes] = []
     requests: list[tuple[bytes, ...]] = []
-    packing = Packing.of(ctx.host.config)
+    packing = Packing.of(ctx.config)
     db = ctx.db
     for name in parsed.keys:
         held = ctx.peek(name) if db.expiring else db.get(name)
@@ -171,7 +171,7 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
         tuple(keys),
         tuple(requests),
     )
-    ctx.host.migrating_keys.transfers += 1
+    ctx.sharding.migrating_keys.transfers += 1
     return _transfer_synchronously(ctx, shipment, parsed) if ctx.inside else _start_transfer(ctx, shipment, parsed)
 
 
@@ -179,9 +179,9 @@ def _transfer_synchronously(ctx: Context, shipment: Shipment, parsed: _Options) 
     """Transfer synchronously, to keep a transaction or script atomic. This blocks the node, as MIGRATE does in
     Redis.
     """
-    if ctx.host.cluster is not None:
-        ctx.host.cluster.settle()  # the migrating state must be on disk before a key is deleted
-    reply = _finish_transfer(ctx, shipment, parsed, ctx.host.world.ship_now(shipment))
+    if ctx.sharding.cluster is not None:
+        ctx.sharding.cluster.settle()  # the migrating state must be on disk before a key is deleted
+    reply = _finish_transfer(ctx, shipment, parsed, ctx.world.ship_now(shipment))
     if isinstance(reply, ReplyError):
         raise reply
     return reply
@@ -194,20 +194,20 @@ def _start_transfer(ctx: Context, shipment: Shipment, parsed: _Options) -> Reply
     blocked: Blocked | None = session.blocked
 
     def landed(outcome: Outcome) -> None:
-        port = ctx.host.cluster
+        port = ctx.sharding.cluster
         if port is not None and not port.lasting:
             # The migrating state must be on disk first. Without it the moved keys would appear lost after a restart.
             port.when_lasting(lambda: landed(outcome))
             return
-        ctx.host.migrating_keys.end(db, shipment.keys)
-        answer = ctx.host.apart(db, words, lambda ctx: _finish_transfer(ctx, shipment, parsed, outcome))
+        ctx.sharding.migrating_keys.end(db, shipment.keys)
+        answer = ctx.commands.apart(db, words, lambda: _finish_transfer(ctx, shipment, parsed, outcome))
         if session.blocked is blocked and blocked is not None:
-            ctx.host.waiting.end(session, answer)
+            ctx.observers.waiting.end(session, answer)
 
-    if ctx.host.cluster is not None:
-        ctx.host.cluster.depart()
-    ctx.host.migrating_keys.begin(db, shipment.keys)
-    ctx.host.world.ship(shipment, landed)
+    if ctx.sharding.cluster is not None:
+        ctx.sharding.cluster.depart()
+    ctx.sharding.migrating_keys.begin(db, shipment.keys)
+    ctx.world.ship(shipment, landed)
     return reply
 
 

@@ -41,7 +41,7 @@ _TIPS = ("nondeterministic_output",)
 
 
 def _policy(ctx: Context) -> str:
-    return str(ctx.host.config.maxmemory_policy)
+    return str(ctx.config.maxmemory_policy)
 
 
 @command("OBJECT ENCODING", _KEY, flags=Flags.READONLY, group="generic", since="2.2.3", tips=_TIPS)

@@ -85,7 +85,7 @@ def _options(ctx: Context, words: list[bytes], *, may_store: bool) -> _Options:
 
 def _refuse_other_slots(ctx: Context, option: str, template: bytes) -> None:
     """In cluster mode, every key that a pattern can form must be in the sorted key's slot."""
-    if ctx.host.cluster is not None and pattern_slot(template) != key_slot(ctx.words[1]):
+    if ctx.sharding.cluster is not None and pattern_slot(template) != key_slot(ctx.words[1]):
         raise ReplyError(
             f"ERR {option} option of SORT denied in Cluster mode "
             "when keys formed by the pattern may be in different slots."
@@ -94,7 +94,7 @@ def _refuse_other_slots(ctx: Context, option: str, template: bytes) -> None:
 
 def _refuse_other_keys(ctx: Context, option: str) -> None:
     """A pattern can refer to any key, so it requires read access to all keys."""
-    if not ctx.host.access.reads_every_key(ctx.session, ctx.command, ctx.words):
+    if not ctx.clients.access.reads_every_key(ctx.session, ctx.command, ctx.words):
         raise ReplyError(f"ERR {option} option of SORT denied due to insufficient ACL permissions.")
 
 
@@ -161,7 +161,7 @@ def _collated(text: bytes) -> bytes:
 
 def _sorted(ctx: Context, elements: list[bytes], options: _Options) -> list[bytes]:
     """The elements in the order that the options ask for. Raises ReplyError if one is not a number."""
-    if options.alpha and options.by is None and ctx.host.collation is None and 0 not in b"".join(elements):
+    if options.alpha and options.by is None and ctx.keys.collation is None and 0 not in b"".join(elements):
         return sorted(elements, reverse=options.descending)
     texts: Sequence[bytes | None] = elements
     if options.by is not None:
@@ -169,7 +169,7 @@ def _sorted(ctx: Context, elements: list[bytes], options: _Options) -> list[byte
     keys: list[Any]
     if options.alpha:
         # A stored result must not depend on the locale.
-        collate = (ctx.host.collation or _collated) if options.target is None else bytes
+        collate = (ctx.keys.collation or _collated) if options.target is None else bytes
         keys = [(False, b"") if text is None else (True, collate(text)) for text in texts]
         ranked = list(zip(keys, elements, strict=True))
         ranked.sort(key=itemgetter(0), reverse=options.descending)
@@ -199,7 +199,7 @@ def _chosen(ctx: Context, held: Sortable, options: _Options) -> list[bytes]:
         found = _slice(held, low, high)
         return found[::-1] if options.descending else found
     elements = _slice(held, 0, size) if not isinstance(held, SetValue) else list(held)
-    if options.unsorted and (options.target is not None or ctx.host.scripts.running is not None):
+    if options.unsorted and (options.target is not None or ctx.scripts.running is not None):
         # Set order is not deterministic, so sort for replicas and scripts.
         options = _Options(alpha=True, descending=options.descending, target=options.target)
         elements = _sorted(ctx, elements, options)
@@ -222,7 +222,7 @@ def _sort(ctx: Context, words: list[bytes], *, may_store: bool) -> Any:
     elif not isinstance(held, Sortable):
         raise WrongType
     if isinstance(held, ZSetValue):
-        held.expect(INT64_MAX, 0, ctx.host.config)  # Redis converts a listpack here; OBJECT ENCODING shows it
+        held.expect(INT64_MAX, 0, ctx.config)  # Redis converts a listpack here; OBJECT ENCODING shows it
     found: list[bytes | None] = list(_chosen(ctx, held, options))
     if options.gets:
         lookups = [_lookup(ctx, template) for template in options.gets]

@@ -22,7 +22,7 @@ _POP_COUNT: Final = {"6.2.0": "Takes a `count`."}
 
 def fill_of(ctx: Context) -> int:
     """The current list-max-listpack-size."""
-    fill: int = ctx.host.config.list_max_listpack_size
+    fill: int = ctx.config.list_max_listpack_size
     return fill
 
 
@@ -66,7 +66,7 @@ def _pushed(ctx: Context, name: bytes, held: ListValue, event: str, count: int) 
 def lpush(ctx: Context, name: bytes, *elements: bytes) -> int:
     """Prepends elements to a list (its head), one after the other. Creates the key if there is none."""
     held = ctx.write(name, ListValue, ListValue)
-    held.push_left(elements, ctx.host.config.list_max_listpack_size)
+    held.push_left(elements, ctx.config.list_max_listpack_size)
     return _pushed(ctx, name, held, "lpush", len(elements))
 
 
@@ -83,7 +83,7 @@ def lpush(ctx: Context, name: bytes, *elements: bytes) -> int:
 def rpush(ctx: Context, name: bytes, *elements: bytes) -> int:
     """Appends elements to a list (its tail). Creates the key if there is none."""
     held = ctx.write(name, ListValue, ListValue)
-    held.push_right(elements, ctx.host.config.list_max_listpack_size)
+    held.push_right(elements, ctx.config.list_max_listpack_size)
     return _pushed(ctx, name, held, "rpush", len(elements))
 
 
@@ -196,7 +196,7 @@ def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
         held = ctx.find(words[1], ListValue)
         if held is None:
             return None
-        fill = ctx.host.config.list_max_listpack_size
+        fill = ctx.config.list_max_listpack_size
         element = held.pop_left(fill) if left else held.pop_right(fill)
         taken(ctx, words[1], held, "lpop" if left else "rpop")
         return element

@@ -41,7 +41,7 @@ _FLUSH_TYPE: Final = maybe(one_of("flush-type", flag("ASYNC"), flag("SYNC")))
 )
 def fcall(ctx: Context, words: list[bytes]) -> Any:
     """Invokes a function."""
-    return ctx.host.scripts.call_function(ctx, words, read_only=False)
+    return ctx.scripts.call_function(ctx, words, read_only=False)
 
 
 @command(
@@ -56,7 +56,7 @@ def fcall(ctx: Context, words: list[bytes]) -> Any:
 )
 def fcall_ro(ctx: Context, words: list[bytes]) -> Any:
     """Invokes a read-only function."""
-    return ctx.host.scripts.call_function(ctx, words, read_only=True)
+    return ctx.scripts.call_function(ctx, words, read_only=True)
 
 
 # ---- FUNCTION
@@ -84,7 +84,7 @@ def function_load(ctx: Context, words: list[bytes]) -> bytes:
         if word.upper() != b"REPLACE":
             raise ReplyError(f"ERR Unknown option given: {word.decode('utf-8', 'surrogateescape')}")
         replace = True
-    name = ctx.host.scripts.load_library(code, replace=replace)
+    name = ctx.scripts.load_library(code, replace=replace)
     ctx.dirty += 1
     return name
 
@@ -99,7 +99,7 @@ def function_load(ctx: Context, words: list[bytes]) -> bytes:
 )
 def function_delete(ctx: Context, name: bytes) -> Simple:
     """Deletes a library and its functions."""
-    if not ctx.host.scripts.registry.remove(name):
+    if not ctx.scripts.store.registry.remove(name):
         raise ReplyError("ERR Library not found")
     ctx.dirty += 1
     return OK
@@ -121,7 +121,7 @@ def function_flush(ctx: Context, words: list[bytes]) -> Simple:
         raise WrongSubcommand("FUNCTION", words[1])
     if len(words) == 3 and words[2].upper() not in (b"ASYNC", b"SYNC"):
         raise ReplyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
-    ctx.host.scripts.flush_functions()
+    ctx.scripts.flush_functions()
     ctx.dirty += 1
     return OK
 
@@ -141,7 +141,7 @@ def function_list(ctx: Context, words: list[bytes]) -> list[Any]:
     """Lists all libraries, or those whose name matches a pattern."""
     pattern, with_code = _list_options(words[2:])
     shown = []
-    for library in ctx.host.scripts.registry.libraries.values():
+    for library in ctx.scripts.store.registry.libraries.values():
         if pattern is not None and not glob(pattern, nocase=True)(library.name):
             continue
         functions = [
@@ -186,7 +186,7 @@ def _list_options(words: list[bytes]) -> tuple[bytes | None, bool]:
 )
 def function_dump(ctx: Context) -> bytes:
     """Returns all libraries as a payload for FUNCTION RESTORE."""
-    return dump_libraries(ctx.host.scripts.library_codes())
+    return dump_libraries(ctx.scripts.library_codes())
 
 
 @command(
@@ -213,7 +213,7 @@ def function_restore(ctx: Context, words: list[bytes]) -> Simple:
         raise ReplyError(f"ERR {malformed}") from None
     if codes is None:
         raise ReplyError("ERR DUMP payload version or checksum are wrong")
-    ctx.host.scripts.restore_libraries(codes, flush=policy == b"FLUSH", replace=policy == b"REPLACE")
+    ctx.scripts.restore_libraries(codes, flush=policy == b"FLUSH", replace=policy == b"REPLACE")
     ctx.dirty += 1
     return OK
 
@@ -227,7 +227,7 @@ def function_restore(ctx: Context, words: list[bytes]) -> Simple:
 )
 def function_stats(ctx: Context) -> dict[bytes, Any]:
     """Returns the running function and the numbers of libraries and functions."""
-    scripts = ctx.host.scripts
+    scripts = ctx.scripts
     running = scripts.running
     shown: dict[bytes, Any] | None = None
     if running is not None and running.is_function:
@@ -237,8 +237,8 @@ def function_stats(ctx: Context) -> dict[bytes, Any]:
             b"duration_ms": int(scripts.running_seconds() * 1000),
         }
     counts = {
-        b"libraries_count": len(scripts.registry.libraries),
-        b"functions_count": len(scripts.registry.functions),
+        b"libraries_count": len(scripts.store.registry.libraries),
+        b"functions_count": len(scripts.store.registry.functions),
     }
     return {b"running_script": shown, b"engines": {b"LUA": counts}}
 
@@ -252,5 +252,5 @@ def function_stats(ctx: Context) -> dict[bytes, Any]:
 )
 def function_kill(ctx: Context) -> Simple:
     """Terminates the running function, if it has not written yet."""
-    ctx.host.scripts.overtime.kill(function=True)
+    ctx.scripts.overtime.kill(function=True)
     return OK

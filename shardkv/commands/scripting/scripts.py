@@ -41,7 +41,7 @@ def _grammar(first: str) -> tuple[Arg, ...]:
 )
 def eval_(ctx: Context, words: list[bytes]) -> Any:
     """Executes a server-side Lua script."""
-    return ctx.host.scripts.eval(ctx, words, read_only=False)
+    return ctx.scripts.eval(ctx, words, read_only=False)
 
 
 @command(
@@ -56,7 +56,7 @@ def eval_(ctx: Context, words: list[bytes]) -> Any:
 )
 def eval_ro(ctx: Context, words: list[bytes]) -> Any:
     """Executes a read-only server-side Lua script."""
-    return ctx.host.scripts.eval(ctx, words, read_only=True)
+    return ctx.scripts.eval(ctx, words, read_only=True)
 
 
 @command(
@@ -71,7 +71,7 @@ def eval_ro(ctx: Context, words: list[bytes]) -> Any:
 )
 def evalsha(ctx: Context, words: list[bytes]) -> Any:
     """Executes a cached Lua script by its SHA-1 digest."""
-    return ctx.host.scripts.eval_sha(ctx, words, read_only=False)
+    return ctx.scripts.eval_sha(ctx, words, read_only=False)
 
 
 @command(
@@ -86,7 +86,7 @@ def evalsha(ctx: Context, words: list[bytes]) -> Any:
 )
 def evalsha_ro(ctx: Context, words: list[bytes]) -> Any:
     """Executes a cached read-only Lua script by its SHA-1 digest."""
-    return ctx.host.scripts.eval_sha(ctx, words, read_only=True)
+    return ctx.scripts.eval_sha(ctx, words, read_only=True)
 
 
 # ---- SCRIPT
@@ -107,7 +107,7 @@ _ALL_NODES: Final = ("request_policy:all_nodes", "response_policy:all_succeeded"
 )
 def script_load(ctx: Context, script: bytes) -> bytes:
     """Loads a script into the script cache without running it; returns its SHA-1 digest."""
-    return ctx.host.scripts.load(script)
+    return ctx.scripts.load(script)
 
 
 @command(
@@ -121,7 +121,7 @@ def script_load(ctx: Context, script: bytes) -> bytes:
 )
 def script_exists(ctx: Context, *shas: bytes) -> list[int]:
     """Returns which scripts are in the script cache."""
-    return [int(ctx.host.scripts.knows(sha)) for sha in shas]
+    return [int(ctx.scripts.knows(sha)) for sha in shas]
 
 
 @command(
@@ -133,7 +133,7 @@ def script_exists(ctx: Context, *shas: bytes) -> list[int]:
 )
 def script_show(ctx: Context, sha: bytes) -> bytes:
     """Returns the text of a script in the script cache."""
-    return ctx.host.scripts.body(sha)
+    return ctx.scripts.body(sha)
 
 
 @command(
@@ -151,7 +151,7 @@ def script_flush(ctx: Context, words: list[bytes]) -> Simple:
     """Removes all scripts from the script cache."""
     if len(words) > 3 or (len(words) == 3 and words[2].upper() not in (b"ASYNC", b"SYNC")):
         raise ReplyError("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
-    ctx.host.scripts.flush_scripts()
+    ctx.scripts.flush_scripts()
     return OK
 
 
@@ -164,7 +164,7 @@ def script_flush(ctx: Context, words: list[bytes]) -> Simple:
 )
 def script_kill(ctx: Context) -> Simple:
     """Terminates the running script, if it has not written yet."""
-    ctx.host.scripts.overtime.kill(function=False)
+    ctx.scripts.overtime.kill(function=False)
     return OK
 
 
@@ -190,5 +190,5 @@ def script_debug(ctx: Context, words: list[bytes]) -> Simple:
 @debug("SET-DISABLE-DENY-SCRIPTS", "<0|1>", 1, 1)
 def set_disable_deny_scripts(ctx: Context, wanted: bytes) -> Simple:
     """Whether scripts may call commands that are not allowed in them, for tests."""
-    ctx.host.scripts.everything_allowed = wanted == b"1"
+    ctx.scripts.checks.everything_allowed = wanted == b"1"
     return OK

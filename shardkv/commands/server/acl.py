@@ -66,7 +66,7 @@ def acl_setuser(ctx: Context, name: bytes, *rules: bytes) -> Simple:
     """Creates or changes a user. The rules apply in order; if one is invalid, none is applied."""
     if not is_name(name):
         raise ReplyError("ERR Usernames can't contain spaces or null characters")
-    access = ctx.host.access
+    access = ctx.clients.access
     try:
         planned = access.users.planned(name, rules)
     except Unmatched as fault:
@@ -90,7 +90,7 @@ def acl_deluser(ctx: Context, *names: bytes) -> int:
     """Deletes users and closes their connections; returns how many existed."""
     if DEFAULT in names:
         raise ReplyError("ERR The 'default' user cannot be removed")
-    return ctx.host.access.remove(names)
+    return ctx.clients.access.remove(names)
 
 
 def _described(selector: Selector) -> dict[bytes, bytes]:
@@ -116,7 +116,7 @@ def _described(selector: Selector) -> dict[bytes, bytes]:
 )
 def acl_getuser(ctx: Context, name: bytes) -> dict[bytes, Any] | None:
     """Returns a user's flags, password hashes and permissions, or nil if the user does not exist."""
-    user = ctx.host.access.users.get(name)
+    user = ctx.clients.access.users.get(name)
     if user is None:
         return None
     return {
@@ -136,7 +136,7 @@ def acl_getuser(ctx: Context, name: bytes) -> dict[bytes, Any] | None:
 )
 def acl_list(ctx: Context) -> list[bytes]:
     """Returns the users as lines of an ACL file."""
-    return [to_bytes(line) for line in ctx.host.access.users.lines()]
+    return [to_bytes(line) for line in ctx.clients.access.users.lines()]
 
 
 @command(
@@ -148,7 +148,7 @@ def acl_list(ctx: Context) -> list[bytes]:
 )
 def acl_users(ctx: Context) -> list[bytes]:
     """Returns the names of all users."""
-    return [user.name for user in ctx.host.access.users]
+    return [user.name for user in ctx.clients.access.users]
 
 
 @command("ACL WHOAMI", flags=_OPEN, group="server", since="6.0.0")
@@ -174,8 +174,8 @@ def acl_cat(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the categories of commands, or the commands of one."""
     _too_many(words, 3)
     if len(words) == 2:
-        return [category.encode() for category in ctx.host.table.categories]
-    members = ctx.host.access.users.catalog.members(to_text(words[2]))
+        return [category.encode() for category in ctx.commands.names.table.categories]
+    members = ctx.clients.access.users.catalog.members(to_text(words[2]))
     if members is None:
         raise ReplyError(f"ERR Unknown category '{to_text(words[2])}'")
     return [name.encode() for name in members]
@@ -193,12 +193,12 @@ def acl_cat(ctx: Context, words: list[bytes]) -> list[bytes]:
 )
 def acl_dryrun(ctx: Context, name: bytes, *request: bytes) -> Simple | bytes:
     """Checks whether a user may run a command, without running it."""
-    access = ctx.host.access
+    access = ctx.clients.access
     user = access.users.get(name)
     if user is None:
         raise ReplyError(f"ERR User '{to_text(name)}' not found")
     words = list(request)
-    asked = ctx.host.look_up(words)
+    asked = ctx.commands.look_up(words)
     if asked is None:
         raise ReplyError(f"ERR Command '{to_text(words[0])}' not found")
     if not asked.fewest <= len(words) <= asked.most:
@@ -220,7 +220,7 @@ def acl_genpass(ctx: Context, words: list[bytes]) -> bytes:
     if not 0 < bits <= _BITS_MAX:
         raise ReplyError(_BAD_BITS)
     digits = (bits + 3) // 4
-    return ctx.host.world.secret((digits + 1) // 2).hex()[:digits].encode()
+    return ctx.world.secret((digits + 1) // 2).hex()[:digits].encode()
 
 
 def _shown(entry: Entry, now: int) -> dict[bytes, Any]:
@@ -251,7 +251,7 @@ def _shown(entry: Entry, now: int) -> dict[bytes, Any]:
 def acl_log(ctx: Context, words: list[bytes]) -> Reply:
     """Returns the most recent ACL denials, or clears the log."""
     _too_many(words, 3)
-    log = ctx.host.access.log
+    log = ctx.clients.access.log
     if len(words) == 3 and words[2].upper() == b"RESET":
         log.clear()
         return OK
@@ -271,17 +271,16 @@ def acl_log(ctx: Context, words: list[bytes]) -> Reply:
 )
 def acl_load(ctx: Context) -> Simple:
     """Reloads the users from the ACL file. If any line is invalid, nothing changes."""
-    host = ctx.host
-    path = host.config.aclfile
+    path = ctx.config.aclfile
     if not path:
         raise ReplyError(_NO_FILE)
     try:
-        users = host.access.users.read(host.world.read_users(), path)
+        users = ctx.clients.access.users.read(ctx.world.read_users(), path)
     except OSError as fault:
         raise ReplyError(f"ERR Error loading ACLs, opening file '{path}': {fault.strerror or fault}") from None
     except FileFault as fault:
         raise ReplyError(f"ERR {fault}") from None
-    host.access.replace(users)
+    ctx.clients.access.replace(users)
     return OK
 
 
@@ -295,12 +294,11 @@ def acl_load(ctx: Context) -> Simple:
 )
 def acl_save(ctx: Context) -> Simple:
     """Writes all users to the ACL file."""
-    host = ctx.host
-    if not host.config.aclfile:
+    if not ctx.config.aclfile:
         raise ReplyError(_NO_FILE)
     try:
-        host.world.write_users("".join(f"{line}\n" for line in host.access.users.lines()))
+        ctx.world.write_users("".join(f"{line}\n" for line in ctx.clients.access.users.lines()))
     except OSError as fault:
-        host.world.log("warning", f"Saving ACL file failed: {fault.strerror or fault}")
+        ctx.world.log("warning", f"Saving ACL file failed: {fault.strerror or fault}")
         raise ReplyError(_NOT_SAVED) from None
     return OK

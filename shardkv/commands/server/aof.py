@@ -20,17 +20,16 @@ from .debug import debug
 )
 def bgrewriteaof(ctx: Context) -> Simple:
     """Rewrites the append-only file (AOF) in the background to compact it."""
-    host = ctx.host
-    active = host.world.saving_child
+    active = ctx.world.saving_child
     if active == REWRITING_CHILD:
         raise ReplyError("ERR Background append only file rewriting already in progress")
     if active is not None or ctx.inside:
         # The new base file must not contain a partial transaction.
-        host.aof.scheduled = True
-        host.aof.failures = 0
+        ctx.readiness.aof.scheduled = True
+        ctx.readiness.aof.failures = 0
         return Simple("Background append only file rewriting scheduled")
     try:
-        host.world.rewrite_log()
+        ctx.world.rewrite_log()
     except OSError:
         raise ReplyError(
             "ERR Can't execute an AOF background rewriting. Please check the server logs for more information."
@@ -41,6 +40,6 @@ def bgrewriteaof(ctx: Context) -> Simple:
 @debug("LOADAOF", "", 0, 0)
 def load_log(ctx: Context) -> Simple:
     """Flush pending writes to the AOF, empty all databases and reload the AOF."""
-    ctx.host.world.reload_log()
-    ctx.host.world.log("warning", "Append Only File loaded by DEBUG LOADAOF")
+    ctx.world.reload_log()
+    ctx.world.log("warning", "Append Only File loaded by DEBUG LOADAOF")
     return OK

@@ -21,7 +21,7 @@ container("BACKUP", group="server", since="8.10.0", doc="A container for command
 
 def _backup(ctx: Context, *states: str) -> BackupPort:
     """The node's backup, which must be in one of these states if any are given. Raises ReplyError."""
-    backup = ctx.host.aof.backup
+    backup = ctx.readiness.aof.backup
     if backup is None:
         raise ReplyError("ERR BACKUP needs a node: an embedded engine has no files")
     if states and backup.status.state not in states:

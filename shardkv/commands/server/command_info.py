@@ -99,12 +99,12 @@ def info_entry(entry: Command) -> list[Any]:
 
 def _named(ctx: Context, name: bytes) -> Command | None:
     """Look up a command by name, ignoring case. Subcommands are written as ``config|get``."""
-    return ctx.host.table.get(name.decode("latin-1").lower())
+    return ctx.commands.names.table.get(name.decode("latin-1").lower())
 
 
 def command_(ctx: Context) -> list[Any]:
     """Returns details of all commands."""
-    return [info_entry(entry) for entry in ctx.host.table.top]
+    return [info_entry(entry) for entry in ctx.commands.names.table.top]
 
 
 # COMMAND is both a command and a container, which the decorators cannot express.
@@ -124,7 +124,7 @@ register(
 @command("COMMAND COUNT", flags=_FLAGS, group="server", since="2.8.13", acl=("connection",))
 def command_count(ctx: Context) -> int:
     """Returns the number of commands, not counting subcommands."""
-    return len(ctx.host.table.top)
+    return len(ctx.commands.names.table.top)
 
 
 @command(
@@ -209,7 +209,7 @@ def _arguments(args: tuple[Arg, ...], specs: int, seen: list[int]) -> list[dict[
 )
 def command_docs(ctx: Context, *names: bytes) -> dict[bytes, Any]:
     """Returns the documentation of some commands, or of all."""
-    found = [_named(ctx, name) for name in names] if names else ctx.host.table.top
+    found = [_named(ctx, name) for name in names] if names else ctx.commands.names.table.top
     return {entry.name.encode(): docs_entry(entry) for entry in found if entry is not None}
 
 
@@ -238,18 +238,22 @@ def command_docs(ctx: Context, *names: bytes) -> dict[bytes, Any]:
 def command_list(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the names of all commands, or of those of a module, an ACL category, or that match a pattern."""
     if len(words) == 2:
-        return [entry.name.encode() for entry in ctx.host.table.listed]
+        return [entry.name.encode() for entry in ctx.commands.names.table.listed]
     if len(words) != 5 or words[2].upper() != b"FILTERBY":
         raise SyntaxFault
     kind, wanted = words[3].upper(), words[4]
     if kind == b"MODULE":
-        return [entry.name.encode() for entry in ctx.host.table.listed if wanted and entry.module.encode() == wanted]
+        return [
+            entry.name.encode()
+            for entry in ctx.commands.names.table.listed
+            if wanted and entry.module.encode() == wanted
+        ]
     if kind == b"ACLCAT":
         category = wanted.decode("latin-1").lower()
-        return [entry.name.encode() for entry in ctx.host.table.listed if category in entry.categories]
+        return [entry.name.encode() for entry in ctx.commands.names.table.listed if category in entry.categories]
     if kind == b"PATTERN":
         matches = glob(wanted, nocase=True)
-        return [name for name in (entry.name.encode() for entry in ctx.host.table.listed) if matches(name)]
+        return [name for name in (entry.name.encode() for entry in ctx.commands.names.table.listed) if matches(name)]
     raise SyntaxFault
 
 
@@ -259,7 +263,7 @@ def command_list(ctx: Context, words: list[bytes]) -> list[bytes]:
 def _asked(ctx: Context, words: list[bytes]) -> tuple[Command, list[bytes]]:
     """The command inside a GETKEYS request, and its words. Raises ReplyError if its keys cannot be determined."""
     inner = words[2:]
-    entry = ctx.host.look_up(inner)
+    entry = ctx.commands.look_up(inner)
     if entry is None:
         raise ReplyError("ERR Invalid command specified")
     if all(spec.use & KeyUse.NOT_KEY for spec in entry.keys):

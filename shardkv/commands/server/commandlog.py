@@ -36,7 +36,7 @@ def count_of(word: bytes) -> int:
 
 
 def _log(ctx: Context, kind: bytes) -> CommandLog:
-    log: CommandLog | None = ctx.host.command_logs.get(kind.lower())
+    log: CommandLog | None = ctx.statistics.command_logs.get(kind.lower())
     if log is None:
         raise ReplyError("ERR type should be one of the following: slow, large-request, large-reply")
     return log

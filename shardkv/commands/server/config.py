@@ -27,7 +27,7 @@ container("CONFIG", group="server", since="2.0.0", doc="A container for configur
 )
 def config_get(ctx: Context, *patterns: bytes) -> dict[bytes, bytes]:
     """Returns options, found by name or glob pattern, with their values."""
-    return {to_bytes(name): to_bytes(shown) for name, shown in ctx.host.config.get(patterns).items()}
+    return {to_bytes(name): to_bytes(shown) for name, shown in ctx.config.get(patterns).items()}
 
 
 @command(
@@ -44,33 +44,44 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
     """Sets options: all of them, or none if one is rejected."""
     if len(words) % 2:
         raise SyntaxFault
-    host, config = ctx.host, ctx.host.config
-    if (host.loading or host.loading_aside) and config.await_data(words[::2]):
+    config = ctx.config
+    if (ctx.readiness.loading or ctx.readiness.loading_aside) and config.await_data(words[::2]):
         raise Loading
     before = config.snapshot()
     changed = config.set(list(zip(words[::2], words[1::2], strict=True)), local=is_local(ctx.session))
     try:
-        host.world.options_changed(changed)
+        ctx.world.options_changed(changed)
     except (ReplyError, OSError) as fault:
         config.restore(before)
         if isinstance(fault, ReplyError):
             raise
         raise ReplyError(f"ERR CONFIG SET failed - {fault.strerror or fault}") from None
     finally:
-        host.refresh_calm()
+        apply_config(ctx)
     if "maxmemory-clients" in changed:
-        host.limits.evict()
+        ctx.clients.limits.evict()
     if "tracking-table-max-keys" in changed:
-        host.messages.bound_tracking()
+        ctx.observers.messages.bound_tracking()
     if "requirepass" in changed:
-        host.access.set_default_password(config.requirepass)
+        ctx.clients.access.set_default_password(config.requirepass)
     return OK
+
+
+def apply_config(ctx: Context) -> None:
+    """Update the parts that cache options."""
+    ctx.sharding.configure()
+    ctx.statistics.configure()
+    ctx.observers.messages.configure()
+    ctx.keys.memory.configure()
+    ctx.replication.configure()
+    ctx.readiness.check_disk()
+    ctx.readiness.update_lane()
 
 
 @command("CONFIG REWRITE", flags=_FLAGS, group="server", since="2.8.0", tips=ALL_NODES_AGREE)
 def config_rewrite(ctx: Context) -> Simple:
     """Writes the current options to the config file that the node was started with."""
-    world = ctx.host.world
+    world = ctx.world
     if not world.facts()["config_file"]:
         raise ReplyError("ERR The server is running without a config file")
     try:
@@ -83,5 +94,17 @@ def config_rewrite(ctx: Context) -> Simple:
 @command("CONFIG RESETSTAT", flags=_FLAGS, group="server", since="2.0.0", tips=ALL_NODES_AGREE)
 def config_resetstat(ctx: Context) -> Simple:
     """Resets the counters that INFO reports."""
-    ctx.host.reset_stats()
+    reset_stats(ctx)
     return OK
+
+
+def reset_stats(ctx: Context) -> None:
+    """CONFIG RESETSTAT."""
+    ctx.statistics.stats.reset()
+    ctx.clients.access.forget_counts()
+    ctx.replication.reset_stats()
+    if ctx.statistics.slot_counts is not None:
+        ctx.statistics.slot_counts.stats.reset()
+    ctx.keys.memory.reset_stats()
+    for database in ctx.keys.databases.opened:
+        database.freeing.freed = 0

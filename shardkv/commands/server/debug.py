@@ -69,7 +69,7 @@ def debug(name: str, syntax: str, least: int, most: int | None) -> Callable[[Ver
 )
 def debug_(ctx: Context, words: list[bytes]) -> Reply:
     """A container for testing and inspection commands."""
-    refusal = refusal_of("debug", ctx.host.config, ctx.session)  # the fast path skips the gate
+    refusal = refusal_of("debug", ctx.config, ctx.session)  # the fast path skips the gate
     if refusal is not None:
         raise refusal
     found = _SUBCOMMANDS.get(words[1].upper())
@@ -100,14 +100,14 @@ def sleep(ctx: Context, word: bytes) -> Simple:
     except ReplyError:
         seconds = 0.0  # like strtod
     if seconds > 0:
-        ctx.host.world.sleep(seconds)
+        ctx.world.sleep(seconds)
     return OK
 
 
 @debug("DELAY-CLIENTS", "<milliseconds>", 1, 1)
 def delay_clients(ctx: Context, word: bytes) -> Simple:
     """Wait <milliseconds> before each round of serving clients, to simulate a slow network. 0 turns it off."""
-    ctx.host.world.delay_clients(_positive(word) / 1000)
+    ctx.world.delay_clients(_positive(word) / 1000)
     return OK
 
 
@@ -115,7 +115,7 @@ def delay_clients(ctx: Context, word: bytes) -> Simple:
 def set_active_expire(ctx: Context, word: bytes) -> Simple:
     """0 disables active expiration, so that keys expire only on access; 1 enables it again."""
     number = _LEADING_NUMBER.match(word)
-    ctx.host.expiring.active = number is not None and int(number[1]) != 0
+    ctx.keys.expiring.active = number is not None and int(number[1]) != 0
     return OK
 
 
@@ -156,7 +156,7 @@ def _saved_length(value: bytes | int | bytearray) -> int:
 @debug("DIGEST", "", 0, 0)
 def digest(ctx: Context) -> Simple:
     """Output a hex signature of all data: equal to that of any server with equal data."""
-    return Simple(digest_all(ctx.host.databases).hex())
+    return Simple(digest_all(ctx.keys.databases).hex())
 
 
 @debug("DIGEST-VALUE", "<key> [<key> ...]", 0, None)
@@ -213,7 +213,7 @@ def error(ctx: Context, text: bytes) -> Reply:
 @debug("LOG", "<message>", 1, 1)
 def log(ctx: Context, message: bytes) -> Simple:
     """Write <message> to the log."""
-    ctx.host.world.log("warning", f"DEBUG LOG: {message.decode('utf-8', 'backslashreplace')}")
+    ctx.world.log("warning", f"DEBUG LOG: {message.decode('utf-8', 'backslashreplace')}")
     return OK
 
 
@@ -269,5 +269,5 @@ def partition(ctx: Context, *nodes: bytes) -> Simple:
     """Drop all bus and replication traffic to and from the given nodes until the next DEBUG PARTITION. Without nodes,
     end the partition.
     """
-    ctx.host.world.part_from(frozenset(node.decode("latin-1") for node in nodes))
+    ctx.world.part_from(frozenset(node.decode("latin-1") for node in nodes))
     return OK

@@ -38,7 +38,7 @@ container("HOTKEYS", group="server", since="8.6.0", doc="A container for command
 )
 def hotkeys_start(ctx: Context, words: list[bytes]) -> Simple:
     """Starts measuring CPU time and network traffic by key. Requests are slower until it ends."""
-    tracker = ctx.host.hot_keys
+    tracker = ctx.statistics.instruments.hot_keys
     if tracker.running(ctx.now):
         raise ReplyError("ERR hotkey tracking session already in progress")
     if len(words) < 4 or words[2].upper() != b"METRICS":
@@ -77,7 +77,7 @@ def _read_metrics(rest: Iterator[bytes]) -> frozenset[bytes]:
 
 
 def _read_slots(ctx: Context, word: bytes, rest: Iterator[bytes]) -> frozenset[int]:
-    if ctx.host.cluster is None:
+    if ctx.sharding.cluster is None:
         raise ReplyError("ERR SLOTS parameter cannot be used in non-cluster mode")
     count = parse_int_or(word, f"ERR SLOTS count must be between 1 and {SLOT_COUNT}", 1, SLOT_COUNT)
     given = list(islice(rest, count))
@@ -94,32 +94,32 @@ def _read_slots(ctx: Context, word: bytes, rest: Iterator[bytes]) -> frozenset[i
 
 
 def _own_slots(ctx: Context) -> int:
-    cluster = ctx.host.cluster
+    cluster = ctx.sharding.cluster
     return (1 << SLOT_COUNT) - 1 if cluster is None else int(cluster.view.my_shard_primary.slots)
 
 
 @_subcommand("HOTKEYS STOP")
 def hotkeys_stop(ctx: Context) -> Simple | None:
     """Stops the measurement and keeps its results. Returns null if none is running."""
-    if not ctx.host.hot_keys.running(ctx.now):
+    if not ctx.statistics.instruments.hot_keys.running(ctx.now):
         return None
-    ctx.host.hot_keys.stop(ctx.now)
+    ctx.statistics.instruments.hot_keys.stop(ctx.now)
     return OK
 
 
 @_subcommand("HOTKEYS RESET")
 def hotkeys_reset(ctx: Context) -> Simple:
     """Discards the results of a measurement that has stopped."""
-    if ctx.host.hot_keys.running(ctx.now):
+    if ctx.statistics.instruments.hot_keys.running(ctx.now):
         raise ReplyError("ERR hotkey tracking session in progress, stop tracking first")
-    ctx.host.hot_keys.latest = None
+    ctx.statistics.instruments.hot_keys.latest = None
     return OK
 
 
 @_subcommand("HOTKEYS GET", tips=("nondeterministic_output", "request_policy:special", "response_policy:special"))
 def hotkeys_get(ctx: Context) -> list[dict[bytes, Any]] | None:
     """Returns the totals and the busiest keys of the latest measurement, or null without one."""
-    tracker = ctx.host.hot_keys
+    tracker = ctx.statistics.instruments.hot_keys
     found = tracker.latest
     if found is None:
         return None

@@ -21,13 +21,16 @@ container("LATENCY", group="server", since=_SINCE, doc="A container for latency 
 @command("LATENCY LATEST", flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
 def latency_latest(ctx: Context) -> list[Any]:
     """Returns each event's latest spike (Unix time and milliseconds) and its longest spike."""
-    return [[event.encode("utf-8", "surrogateescape"), *numbers] for event, *numbers in ctx.host.latency.latest()]
+    return [
+        [event.encode("utf-8", "surrogateescape"), *numbers]
+        for event, *numbers in ctx.statistics.instruments.latency.latest()
+    ]
 
 
 @command("LATENCY HISTORY", value("event"), flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
 def latency_history(ctx: Context, event: bytes) -> list[Any]:
     """Returns the times of an event's latency spikes and their durations in milliseconds."""
-    return [list(moment) for moment in ctx.host.latency.history(_name(event))]
+    return [list(moment) for moment in ctx.statistics.instruments.latency.history(_name(event))]
 
 
 @command(
@@ -40,13 +43,13 @@ def latency_history(ctx: Context, event: bytes) -> list[Any]:
 )
 def latency_reset(ctx: Context, *events: bytes) -> int:
     """Clears the history of the given events, or of all, and returns how many were cleared."""
-    return ctx.host.latency.reset(*map(_name, events))
+    return ctx.statistics.instruments.latency.reset(*map(_name, events))
 
 
 @command("LATENCY GRAPH", value("event"), flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
 def latency_graph(ctx: Context, event: bytes) -> Verbatim:
     """Draws a graph of an event's latency spikes."""
-    drawn = ctx.host.latency.graph(_name(event), ctx.now // 1000)
+    drawn = ctx.statistics.instruments.latency.graph(_name(event), ctx.now // 1000)
     if drawn is None:
         raise ReplyError(f"ERR No samples available for event '{_name(event)}'")
     return Verbatim(drawn.encode("utf-8", "surrogateescape"))
@@ -55,7 +58,7 @@ def latency_graph(ctx: Context, event: bytes) -> Verbatim:
 @command("LATENCY DOCTOR", flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
 def latency_doctor(ctx: Context) -> Verbatim:
     """Returns a readable report on latency spikes, with advice."""
-    return Verbatim(ctx.host.latency.report(ctx.host.config.latency_monitor_threshold).encode())
+    return Verbatim(ctx.statistics.instruments.latency.report(ctx.config.latency_monitor_threshold).encode())
 
 
 @command(
@@ -69,7 +72,7 @@ def latency_doctor(ctx: Context) -> Verbatim:
 )
 def latency_histogram(ctx: Context, *names: bytes) -> dict[bytes, Any]:
     """Returns the latency histograms of the given commands, or of all that were called, in microseconds."""
-    table, counted = ctx.host.table, ctx.host.stats.by_command
+    table, counted = ctx.commands.names.table, ctx.statistics.stats.by_command
     asked = [found for name in names for found in _with_subcommands(table.get(_name(name).lower()))]
     shown: dict[bytes, Any] = {}
     for found in asked if names else table.values():

@@ -63,7 +63,7 @@ def lolwut(ctx: Context, words: list[bytes]) -> Verbatim:
     for place, word in enumerate(given[:3]):
         if word.isdigit():
             measures[place] = min(max(int(word[:9]), 1), _MOST[place])
-    picture = draw(ctx.host.rng, *measures)
+    picture = draw(ctx.rng, *measures)
     return Verbatim(
         f"{picture}\n\nA field of keys and its shards. Redis ver. {REDIS_VERSION}, shardkv {SHARDKV_VERSION}\n".encode()
     )

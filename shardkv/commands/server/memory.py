@@ -13,6 +13,7 @@ from ...keyspace.size_estimate import weight
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple, Verbatim
 from ...state.context import Context
+from .info.memory import memory_report
 
 _SINCE: Final = "4.0.0"
 _ALL_SHARDS: Final = ("nondeterministic_output", "request_policy:all_shards", "response_policy:special")
@@ -55,13 +56,13 @@ def memory_usage(ctx: Context, words: list[bytes]) -> int | None:
 @command("MEMORY STATS", group="server", since=_SINCE, tips=_ALL_SHARDS)
 def memory_stats(ctx: Context) -> dict[bytes, Any]:
     """Returns a breakdown of the node's memory usage."""
-    return ctx.host.memory_stats()
+    return memory_report(ctx)
 
 
 @command("MEMORY DOCTOR", group="server", since=_SINCE, tips=_ALL_SHARDS)
 def memory_doctor(ctx: Context) -> Verbatim:
     """Returns a readable report on memory problems."""
-    return Verbatim(_opinion(ctx.host.memory_stats()).encode())
+    return Verbatim(_opinion(memory_report(ctx)).encode())
 
 
 def _opinion(stats: dict[bytes, Any]) -> str:
@@ -93,5 +94,5 @@ def memory_malloc_stats(ctx: Context) -> Verbatim:
 )
 def memory_purge(ctx: Context) -> Simple:
     """Releases free memory to the operating system."""
-    ctx.host.world.purge_memory()
+    ctx.world.purge_memory()
     return OK

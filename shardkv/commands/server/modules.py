@@ -23,7 +23,7 @@ container("MODULE", group="server", since="4.0.0", doc="A container for module c
 @command("MODULE LIST", flags=_FLAGS, group="server", since="4.0.0", tips=("nondeterministic_output_order",))
 def module_list(ctx: Context) -> list[Any]:
     """Returns the loaded modules, the built-in ones included."""
-    return ctx.host.modules.listing()
+    return ctx.modules.listing()
 
 
 @command("MODULE LOAD", value("path"), maybe(value("arg", many=True)), flags=_LOADING, group="server", since="4.0.0")
@@ -57,8 +57,8 @@ def module_loadex(ctx: Context, words: list[bytes]) -> Simple:
 def module_unload(ctx: Context, name: bytes) -> Simple:
     """Unloads a module that has no data types."""
     _check_allowed(ctx)
-    ctx.host.modules.unload(to_text(name))
-    ctx.host.services.drop(to_text(name))
+    ctx.modules.unload(to_text(name))
+    ctx.keys.services.drop(to_text(name))
     ctx.log("notice", f"Module {to_text(name)} unloaded")
     return OK
 
@@ -66,7 +66,7 @@ def module_unload(ctx: Context, name: bytes) -> Simple:
 def _load(ctx: Context, path: bytes, arguments: Sequence[bytes]) -> Simple:
     _check_allowed(ctx)
     try:
-        name = ctx.host.modules.load(to_text(path), list(map(to_text, arguments)))
+        name = ctx.modules.load(to_text(path), list(map(to_text, arguments)))
     except ReplyError as error:
         ctx.log("warning", error.text.removeprefix("ERR "))
         raise
@@ -75,6 +75,6 @@ def _load(ctx: Context, path: bytes, arguments: Sequence[bytes]) -> Simple:
 
 
 def _check_allowed(ctx: Context) -> None:
-    refusal = refusal_of("module", ctx.host.config, ctx.session)  # the fast path skips the gate
+    refusal = refusal_of("module", ctx.config, ctx.session)  # the fast path skips the gate
     if refusal is not None:
         raise refusal

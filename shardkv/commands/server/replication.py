@@ -26,15 +26,15 @@ _ADDRESS_MAX: Final = 512
 
 
 def _follow(ctx: Context, host: bytes, port: bytes) -> Simple:
-    if ctx.host.cluster is not None:
+    if ctx.sharding.cluster is not None:
         raise ReplyError("ERR REPLICAOF not allowed in cluster mode.")
-    replication = ctx.host.replication
+    replication = ctx.replication
     if replication.failover.active:
         raise ReplyError("ERR REPLICAOF not allowed while failing over.")
     if host.lower() == b"no" and port.lower() == b"one":
         if replication.following:
             replication.lead()
-            ctx.host.world.log("notice", f"MASTER MODE enabled (user request from '{ctx.session.address}')")
+            ctx.world.log("notice", f"MASTER MODE enabled (user request from '{ctx.session.address}')")
         return OK
     if ctx.session.is_replica:
         raise ReplyError("ERR Command is not valid when client is a replica.")
@@ -44,7 +44,7 @@ def _follow(ctx: Context, host: bytes, port: bytes) -> Simple:
     if known is not None and (known[0].lower(), known[1]) == (address[0].lower(), number):
         return Simple("OK Already connected to specified master")
     replication.follow(*address)
-    ctx.host.world.log("notice", f"REPLICAOF {address[0]}:{number} enabled (user request from '{ctx.session.address}')")
+    ctx.world.log("notice", f"REPLICAOF {address[0]}:{number} enabled (user request from '{ctx.session.address}')")
     return OK
 
 
@@ -90,7 +90,7 @@ def slaveof(ctx: Context, words: list[bytes]) -> Simple:
 )  # fmt: skip
 def role(ctx: Context) -> Reply:
     """Returns the node's role and replication offset, with its replicas or its primary."""
-    replication = ctx.host.replication
+    replication = ctx.replication
     replication.flush()
     if replication.address is not None:
         host, port = replication.address
@@ -113,7 +113,7 @@ def role(ctx: Context) -> Reply:
 def sync(ctx: Context) -> Any:
     """Starts replication on this connection: a snapshot, followed by all writes."""
     _refuse_filtered(ctx)
-    return ctx.host.replication.syncs.synchronize(ctx.session, None, -1)
+    return ctx.replication.syncs.synchronize(ctx.session, None, -1)
 
 
 @command(
@@ -128,7 +128,7 @@ def sync(ctx: Context) -> Any:
 )
 def psync(ctx: Context, words: list[bytes]) -> Any:
     """Starts replication on this connection, resuming from a replication ID and offset if possible."""
-    replication = ctx.host.replication
+    replication = ctx.replication
     replication_id = words[1].decode("ascii", "backslashreplace")
     if len(words) > 3 and words[3].lower() == b"failover":
         _take_over(ctx, replication_id)
@@ -145,14 +145,14 @@ def _refuse_filtered(ctx: Context) -> None:
 
 def _take_over(ctx: Context, replication_id: str) -> None:
     """Handle PSYNC FAILOVER, with which the primary promotes this node. Raises ReplyError."""
-    replication = ctx.host.replication
-    ctx.host.world.log("warning", f"Failover request received for replid {replication_id}.")
+    replication = ctx.replication
+    ctx.world.log("warning", f"Failover request received for replid {replication_id}.")
     if not replication.following:
         raise ReplyError("ERR PSYNC FAILOVER can't be sent to a master.")
     if replication_id.lower() != replication.history.id:
         raise ReplyError("ERR PSYNC FAILOVER replid must match my replid.")
     replication.lead()
-    ctx.host.world.log("notice", f"MASTER MODE enabled (failover request from '{ctx.session.address}')")
+    ctx.world.log("notice", f"MASTER MODE enabled (failover request from '{ctx.session.address}')")
 
 
 @command(
@@ -168,19 +168,19 @@ def replconf(ctx: Context, words: list[bytes]) -> Any:
     """An internal command with which replicas and primaries exchange ports, capabilities and offsets."""
     if len(words) % 2 == 0:
         raise SyntaxFault
-    replication = ctx.host.replication
+    replication = ctx.replication
     for at in range(1, len(words), 2):
         name, text = words[at].lower(), words[at + 1]
         if name == b"ack":
             return _acknowledged(ctx, words, at)
         if name == b"getack":
-            if ctx.session.is_primary:
+            if ctx.session.is_primary and replication.feed_in is not None:
                 replication.feed_in.want_ack()
             return NO_REPLY
         setter = _SETTERS.get(name)
         if setter is None:
             raise ReplyError(f"ERR Unrecognized REPLCONF option: {words[at].decode('utf-8', 'surrogateescape')}")
-        setter(replication.introduce(ctx.session), text)
+        setter(replication.downstream.introduce(ctx.session), text)
     return OK
 
 
@@ -194,9 +194,9 @@ def _acknowledged(ctx: Context, words: list[bytes], at: int) -> Any:
             return NO_REPLY
         if len(words) > at + 3 and words[at + 2].lower() == b"copy":
             node, _, life = words[at + 3].decode("ascii", "replace").partition("/")
-            replication = ctx.host.replication
-            replication.introduce(ctx.session).copy = (node, life)
-        ctx.host.replication.acks.acknowledged(ctx.session, offset, logged)
+            replication = ctx.replication
+            replication.downstream.introduce(ctx.session).copy = (node, life)
+        ctx.replication.acks.acknowledged(ctx.session, offset, logged)
     return NO_REPLY
 
 
@@ -263,7 +263,7 @@ _SETTERS: Final[dict[bytes, Callable[[Replica, bytes], None]]] = {
 def wait(ctx: Context, count: int, timeout: bytes) -> Any:
     """Blocks until the given number of replicas have acknowledged this client's writes or the timeout is reached;
     returns how many have."""
-    replication = ctx.host.replication
+    replication = ctx.replication
     if replication.following:
         raise ReplyError(
             "ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is "
@@ -300,13 +300,13 @@ def waitaof(ctx: Context, local: int, count: int, timeout: bytes) -> Any:
     if count < 0:
         raise ReplyError("ERR value is out of range, must be positive")
     milliseconds = wait_timeout(timeout)
-    replication = ctx.host.replication
+    replication = ctx.replication
     if replication.following:
         raise ReplyError(
             "ERR WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just "
             "local and are not propagated."
         )
-    if local and not ctx.host.config.appendonly:
+    if local and not ctx.config.appendonly:
         raise ReplyError("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
     here, there = replication.acks.logged(ctx.session)
     if (here >= local and there >= count) or ctx.inside:
@@ -344,7 +344,7 @@ def wait_timeout(word: bytes) -> int:
 )
 def failover(ctx: Context, words: list[bytes]) -> Simple:
     """Starts a coordinated failover from this primary to one of its replicas."""
-    if ctx.host.cluster is not None:
+    if ctx.sharding.cluster is not None:
         raise ReplyError("ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.")
     target: tuple[str, int] | None = None
     timeout: int | None = None
@@ -368,15 +368,15 @@ def failover(ctx: Context, words: list[bytes]) -> Simple:
             raise SyntaxFault
         at += 1
     if abort:
-        ctx.host.replication.failover.abort("Failover manually aborted")
+        ctx.replication.failover.abort("Failover manually aborted")
     else:
-        ctx.host.replication.failover.begin(target, force=force, timeout=timeout)
+        ctx.replication.failover.begin(target, force=force, timeout=timeout)
     return OK
 
 
 @debug("REPLICATE", "<word> [<word> ...]", 1, None)
 def replicate(ctx: Context, *words: bytes) -> Simple:
     """Send a command to the replicas without running it here, which makes their data diverge."""
-    if ctx.host.replication.history.backlog is not None and not ctx.host.replication.following:
-        ctx.host.replication.feed(None, list(words))
+    if ctx.replication.history.backlog is not None and not ctx.replication.following:
+        ctx.replication.downstream.feed(None, list(words))
     return OK

@@ -11,6 +11,7 @@ from ...keyspace.database import Database
 from ...resp.replies import NO_REPLY, OK, Reply, Simple, Verbatim
 from ...state.context import Context
 from ..clients.connection import database_index
+from .info.info import render
 
 _FLUSH_TIPS = ("request_policy:all_shards", "response_policy:all_succeeded")
 _FLUSH_TYPE = maybe(one_of("flush-type", flag("ASYNC"), flag("SYNC")))
@@ -67,22 +68,22 @@ def flushall(ctx: Context, words: list[bytes]) -> Simple:
     """Deletes all keys of all databases."""
     _check_flush_type(words)
     _invalidate_flushed(ctx, words, None)
-    for database in ctx.host.databases:
+    for database in ctx.keys.databases:
         if database is not None:
             ctx.dirty += database.size
             database.clear()
     ctx.dirty += 1
-    if ctx.host.world.emptied():
-        ctx.host.snapshots.settled += ctx.dirty
+    if ctx.world.emptied():
+        ctx.readiness.snapshots.settled += ctx.dirty
     return OK
 
 
 def _invalidate_flushed(ctx: Context, words: list[bytes], database: Database | None) -> None:
     """Invalidate watched and tracked keys. For a synchronous flush the caller's invalidation precedes the reply."""
-    ctx.host.databases.flushed(database)
-    lazy = ctx.host.config.lazyfree_lazy_user_flush if len(words) == 1 else words[1].upper() == b"ASYNC"
+    ctx.keys.flushed(database)
+    lazy = ctx.config.lazyfree_lazy_user_flush if len(words) == 1 else words[1].upper() == b"ASYNC"
     if not ctx.inside and not lazy:
-        ctx.host.messages.hasten()
+        ctx.observers.messages.hasten()
 
 
 def _check_flush_type(words: list[bytes]) -> None:
@@ -102,10 +103,10 @@ def _check_flush_type(words: list[bytes]) -> None:
 )
 def swapdb(ctx: Context, first: bytes, second: bytes) -> Simple:
     """Swaps two databases: clients of one see the keys of the other at once."""
-    if ctx.host.cluster is not None:
+    if ctx.sharding.cluster is not None:
         raise ReplyError("ERR SWAPDB is not allowed in cluster mode")
     numbers = [_named_index(first, "first"), _named_index(second, "second")]
-    ctx.host.databases.swap(*numbers)
+    ctx.keys.swap(*numbers)
     ctx.db = ctx.session.db  # same index, different database
     ctx.dirty += 1
     return OK
@@ -127,7 +128,7 @@ def _named_index(word: bytes, which: str) -> int:
 )
 def time(ctx: Context) -> list[bytes]:
     """Returns the Unix time as seconds and microseconds. The time is frozen within a script or transaction."""
-    seconds, micros = divmod(ctx.now * 1000 if ctx.inside else ctx.host.world.microseconds(), 1_000_000)
+    seconds, micros = divmod(ctx.now * 1000 if ctx.inside else ctx.world.microseconds(), 1_000_000)
     return [b"%d" % seconds, b"%d" % micros]
 
 
@@ -144,7 +145,7 @@ def time(ctx: Context) -> list[bytes]:
 def info(ctx: Context, *sections: bytes) -> Verbatim:
     """Returns information and statistics about the server, by sections."""
     names = [section.decode("utf-8", "surrogateescape").lower() for section in sections]
-    return Verbatim(to_bytes(ctx.host.info(names)))
+    return Verbatim(to_bytes(render(ctx, names)))
 
 
 @command(
@@ -165,7 +166,7 @@ def shutdown(
     """Shuts the server down, saving first if save rules are set or SAVE is given. ABORT cancels a shutdown that is
     waiting for replicas.
     """
-    stopping = ctx.host.stopping
+    stopping = ctx.replication.stopping
     if abort:
         if nosave_save or now or force:
             raise ReplyError("ERR syntax error")

@@ -37,7 +37,7 @@ def slowlog_get(ctx: Context, words: list[bytes]) -> list[Any]:
     if len(words) > 3:
         raise WrongSubcommand("SLOWLOG", words[1])
     count = count_of(words[2]) if len(words) == 3 else _DEFAULT
-    return [[*shown(entry), entry.word_count] for entry in ctx.host.slow_log.newest(count)]
+    return [[*shown(entry), entry.word_count] for entry in ctx.statistics.instruments.slow_log.newest(count)]
 
 
 @command(
@@ -49,7 +49,7 @@ def slowlog_get(ctx: Context, words: list[bytes]) -> list[Any]:
 )
 def slowlog_len(ctx: Context) -> int:
     """Returns the number of slow log entries."""
-    return len(ctx.host.slow_log)
+    return len(ctx.statistics.instruments.slow_log)
 
 
 @command(
@@ -62,5 +62,5 @@ def slowlog_len(ctx: Context) -> int:
 )
 def slowlog_reset(ctx: Context) -> Simple:
     """Clears the slow log."""
-    ctx.host.slow_log.reset()
+    ctx.statistics.instruments.slow_log.reset()
     return OK

@@ -25,10 +25,10 @@ _FAILED = "ERR"
 )
 def save(ctx: Context) -> Simple:
     """Saves a snapshot (RDB) of all databases to disk, blocking all clients."""
-    world = ctx.host.world
+    world = ctx.world
     if world.saving_child in SNAPSHOT_CHILDREN:
         raise ReplyError(_RUNNING)
-    ctx.host.snapshots.saves += 1
+    ctx.readiness.snapshots.saves += 1
     try:
         world.save()
     except OSError:
@@ -53,8 +53,7 @@ def bgsave(ctx: Context, words: list[bytes]) -> Simple:
     schedule = len(words) == 2 and words[1].upper() == b"SCHEDULE"
     if len(words) > 1 and not schedule:
         raise SyntaxFault
-    host = ctx.host
-    active = host.world.saving_child
+    active = ctx.world.saving_child
     if active in SNAPSHOT_CHILDREN:
         raise ReplyError(_RUNNING)
     if active is not None or ctx.inside:
@@ -64,10 +63,10 @@ def bgsave(ctx: Context, words: list[bytes]) -> Simple:
                 "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to "
                 "schedule a BGSAVE whenever possible."
             )
-        host.snapshots.scheduled = True
+        ctx.readiness.snapshots.scheduled = True
         return Simple("Background saving scheduled")
     try:
-        host.world.save_in_background()
+        ctx.world.save_in_background()
     except OSError:
         raise ReplyError(_FAILED) from None
     return Simple("Background saving started")
@@ -75,14 +74,13 @@ def bgsave(ctx: Context, words: list[bytes]) -> Simple:
 
 def _cancel(ctx: Context) -> Simple:
     """Cancel the running or scheduled background save."""
-    host = ctx.host
-    if host.world.saving_child in SNAPSHOT_CHILDREN:
-        host.world.log("notice", "Background saving will be aborted due to user request")
-        host.world.cancel_saving()
+    if ctx.world.saving_child in SNAPSHOT_CHILDREN:
+        ctx.world.log("notice", "Background saving will be aborted due to user request")
+        ctx.world.cancel_saving()
         return Simple("Background saving cancelled")
-    if host.snapshots.scheduled:
-        host.snapshots.scheduled = False
-        host.world.log("notice", "Scheduled background saving will be cancelled due to user request")
+    if ctx.readiness.snapshots.scheduled:
+        ctx.readiness.snapshots.scheduled = False
+        ctx.world.log("notice", "Scheduled background saving will be cancelled due to user request")
         return Simple("Scheduled background saving cancelled")
     raise ReplyError("ERR Background saving is currently not in progress or scheduled")
 
@@ -98,7 +96,7 @@ def _cancel(ctx: Context) -> Simple:
 )
 def lastsave(ctx: Context) -> int:
     """Returns the Unix time of the last successful snapshot, or of the node's start."""
-    return ctx.host.snapshots.last_save
+    return ctx.readiness.snapshots.last_save
 
 
 @debug("RELOAD", "[option ...]", 0, None)
@@ -109,7 +107,7 @@ def reload(ctx: Context, *options: bytes) -> Simple:
     chosen = {option.upper() for option in options}
     if not chosen <= {b"MERGE", b"NOFLUSH", b"NOSAVE"}:
         raise ReplyError("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options.")
-    world = ctx.host.world
+    world = ctx.world
     if b"NOSAVE" not in chosen:
         try:
             world.save()

@@ -137,18 +137,18 @@ def _store(ctx: Context, destination: bytes, result: SetValue | None, event: str
 def sinterstore(ctx: Context, destination: bytes, *names: bytes) -> int:
     """Stores the intersection of sets under a key and returns its size."""
     found = intersection(_operands(ctx, names))
-    return _store(ctx, destination, SetValue.compact(found, ctx.host.config) if found else None, "sinterstore")
+    return _store(ctx, destination, SetValue.compact(found, ctx.config) if found else None, "sinterstore")
 
 
 @command("SUNIONSTORE", _DESTINATION, _KEYS, flags=_STORES, group="set", since="1.0.0", complexity=_ALL)
 def sunionstore(ctx: Context, destination: bytes, *names: bytes) -> int:
     """Stores the union of sets under a key and returns its size."""
     found = union(_operands(ctx, names))
-    return _store(ctx, destination, SetValue.collected(found, ctx.host.config) if found else None, "sunionstore")
+    return _store(ctx, destination, SetValue.collected(found, ctx.config) if found else None, "sunionstore")
 
 
 @command("SDIFFSTORE", _DESTINATION, _KEYS, flags=_STORES, group="set", since="1.0.0", complexity=_ALL)
 def sdiffstore(ctx: Context, destination: bytes, *names: bytes) -> int:
     """Stores the difference of sets under a key and returns its size."""
     found = difference(_operands(ctx, names))
-    return _store(ctx, destination, SetValue.collected(found, ctx.host.config) if found else None, "sdiffstore")
+    return _store(ctx, destination, SetValue.collected(found, ctx.config) if found else None, "sdiffstore")

@@ -43,7 +43,7 @@ _BATCH: Final = 1024
 def sadd(ctx: Context, name: bytes, *members: bytes) -> int:
     """Adds members to a set and returns how many are new. Creates the key if there is none."""
     held = ctx.find(name, SetValue)
-    limits = ctx.host.config
+    limits = ctx.config
     if held is None:
         held = SetValue.of(members, limits)
         ctx.create(name, held)
@@ -109,8 +109,8 @@ def smove(ctx: Context, source: bytes, destination: bytes, member: bytes) -> int
     ctx.touch(source, "srem")
     _forget_if_empty(ctx, source, held)
     if target is None:
-        ctx.create(destination, SetValue.of((member,), ctx.host.config))
-    elif not target.add(member, ctx.host.config):
+        ctx.create(destination, SetValue.of((member,), ctx.config))
+    elif not target.add(member, ctx.config):
         return 1
     ctx.touch(destination, "sadd")
     return 1
@@ -138,7 +138,7 @@ def spop(ctx: Context, words: list[bytes]) -> Any:
     held = ctx.find(name, SetValue)
     if held is None:
         return None
-    member = held.pop(ctx.host.rng)
+    member = held.pop(ctx.rng)
     ctx.touch(name, "spop")
     _forget_if_empty(ctx, name, held)
     ctx.replicate(b"SREM", name, member)
@@ -159,7 +159,7 @@ def _pop_many(ctx: Context, name: bytes, word: bytes) -> list[bytes]:
         ctx.replicate(b"DEL", name)
         return members
     if left * _MOVE > count:
-        members = held.sample(ctx.host.rng, count)
+        members = held.sample(ctx.rng, count)
         for member in members:
             held.remove(member)
     else:
@@ -172,10 +172,10 @@ def _pop_many(ctx: Context, name: bytes, word: bytes) -> list[bytes]:
 
 def _keep_few(ctx: Context, name: bytes, held: SetValue, left: int) -> list[bytes]:
     """Replace the set with ``left`` random members of it, and return the rest."""
-    kept = dict.fromkeys(held.sample(ctx.host.rng, left))
+    kept = dict.fromkeys(held.sample(ctx.rng, left))
     members = [member for member in held if member not in kept]
     make = SetValue.packed if held.numbers is None else SetValue.collected
-    ctx.db.put(name, make(kept, ctx.host.config))
+    ctx.db.put(name, make(kept, ctx.config))
     return members
 
 
@@ -242,7 +242,7 @@ def smembers(ctx: Context, name: bytes) -> SetReply:
 )
 def srandmember(ctx: Context, words: list[bytes]) -> Any:
     """Returns distinct random members of a set. A negative count allows repeats and returns exactly that many."""
-    rng = ctx.host.rng
+    rng = ctx.rng
     if len(words) == 2:
         held = ctx.read(words[1], SetValue)
         return None if held is None else held.pick(rng)

@@ -150,7 +150,7 @@ def xgroup_destroy(ctx: Context, name: bytes, group_name: bytes) -> int:
     if len(group.pending) > SMALL:
         ctx.db.freeing.give_parts(group.take_apart())
     notice(ctx, name, "xgroup-destroy")
-    ctx.host.awaken(ctx.db, name)
+    ctx.observers.awaken(ctx.db, name)
     return 1
 
 

@@ -26,7 +26,7 @@ _LIMITS: Final = {b"IDMP-DURATION": (MAX_DURATION, "seconds"), b"IDMP-MAXSIZE": 
 
 def current_producers(ctx: Context, held: StreamValue) -> Producers:
     """The stream's producers without expired IDs; an empty stand-in with the configured limits if it has none."""
-    config = ctx.host.config
+    config = ctx.config
     producers = held.producers or Producers(config.stream_idmp_duration, config.stream_idmp_maxsize)
     producers.expire(ctx.now)
     return producers

@@ -94,8 +94,8 @@ def read_stream(ctx: Context, name: bytes) -> StreamValue | None:
 def notice(ctx: Context, name: bytes, event: str, changes: int = 1) -> None:
     """Record a change to groups or counters. As in Redis, it sends a notification but skips WATCH and tracking."""
     ctx.dirty += changes
-    if ctx.host.attentive:
-        ctx.host.notice(ctx.db, name, event)
+    if ctx.observers.interests.attentive:
+        ctx.observers.notice(ctx.db, name, event)
 
 
 def propagate_only(ctx: Context) -> None:

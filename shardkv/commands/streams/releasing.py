@@ -56,9 +56,9 @@ def xnack(ctx: Context, words: list[bytes]) -> int:
     if released:
         ctx.dirty += released
         ctx.db.note_extended(name)
-        if (ctx.host.config.stream_idmp_duration, ctx.host.config.stream_idmp_maxsize) != DEFAULT_LIMITS:
+        if (ctx.config.stream_idmp_duration, ctx.config.stream_idmp_maxsize) != DEFAULT_LIMITS:
             own_producers(ctx, name, held)  # the RDB type that has released entries also stores these limits
-        ctx.host.awaken(ctx.db, name)
+        ctx.observers.awaken(ctx.db, name)
     return released
 
 

@@ -89,7 +89,7 @@ def xadd(ctx: Context, words: list[bytes]) -> bytes | None:
     if held is None:
         held = StreamValue()
         ctx.create(name, held)
-    config = ctx.host.config
+    config = ctx.config
     held.append(id, data, config.stream_node_max_entries, config.stream_node_max_bytes)
     if options is not None and options.producer:
         own_producers(ctx, name, held).record(options.producer, options.iid, id)

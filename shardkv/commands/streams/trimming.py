@@ -186,7 +186,7 @@ def _limit(ctx: Context, options: TrimOptions, given: int | None) -> int:
         if not options.approximately:
             raise ReplyError("ERR syntax error, LIMIT cannot be used without the special ~ option")
         return given
-    return limit_of(ctx.host.config) if options.approximately else 0
+    return limit_of(ctx.config) if options.approximately else 0
 
 
 def limit_of(config: Config) -> int:

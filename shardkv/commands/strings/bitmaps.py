@@ -28,9 +28,7 @@ def bit_offset(ctx: Context, word: bytes, width: int = 0) -> int:
     if counted:
         offset *= width
     # The size limit does not apply to commands from the primary.
-    if not 0 <= offset <= INT64_MAX or (
-        offset >> 3 >= ctx.host.config.proto_max_bulk_len and not ctx.session.is_primary
-    ):
+    if not 0 <= offset <= INT64_MAX or (offset >> 3 >= ctx.config.proto_max_bulk_len and not ctx.session.is_primary):
         raise _bad_offset()
     return offset
 

@@ -72,11 +72,11 @@ def pfadd(ctx: Context, name: bytes, *elements: bytes) -> int:
     data = _find(ctx, name)
     if data is None:
         data = new_sketch()
-        changes = 1 + add(data, elements, ctx.host.config.hll_sparse_max_bytes)
+        changes = 1 + add(data, elements, ctx.config.hll_sparse_max_bytes)
         forget_cardinality(data)
         ctx.create(name, data)
     else:
-        changes = add(data, elements, ctx.host.config.hll_sparse_max_bytes)
+        changes = add(data, elements, ctx.config.hll_sparse_max_bytes)
         if changes:
             ctx.db.put(name, data)
     if changes:
@@ -142,7 +142,7 @@ def pfmerge(ctx: Context, target: bytes, *names: bytes) -> Any:
         data = new_sketch()
     if dense and is_sparse(data):
         become_dense(data)
-    merge(data, registers, ctx.host.config.hll_sparse_max_bytes)
+    merge(data, registers, ctx.config.hll_sparse_max_bytes)
     if made:
         ctx.create(target, data)
     else:
@@ -211,7 +211,7 @@ def pfselftest(ctx: Context) -> Any:
     done, count = 0, 1
     while count <= _TESTED:
         elements = [b"%d" % number for number in range(done, count)]
-        add(sparse, elements, ctx.host.config.hll_sparse_max_bytes)
+        add(sparse, elements, ctx.config.hll_sparse_max_bytes)
         add(dense, elements, 0)
         registers = registers_of(dense)
         if registers != registers_of(sparse):

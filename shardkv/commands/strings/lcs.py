@@ -37,7 +37,7 @@ def lcs_(ctx: Context, words: list[bytes]) -> Any:
     if {b"LEN", b"IDX"} <= wanted:
         raise ReplyError("ERR If you want both the length and indexes, please just use IDX.")
     # Apply Redis's limit (four bytes per table cell) so that both reject the same input. We use one bit per cell.
-    if (len(a) + 1) * (len(b) + 1) * 4 > ctx.host.config.proto_max_bulk_len:
+    if (len(a) + 1) * (len(b) + 1) * 4 > ctx.config.proto_max_bulk_len:
         raise ReplyError("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
     if b"LEN" in wanted:
         return lcs_length(a, b)

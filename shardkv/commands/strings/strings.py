@@ -35,7 +35,7 @@ def held_string(ctx: Context, name: bytes) -> StringValue | None:
 
 
 def _refuse_if_too_long(ctx: Context, length: int) -> None:
-    if length > ctx.host.config.proto_max_bulk_len:
+    if length > ctx.config.proto_max_bulk_len:
         raise ReplyError("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 
 
@@ -145,7 +145,7 @@ def set_(ctx: Context, words: list[bytes]) -> Any:
     if not _condition_holds(ctx, name, options):
         return before
     if at is not None and ctx.passed(at):
-        ctx.host.stats.expired += 1
+        ctx.statistics.stats.expired += 1
         delete_expired(ctx, name)
         return before if options.get else OK
     ctx.store(name, text, keep_ttl=options.expiry is not None)

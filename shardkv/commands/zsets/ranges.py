@@ -220,7 +220,7 @@ def zrevrangebylex(ctx: Context, words: list[bytes]) -> Any:
 def store_scores(ctx: Context, name: bytes, scores: dict[bytes, float], event: str) -> int:
     """Replace the key with a new sorted set, or delete it if there are no members. Returns the size."""
     if scores:
-        ctx.supersede(name, ZSetValue.of(scores, ctx.host.config), event)
+        ctx.supersede(name, ZSetValue.of(scores, ctx.config), event)
     else:
         ctx.drop(name)
     return len(scores)
@@ -246,7 +246,7 @@ def zrangestore(ctx: Context, words: list[bytes]) -> int:
     wanted = read_wanted(words, 3, None, None, store=True)
     held = ctx.read(words[2], ZSetValue)
     entries = [] if held is None else wanted.entries(held)
-    config = ctx.host.config
+    config = ctx.config
     if not 0 < len(entries) <= config.zset_max_listpack_entries:
         return store_scores(ctx, words[1], {member: score for score, member in entries}, "zrangestore")
     stored = ZSetValue()

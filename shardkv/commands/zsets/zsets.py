@@ -90,7 +90,7 @@ def zadd(ctx: Context, words: list[bytes]) -> Any:
 
 
 def _add(ctx: Context, name: bytes, scores: list[float], members: list[bytes], options: int) -> int:
-    config = ctx.host.config
+    config = ctx.config
     if options & _XX:
         found = ctx.find(name, ZSetValue)
         if found is None:
@@ -139,9 +139,9 @@ def _increment(ctx: Context, name: bytes, by: float, member: bytes, options: int
             return None
     if held is None:
         held = ctx.write(name, ZSetValue, ZSetValue)
-    held.expect(1, len(member), ctx.host.config)
+    held.expect(1, len(member), ctx.config)
     if old != score:
-        held.add(member, score, ctx.host.config)
+        held.add(member, score, ctx.config)
         ctx.touch(name, "zincr")
     return score
 
@@ -288,7 +288,7 @@ def zrandmember(ctx: Context, words: list[bytes]) -> Any:
     """Returns distinct random members of a sorted set. A negative count allows repeats."""
     if len(words) == 2:
         one = ctx.read(words[1], ZSetValue)
-        return None if one is None else one.choose(ctx.host.rng)[1]
+        return None if one is None else one.choose(ctx.rng)[1]
     count = parse_signed_count(words[2])
     with_scores = len(words) > 3
     if len(words) > 4 or (with_scores and words[3].upper() != b"WITHSCORES"):
@@ -298,7 +298,7 @@ def zrandmember(ctx: Context, words: list[bytes]) -> Any:
     held = ctx.read(words[1], ZSetValue)
     if held is None or not count:
         return []
-    rng = ctx.host.rng
+    rng = ctx.rng
     if count < 0 and not ctx.admits(-count):
         return NO_REPLY
     if count < 0:

@@ -22,12 +22,12 @@ from ...declaration.spec import Command
 from ...errors import SyntaxFault
 from ...keyspace.slots import key_slot
 from ...resp.encoder import NULL2, NULL3, NULL_ARRAY2
+from ...state.context import Context
 from ...state.session import Session
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
     from ...cluster.view import ClusterView
-    from ..engine import Engine
 
 #: What works on this very connection, or on this very node.
 STAYS: Final = frozenset({"migrate", "restore-asking", "ssubscribe", "sunsubscribe"})
@@ -38,15 +38,15 @@ _MOVES: Final = frozenset({"lmove", "blmove", "rpoplpush", "brpoplpush"})
 class Planner:
     """Knows the cluster as this node sees it, and its options."""
 
-    __slots__ = ("_engine",)
+    __slots__ = ("_ctx",)
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(self, ctx: Context) -> None:
+        self._ctx = ctx
 
     def view(self) -> ClusterView:
         """The cluster as it is now."""
-        assert self._engine.cluster is not None
-        view: ClusterView = self._engine.cluster.view
+        assert self._ctx.sharding.cluster is not None
+        view: ClusterView = self._ctx.sharding.cluster.view
         return view
 
     # ---- a request
@@ -69,14 +69,14 @@ class Planner:
         if name == "watch":
             return watch(keys, self.view, watched)
         if name == "himport|set":
-            words = as_restore(session, words, self._engine.config)
+            words = as_restore(session, words, self._ctx.config)
         repeatable = bool(command.flags & Flags.READONLY) and not command.runs_script
         if command.flags & Flags.BLOCKING:
-            timeout = Timeout(name, words, self._engine.stopwatch)
+            timeout = Timeout(name, words, self._ctx.time.stopwatch)
             if timeout.waits:
                 return at_the_owner(timeout, slot, self.view, _nothing(session), repeatable=repeatable)
-        if name in ("evalsha", "evalsha_ro") and self._engine.scripts.knows(words[1]):
-            return plans.by_body(words, slot, self._engine.scripts.body(words[1]))
+        if name in ("evalsha", "evalsha_ro") and self._ctx.scripts.knows(words[1]):
+            return plans.by_body(words, slot, self._ctx.scripts.body(words[1]))
         return plans.one_slot(words, slot, repeatable=repeatable)
 
     def _of_all_shards(self, command: Command, words: list[bytes]) -> Plan:
@@ -91,14 +91,14 @@ class Planner:
                 pattern=pattern,
                 count=count,
                 kind=None if kind is None else kind.encode("latin-1"),
-                nothing=kind is not None and not self._engine.modules.has_type(kind),
+                nothing=kind is not None and not self._ctx.modules.has_type(kind),
             )
         if name == "dbsize":
             return plans.count_all(words, views)
         if name == "keys":
             return plans.keys(words, views)
         if name == "randomkey":
-            return plans.random_key(words, views, self._engine.rng)
+            return plans.random_key(words, views, self._ctx.rng)
         if name == "script|exists":
             return plans.known_scripts(words, views)
         return plans.everywhere(words, views, repeatable=name.startswith("script"))
@@ -119,10 +119,10 @@ class Planner:
         if division is not None:
             return divided(division, repeatable=not command.is_write)
         if name in POPS:
-            deadline_of(self._engine.context, words[-1])  # no owner sees it
-            timeout = Timeout(name, words, self._engine.stopwatch)
+            deadline_of(self._ctx, words[-1])  # no owner sees it
+            timeout = Timeout(name, words, self._ctx.time.stopwatch)
             return first_of(POPS[name], keys, timeout, _nothing(session))
-        if not self._engine.config.cluster_proxy_cross_slot:
+        if not self._ctx.config.cluster_proxy_cross_slot:
             return None
         if name == "watch":
             return watch(keys, self.view, watched)
@@ -138,13 +138,13 @@ class Planner:
             raise SyntaxFault
         blocks = bool(command.flags & Flags.BLOCKING)
         if blocks:
-            deadline_of(self._engine.context, words[-1])
+            deadline_of(self._ctx, words[-1])
         source, target = words[1:3]
         left, to_left = (end == b"LEFT" for end in ends)
         wish = Move(source, key_slot(source), left, target, key_slot(target), to_left)
         # BLMOVE answers a null array when its time is up, and LMOVE a null.
         nothing = NULL3 if session.resp3 else NULL_ARRAY2 if blocks else NULL2
-        return move(wish, Timeout(name, words, self._engine.stopwatch), nothing)
+        return move(wish, Timeout(name, words, self._ctx.time.stopwatch), nothing)
 
     # ---- a transaction
 
@@ -161,7 +161,7 @@ class Planner:
             owner = self.view().owner_of(next(iter(slots))) if slots else None
             if len(watched) == 1 and (owner is None or owner.id == watched[0]):
                 return watched_transaction(requests, watched[0], _nothing(session))
-        if not self._engine.config.cluster_proxy_cross_slot:
+        if not self._ctx.config.cluster_proxy_cross_slot:
             return None
         parts: list[Division] = []
         last = min(slots, default=0)

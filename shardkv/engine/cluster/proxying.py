@@ -7,32 +7,32 @@ only what that user may, which only this node knows. All these are answered as w
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final
 
 from ...cluster.proxy import plans
 from ...cluster.proxy.division import divide
 from ...cluster.proxy.pipelines import Piped, pipeline
 from ...cluster.proxy.remote_requests import Plan
-from ...cluster.proxy.waiting import Timeout
 from ...declaration.flags import Flags
 from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded, NullArray
+from ...state.client_pause import POSTPONED
+from ...state.ports import ForwarderPort
 from ...state.session import Blocked, Session
+from ...state.sharding.routing import Elsewhere
+from ...state.sharding.sharding import follows_redirects, may_forward
 from ..gates import in_subscriber_mode, not_from_replicas, not_only_looking, not_paused, queued
 from .proxy_planner import STAYS, Planner
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
     from ...state.context import Context
-    from ..engine import Engine
 
-#: What asks itself what its user may, where it runs.
-_ASKS_ITSELF: Final = frozenset({"sort", "sort_ro"})
 #: Requests of one pipeline that are asked for at the same time, and their bytes.
 RUN_MAX: Final = 256
 RUN_BYTES: Final = 1024 * 1024
@@ -41,55 +41,39 @@ _KNOWS_NOT: Final = "ERR %s can't tell of writes that went to other nodes by clu
 _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
 
 
-class ForwarderPort(Protocol):
-    """Who carries plans out."""
-
-    watching: dict[Session, dict[NodeId, None]]  #: clients for whom other nodes watch keys
-
-    def carry(self, session: Session, plan: Plan, done: Callable[[bytes | None], None]) -> None:
-        """Carry out a plan for a client. ``done`` gets the reply, or None: it can't be known."""
-
-    def leave(self, session: Session) -> None:
-        """A client is gone."""
-
-    def remembers(self, session: Session, node: NodeId) -> bool:
-        """Whether a node can still know what a client watches there."""
-
-    def forget(self, session: Session, node: NodeId) -> None:
-        """A node is to forget what a client watches there."""
-
-    def unblock(self, session: Session, *, error: bool) -> bool:
-        """End the wait of a client at another node; False if it waits at none."""
-
-
 class Proxying:
     """The engine's side of it."""
 
-    __slots__ = ("_engine", "_planner", "_wrote", "forwarder", "on")
+    __slots__ = ("_ctx", "_planner", "forwarder")
 
-    def __init__(self, engine: Engine, forwarder: ForwarderPort) -> None:
-        self._engine = engine
-        self._planner = Planner(engine)
+    def __init__(self, ctx: Context, forwarder: ForwarderPort) -> None:
+        self._ctx = ctx
+        self._planner = Planner(ctx)
         self.forwarder = forwarder
-        self.on = False
-        self._wrote: set[Session] = set()  #: who has written to other nodes
 
-    def wants(self, session: Session, command: Command, refusal: ReplyError | None) -> bool:
-        """Whether a request that routing has looked at may be one for other nodes."""
-        return (self.on and refusal is not None) or (command.name == "exec" and session in self.forwarder.watching)
+    def admit(self, session: Session, command: Command, words: list[bytes]) -> Any:
+        """``Routes.admit``, forwarding the requests that would be redirected."""
+        on = self._ctx.sharding.proxying
+        if on and session.plain and self.take_plain(session, command, words):
+            return NO_REPLY
+        refusal = self._ctx.commands.routes.admit(session, command, words)
+        wanted = (on and refusal is not None) or (command.name == "exec" and session in self.forwarder.watching)
+        if refusal is POSTPONED or not wanted:
+            return refusal
+        return self.take(session, command, words, None if refusal is Elsewhere.TOO else refusal)
 
     def take_plain(self, session: Session, command: Command, words: list[bytes]) -> bool:
         """The same, in short, for what most requests are: a plain client's, for one key of a slot that is settled
         elsewhere. False for any other."""
-        if not command.simple_range or command.first != 1 or command.last != 1 or _can_ask(session):
+        if not command.simple_range or command.first != 1 or command.last != 1 or follows_redirects(session):
             return False
-        engine = self._engine
+        ctx = self._ctx
         slot = key_slot(words[1])
         repeatable = _repeatable(command)
-        if repeatable is None or engine.served[slot] or not engine.calm:
+        if repeatable is None or ctx.sharding.served[slot] or not ctx.readiness.calm:
             return False
         view = self._planner.view()
-        if view.state != "ok" or view.owners[slot] == view.myself or engine.migrating_keys:
+        if view.state != "ok" or view.owners[slot] == view.myself or ctx.sharding.migrating_keys:
             return False
         self._send_off(session, command, words, plans.one_slot(words, slot, repeatable=repeatable))
         return True
@@ -97,10 +81,10 @@ class Proxying:
     def take(self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None) -> Any:
         """A request that is not served here (``refusal`` says why), or that speaks of all shards: NO_REPLY if its reply
         comes from elsewhere, QUEUED in a transaction; else what it is answered without a proxy."""
-        if not self._speaks_for(session, command):
+        if not may_forward(session, command):
             return refusal
         for gate in (in_subscriber_mode, not_from_replicas, not_only_looking, not_paused):
-            objection = gate(self._engine, session, command, words)
+            objection = gate(self._ctx, session, command, words)
             if objection is not None:
                 return objection
         if command.name == "exec":
@@ -108,7 +92,7 @@ class Proxying:
         if session.queue is not None:
             return self._queue(session, command, words)
         if command.name in _WAITS:
-            return ReplyError(_KNOWS_NOT % command.name.upper()) if session in self._wrote else refusal
+            return ReplyError(_KNOWS_NOT % command.name.upper()) if session.wrote_elsewhere else refusal
         try:
             plan = self._planner.request(session, command, words, partial(self._watches, session))
         except ReplyError as error:
@@ -118,30 +102,23 @@ class Proxying:
         self._send_off(session, command, words, plan)
         return NO_REPLY
 
-    def _speaks_for(self, session: Session, command: Command) -> bool:
-        """Whether this client needs somebody who speaks for it, and may have that."""
-        if _can_ask(session) or session.readonly or session.asking or session.tracking is not None or session.imports:
-            return False
-        limited = session.user is not None and not session.user.unrestricted
-        return not (limited and (command.runs_script or command.name in _ASKS_ITSELF))
-
     def _queue(self, session: Session, command: Command, words: list[bytes]) -> Any:
         """A transaction goes where its keys are, once it is complete; so they need one slot, and no more than keys."""
         slots = {key_slot(words[position]) for position in command.key_positions(words)}
-        splits = self._engine.config.cluster_proxy_cross_slot and divide(command.name, words) is not None
+        splits = self._ctx.config.cluster_proxy_cross_slot and divide(command.name, words) is not None
         if command.name in STAYS or (len(slots) != 1 and not splits):
             return _CROSS_SLOT
         if command.name == "himport|set":
             return ReplyError("ERR cluster-proxy cannot forward HIMPORT SET inside MULTI")
-        return queued(self._engine, session, command, words)
+        return queued(self._ctx, session, command, words)
 
     def take_run(self, session: Session, requests: list[list[bytes]], at: int) -> int:
         """A plain client's pipeline from ``at`` on, where a request is not served here: as many as can be asked for at
         the same time, the next ones that wait in the session among them. How far that goes in ``requests``; ``at`` if
         it is one request and no more. What is served here is carried out at once."""
-        if _can_ask(session):
+        if follows_redirects(session):
             return at
-        engine, waiting = self._engine, session.waiting
+        ctx, waiting = self._ctx, session.waiting
         replies: list[bytes] = []
         groups: dict[int, list[Piped]] = {}
         end, size, first = len(requests), 0, at
@@ -150,27 +127,27 @@ class Proxying:
             words = requests[at] if at < end else waiting[0] if waiting else None
             if words is None:
                 break
-            command = engine.look_up(words)
+            command = ctx.commands.look_up(words)
             slot = self._only_slot(command, words)
-            if command is None or slot < 0 or not engine.calm:
+            if command is None or slot < 0 or not ctx.readiness.calm:
                 break
             if at == first:
                 # The first alone is no run, and nothing may have happened then.
                 following = requests[at + 1] if at + 1 < end else waiting[0] if waiting else None
-                if following is None or self._only_slot(engine.look_up(following), following) < 0:
+                if following is None or self._only_slot(ctx.commands.look_up(following), following) < 0:
                     return at
-            if engine.served[slot] and slot not in groups:
-                engine.replies_at_once = True
+            if ctx.sharding.served[slot] and slot not in groups:
+                ctx.commands.replies_at_once = True
                 try:
-                    replies.append(encode(engine.call(session, command, words), session.resp3))
+                    replies.append(encode(ctx.commands.call(session, command, words), session.resp3))
                 finally:
-                    engine.replies_at_once = False
-                if engine.messages.held is not None:
-                    engine.messages.replied()
+                    ctx.commands.replies_at_once = False
+                if ctx.observers.messages.held is not None:
+                    ctx.observers.messages.replied()
             else:
                 groups.setdefault(slot, []).append(Piped(len(replies), words, bool(_repeatable(command))))
                 replies.append(b"")
-                engine.stats.by_command[command.name].calls += 1
+                ctx.statistics.stats.by_command[command.name].calls += 1
                 if last is None or command.is_write:
                     last = (command, words)
             size += sum(map(len, words))
@@ -196,33 +173,29 @@ class Proxying:
 
     def _execute(self, session: Session, command: Command, words: list[bytes]) -> Any:
         """EXEC of what is elsewhere. What can't run any more is for the engine to refuse."""
-        engine, queue = self._engine, session.queue
-        if queue is None or session.queue_broken or engine.transactions.is_watch_broken(session):
+        ctx, queue = self._ctx, session.queue
+        if queue is None or session.queue_broken or ctx.clients.transactions.is_watch_broken(session):
             return None
         for request, its_words in queue:
-            error = None if self._speaks_for(session, request) else _CROSS_SLOT
-            error = error or engine.access.refuse_queued(session, request, its_words)
+            error = None if may_forward(session, request) else _CROSS_SLOT
+            error = error or ctx.clients.access.refuse_queued(session, request, its_words)
             if error is not None:
                 return error
         watched = list(self.forwarder.watching.get(session, ()))
         if not all(self.forwarder.remembers(session, node) for node in watched):
-            engine.transactions.end(session)
+            ctx.clients.transactions.end(session)
             return NullArray
         self.forwarder.watching.pop(session, None)  # EXEC ends it there
         plan = self._planner.transaction(session, queue, watched)
         if plan is None:
             self._forget(session, watched)
             return _CROSS_SLOT
-        engine.transactions.end(session)
+        ctx.clients.transactions.end(session)
         self._send_off(session, command, words, plan)
         return NO_REPLY
 
     def _watches(self, session: Session, node: NodeId) -> None:
         self.forwarder.watching.setdefault(session, {})[node] = None
-
-    def unwatch(self, session: Session) -> None:
-        """Whatever a client watches elsewhere, it does so no more."""
-        self._forget(session, self.forwarder.watching.pop(session, ()))
 
     def _forget(self, session: Session, nodes: Iterable[NodeId]) -> None:
         for node in nodes:
@@ -230,33 +203,14 @@ class Proxying:
 
     # ---- the client meanwhile
 
-    def leave(self, session: Session) -> None:
-        """A client is gone."""
-        self._wrote.discard(session)
-        self.forwarder.leave(session)
-
-    def takes_over(self, session: Session, blocked: Blocked) -> bool:
-        """A client has waited here for keys that are another node's now. Whether it waits there from now on, for what
-        is left of its time."""
-        engine = self._engine
-        if not self.on or not blocked.keys or not self._speaks_for(session, blocked.command):
-            return False
-        timeout = Timeout(blocked.command.name, blocked.words, engine.stopwatch)
-        if blocked.deadline is not None:
-            timeout.until = engine.stopwatch() + (blocked.deadline - engine.now) / 1000
-        engine.waiting.remove(session)
-        session.waiting.appendleft(list(timeout.left()))
-        engine.world.wake(session)
-        return True
-
     def _send_off(self, session: Session, command: Command, words: list[bytes], plan: Plan) -> None:
-        engine = self._engine
+        ctx = self._ctx
         session.commands += 1
         if command.is_write or command.runs_script or command.name == "exec":
-            self._wrote.add(session)
+            session.wrote_elsewhere = True
         silent = session.reply_off or bool(session.reply_skip)
-        blocked = Blocked((), None, _wait_on, None, session.db, command, words, engine.now, elsewhere=True)
-        engine.waiting.add(session, blocked)
+        blocked = Blocked((), None, _wait_on, None, session.db, command, words, ctx.now, elsewhere=True)
+        ctx.observers.waiting.add(session, blocked)
         self.forwarder.carry(session, plan, partial(self._done, session, blocked, silent))
 
     def _done(self, session: Session, blocked: Blocked, silent: bool, reply: bytes | None) -> None:
@@ -264,7 +218,7 @@ class Proxying:
             return
         if reply is None:
             session.close_after_reply = True
-        self._engine.waiting.end(session, NO_REPLY if silent or reply is None else Encoded(reply))
+        self._ctx.observers.waiting.end(session, NO_REPLY if silent or reply is None else Encoded(reply))
 
 
 @cache
@@ -274,11 +228,6 @@ def _repeatable(command: Command) -> bool | None:
     if special or not command.keys or command.name in STAYS | {"watch", "himport|set"}:
         return None
     return bool(command.flags & Flags.READONLY)
-
-
-def _can_ask(session: Session) -> bool:
-    """Whether a client can go to other nodes itself, as it has said."""
-    return session.redirects or session.knows_cluster
 
 
 def _wait_on(ctx: Context) -> None:

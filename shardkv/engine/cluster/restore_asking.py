@@ -27,7 +27,11 @@ def restore_asking(engine: Engine) -> Callable[[Database, list[bytes]], bool]:
             return False
         key = words[1]
         slot = key_slot(key)
-        if (not db.served[slot] and slot not in engine.imported) or engine.migrating_keys or db.accounting is not None:
+        if (
+            (not db.served[slot] and slot not in engine.sharding.imported)
+            or engine.sharding.migrating_keys
+            or db.accounting is not None
+        ):
             return False
         held = db.values[slot]
         if key in held:

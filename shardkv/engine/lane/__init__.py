@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from importlib import import_module
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final
@@ -55,14 +56,12 @@ def make_lane(engine: Engine, host: Any, stopwatch: Callable[[], float] | None =
         paths = f"...types.{name}.lane"  # a built-in module may bring paths of its own
         if find_spec(paths, __package__) is not None:
             import_module(paths, __package__).install(lane)
-    engine.lane = lane
+    engine.readiness.lane = lane
+    engine.commands.nested_calls = partial(_make_inside, lane)
     return lane
 
 
-def make_inside(engine: Engine) -> Inside | None:
-    """A way to the lane for commands inside of others, None where there is no lane."""
-    if engine.lane is None:
-        return None
-    from .inside import Inside
+def _make_inside(lane: Lane) -> Inside:
+    from .inside import Inside  # only needed by transactions and scripts
 
-    return Inside(engine.lane)
+    return Inside(lane)

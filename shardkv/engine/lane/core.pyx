@@ -70,9 +70,9 @@ cdef struct SessionSlots:
     Py_ssize_t db, plain, reader, resp3, waiting, out, last_seen, last_command, commands, written, ends
     Py_ssize_t plain_but_for_queue, queue, queue_broken, watch_broken, queue_bytes
 cdef struct ContextSlots:
-    Py_ssize_t session, db, dirty, effects, inside, command, words
+    Py_ssize_t session, db, dirty, effects, inside, command, words, client
 cdef struct MessagesSlots:
-    Py_ssize_t running, held
+    Py_ssize_t held
 cdef struct StatsSlots:
     Py_ssize_t hits, misses, commands
 cdef struct CommandStatsSlots:
@@ -107,7 +107,7 @@ CONTEXT.effects = slot_offset(Context, b"effects")
 CONTEXT.inside = slot_offset(Context, b"inside")
 CONTEXT.command = slot_offset(Context, b"command")
 CONTEXT.words = slot_offset(Context, b"words")
-MESSAGES.running = slot_offset(Messages, b"running")
+CONTEXT.client = slot_offset(Context, b"client")
 MESSAGES.held = slot_offset(Messages, b"held")
 STATS.hits = slot_offset(Stats, b"hits")
 STATS.misses = slot_offset(Stats, b"misses")
@@ -160,7 +160,7 @@ cdef inline bint creates_for_outdated_replica(Lane lane, Known known, Request *r
     """Whether the plain command has to refuse a module's new key. While one exists, no such replica can synchronise."""
     if request.value != NULL or not known.writes or not lane.sinks or not known.command.module:
         return False
-    return outdated_replica(lane.engine) is not None
+    return outdated_replica(lane.context) is not None
 
 
 cdef object MODIFICATION = Modification
@@ -212,7 +212,7 @@ cdef inline int restart_clocks(Lane lane) except -1:
     """Read the clocks again after time has passed that the next command must not be charged with. No run is open."""
     lane.began = lane.stamp = lane.time()
     lane.stamped = True
-    lane.engine_now = lane.engine.now
+    lane.engine_now = lane.engine.time.now
     return 0
 
 
@@ -235,14 +235,14 @@ cdef class Lane(Keyspace):
         self.host = host
         self.stopwatch = stopwatch
         self.context = engine.context
-        self.look_up = engine.look_up
-        self.stats = engine.stats
-        self.observer = engine.observer
-        self.sinks = engine.sinks
-        self.messages = engine.messages
-        self.waiting = engine.waiting
-        self.propagation = engine.propagation
-        self.observed = PyByteArray_AS_STRING(<PyObject *>engine.observed.slots)  # kept alive by the engine
+        self.look_up = engine.commands.look_up
+        self.stats = engine.statistics.stats
+        self.observer = engine.statistics.instruments
+        self.sinks = engine.replication.propagation.sinks
+        self.messages = engine.observers.messages
+        self.waiting = engine.observers.waiting
+        self.propagation = engine.replication.propagation
+        self.observed = PyByteArray_AS_STRING(<PyObject *>engine.observers.observed.slots)  # kept alive by the engine
         self.known_by_command = {}
         self.learn_commands()
         self.configure()
@@ -257,9 +257,9 @@ cdef class Lane(Keyspace):
         cdef Known known
         for command, known in self.known_by_command.items():
             # Requests that are already cut may refer to an unloaded command: NEVER has them looked up again.
-            known.fewest = min(command.fewest, NEVER) if self.engine.table.get(known.name) is command else NEVER
+            known.fewest = min(command.fewest, NEVER) if self.engine.commands.names.table.get(known.name) is command else NEVER
         self.names = Names()
-        for spelling, command in self.engine.commands.items():
+        for spelling, command in self.engine.commands.names.commands.items():
             if spelling.islower():
                 self.names.add(spelling, self.known_of(command))  # known_by_command keeps it
 
@@ -271,22 +271,22 @@ cdef class Lane(Keyspace):
 
     cdef int add_path(self, str name, Path path) except -1:
         """Answer a command by this path from now on."""
-        self.known_of(self.engine.table[name]).path = path
+        self.known_of(self.engine.commands.names.table[name]).path = path
         return 0
 
     def configure(self):
         """Obey the engine's state as it is now."""
         engine = self.engine
-        self.calm = engine.calm
-        self.readable_slots = engine.replica_reads.slots_for if engine.replica_reads.open else None
-        self.routing = engine.routing
-        self.clustered = engine.cluster is not None
-        self.slow = engine.observer.slow
-        self.large_reply = engine.observer.large_reply
-        self.attended = engine.any_key_observed
-        self.followed = engine.services.feed.prefixes
-        self.long_output = engine.observer.long_output
-        self.tracks = engine.observer.tracks
+        self.calm = engine.readiness.calm
+        self.readable_slots = engine.sharding.replica_reads.slots_for if engine.sharding.replica_reads.open else None
+        self.routing = engine.sharding.routing
+        self.clustered = engine.sharding.cluster is not None
+        self.slow = engine.statistics.instruments.slow
+        self.large_reply = engine.statistics.instruments.large_reply
+        self.attended = engine.observers.interests.any_key_observed
+        self.followed = engine.keys.services.feed.prefixes
+        self.long_output = engine.statistics.instruments.long_output
+        self.tracks = engine.statistics.instruments.tracks
         config = engine.config
         self.hash_most = config.hash_max_listpack_entries
         self.hash_longest = config.hash_max_listpack_value
@@ -593,7 +593,7 @@ cdef class Lane(Keyspace):
             return True
         if known.single and request.key != NULL:
             return self.served[request.slot] != 0
-        return self.engine.routes.refusal(<object>self.session, known.command, words) is None
+        return self.engine.commands.routes.refusal(<object>self.session, known.command, words) is None
 
     cdef int invoke(self, Turn *turn, Known known, list words) except -1:
         """Call the plain command's function with all that belongs to it (``Engine.call`` tells the same in Python)."""
@@ -617,11 +617,11 @@ cdef class Lane(Keyspace):
         slot_set(context, CONTEXT.inside, ONE if self.replaying else ZERO)  # nothing that a log says waits
         slot_set(context, CONTEXT.command, known.command)
         slot_set(context, CONTEXT.words, words)
-        slot_set(<PyObject *>self.messages, MESSAGES.running, <object>session)
+        slot_set(context, CONTEXT.client, <object>session)
         slot_set(session, SESSION.last_command, known.name)
         slot_add(session, SESSION.commands, 1)
         if known.scripted:
-            self.engine.in_script = True
+            self.context.in_script = True
         told = PyList_GET_SIZE(slot_get(session, SESSION.out))
         started = self.time()
         try:
@@ -631,7 +631,7 @@ cdef class Lane(Keyspace):
             failed = True
         finally:
             if known.scripted:
-                self.engine.in_script = False
+                self.context.in_script = False
         ended = self.time()
         seconds = ended - started
         if failed or isinstance(reply, ReplyError):
@@ -660,11 +660,11 @@ cdef class Lane(Keyspace):
         if changes != <PyObject *>ZERO or (PyList_GET_SIZE(<PyObject *>self.sinks) and self.propagation.pending):
             if PyList_GET_SIZE(<PyObject *>self.sinks):
                 self.busy = True
-                self.engine.send_effects(self.context, words)
+                self.propagation.send_effects(self.context, words)
             else:
                 slot_add(slot_get(context, CONTEXT.db), DIRTY, PyLong_AsLongLong(changes))
         if seconds >= EXACT:
-            self.engine.catch_up()
+            self.engine.time.catch_up()
         if PyDict_GET_SIZE(slot_get(<PyObject *>self.waiting, READY)):
             self.close_run()
             self.waiting.serve()
@@ -733,7 +733,7 @@ cdef class Lane(Keyspace):
         if self.queued:
             slot_add(turn.session, SESSION.queue_bytes, self.queued)
             self.queued = 0
-            self.engine.limits.bound_input(<object>turn.session)
+            self.engine.clients.limits.bound_input(<object>turn.session)
         return 0
 
     cdef int hand_over(self, Turn *turn) except -1:

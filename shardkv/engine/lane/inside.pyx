@@ -110,7 +110,7 @@ cdef class Inside:
         found = &self.names[(size * 7 + (text[0] + text[size - 1] * 5 if size else 0)) & (NAMES - 1)]
         if found.size == size and size and memcmp(found.text, text, size) == 0:
             return found
-        command = self.engine.look_up([PyBytes_FromStringAndSize(text, size)])
+        command = self.engine.commands.look_up([PyBytes_FromStringAndSize(text, size)])
         memcpy(found.text, text, size)
         found.size = size
         found.known = NULL

@@ -86,7 +86,7 @@ cdef class Keyspace(Output):
         if self.log_size:
             self.flush_log()
         (<object>self.accounting).alarm()
-        return self.engine.memory.relieve() and self.engine.calm
+        return self.engine.keys.memory.relieve() and self.engine.readiness.calm
 
     # ---- finding keys
 

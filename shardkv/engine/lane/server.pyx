@@ -24,7 +24,7 @@ cdef int client_id(Lane lane, Request *request) except -1:
 
 
 cdef int command_count(Lane lane, Request *request) except -1:
-    return say_integer(lane, len(lane.engine.table.top))
+    return say_integer(lane, len(lane.engine.commands.names.table.top))
 
 
 cdef int config_get(Lane lane, Request *request) except -1:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
+from ...acl.rules import RuleFault
 from ...config import Config
-from ...config.quoting import to_bytes
+from ...config.quoting import to_bytes, to_text
 from ...declaration.table import CommandTable
 from ...errors import ReplyError
 from ...module import Module
@@ -18,11 +19,11 @@ from .tables import parse_arguments, tables_with
 class Modules:
     """``use`` is called with the command table before it replaces the current one, and may raise ModuleError."""
 
-    __slots__ = ("_config", "_paths", "_use", "tables")
+    __slots__ = ("_config", "_paths", "on_change", "tables")
 
-    def __init__(self, config: Config, use: Callable[[CommandTable], None]) -> None:
+    def __init__(self, config: Config) -> None:
         self._config = config
-        self._use = use
+        self.on_change: Callable[[CommandTable], None] = lambda table: None
         #: the modules that are not built in, with the names that they were loaded by
         self._paths = {module: name for name, *_ in config.loadmodule if (module := resolve(name)) not in built_in()}
         self.tables = tables_with(*self._paths)
@@ -48,6 +49,10 @@ class Modules:
     def has_type(self, name: str) -> bool:
         """Whether TYPE can reply with this name, given in lower case."""
         return name in CORE_TYPES or name in map(str.lower, self.tables.types)
+
+    def service_classes(self, name: str) -> Iterable[type]:
+        """The persistent services that a loaded module declares."""
+        return self.tables.modules[name].services
 
     def load(self, name: str, arguments: Sequence[str]) -> str:
         """MODULE LOAD. Returns the module's name. Raises ReplyError, and then nothing has changed."""
@@ -88,7 +93,10 @@ class Modules:
 
     def _switch(self, paths: dict[Module, str]) -> None:
         tables = tables_with(*paths)
-        self._use(tables.commands)
+        try:
+            self.on_change(tables.commands)
+        except RuleFault as fault:
+            raise ModuleError(f"a user has the ACL rule '{to_text(fault.word)}', which needs the module") from None
         self._paths, self.tables = paths, tables
         self._config.become(tables.config)
         self._config.assign(Config.loadmodule, tuple((path,) for path in paths.values() if path))

@@ -16,7 +16,7 @@ from types import ModuleType
 from typing import Final
 
 from ...module import Module
-from ...module.isolation import FAULTS
+from ...state.modules.faults import FAULTS
 from ...types import BUILT_IN
 
 ENTRY_POINTS: Final = "shardkv.modules"

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Any
 
+from ...acl.users import Users
 from ...commands import TABLE
 from ...config import Config, ConfigFault
 from ...config.kinds import BadValue
@@ -13,8 +14,8 @@ from ...config.schema import Line, Option
 from ...declaration.spec import Command
 from ...declaration.table import CommandTable
 from ...module import Module, Service, Value
-from ...state.modules.shards import SHARD, SHARD_PAUSE
 from .resolver import ModuleError, anchored, built_in, resolve
+from .shard_command import SHARD, SHARD_PAUSE
 
 
 class Tables:
@@ -54,6 +55,13 @@ def tables_with(*modules: Module) -> Tables:
 def tables_of(config: Config) -> Tables:
     """The tables for the modules that a configuration names. Raises ModuleError."""
     return tables_with(*(resolve(name) for name, *_ in config.loadmodule))
+
+
+def users_of(config: Config) -> Users:
+    """The users before any line that declares some: the default one, with ``requirepass`` as its password."""
+    users = Users(tables_of(config).commands.catalog, lambda: config.acl_pubsub_default == "allchannels")
+    users.set_default_password(config.requirepass)
+    return users
 
 
 def load_config(lines: Sequence[Line] = ()) -> Config:

@@ -11,11 +11,12 @@ from typing import TYPE_CHECKING, Any
 
 from ...declaration.spec import Command
 from ...errors import ReplyError
+from ...state.call import restore_call, save_call
+from ...state.ports import DataPlane
 from ...state.session import Session
 
 if TYPE_CHECKING:
     from ..engine import Engine
-    from ..lane.core import Lane
 
 
 class ReplayFault(ValueError):
@@ -33,7 +34,7 @@ class Replay:
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         # The log's word is the truth, as a primary's is: no check of what a script calls may stand against it.
-        self._session = Session(id=0, db=engine.databases.open(0), created=engine.now, is_primary=True)
+        self._session = Session(id=0, db=engine.keys.databases.open(0), created=engine.time.now, is_primary=True)
         self._session.refresh()
         self._queue: list[list[bytes]] | None = None
         self.commands = 0  #: carried out
@@ -49,13 +50,13 @@ class Replay:
         """Carry commands out, in order. The index of the transaction that begins among them and does not end, or None.
         Raises ReplayFault."""
         ctx = self._engine.context  # that of DEBUG LOADAOF, perhaps, and the one in which scripts call
-        outer = (ctx.session, ctx.db, ctx.command, ctx.words, ctx.dirty, ctx.effects, ctx.inside)
+        saved = save_call(ctx)
         try:
             return self._feed(commands)
         finally:
-            ctx.session, ctx.db, ctx.command, ctx.words, ctx.dirty, ctx.effects, ctx.inside = outer
+            restore_call(ctx, saved)
 
-    def feed_bytes(self, lane: Lane, data: bytes, begin: int) -> tuple[int, int]:
+    def feed_bytes(self, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
         """Have the compiled data plane carry out the log's own bytes: how far that was, and where the command ends that
         is for ``feed`` (see ``Lane.obey``). No command may be running."""
         lane.replaying = True
@@ -117,7 +118,9 @@ class Replay:
 
     def _command(self, words: list[bytes]) -> Command:
         """The command of these words, which may have been renamed since. Raises LookupError."""
-        command = self._engine.look_up(words) or self._engine.table.get(words[0].decode("latin-1").lower())
+        command = self._engine.commands.look_up(words) or self._engine.commands.names.table.get(
+            words[0].decode("latin-1").lower()
+        )
         if command is None:
             shown = words[0][:64].decode("utf-8", "backslashreplace")
             raise LookupError(f"Unknown command '{shown}'")

@@ -19,9 +19,9 @@ from ...errors import ReplyError
 from ...keyspace.slots import SLOT_COUNT
 from ...replication.stream import GETACK, packed_size
 from ...resp.parser import RequestParser
+from ...state.replication.upstream import Upstream
 
 if TYPE_CHECKING:
-    from ...state.session import Session
     from ..engine import Engine
 
 _ALL_SERVED: Final = bytearray(b"\x01" * SLOT_COUNT)
@@ -53,55 +53,17 @@ class LostTrack(StreamFault):
 class PrimaryFeed:
     """Applies one primary's stream. ``session`` is the primary as a client: its database outlives the link."""
 
-    def __init__(self, engine: Engine) -> None:
+    def __init__(self, engine: Engine, upstream: Upstream) -> None:
         self._engine = engine
-        self.session: Session = engine.open(address="", is_primary=True)
-        engine.stats.connections -= 1
-        self.session.authenticated = True
-        self.session.reply_off = True
-        self.session.refresh()
-        self._probe = engine.rng.randbytes(16)
-        self._parser: RequestParser
-        self._half: bytes  #: the beginning of a request, as long as the compiled data plane may have the rest
-        self._raw: list[bytes]  #: other bytes that came and are not applied
-        self._raw_size: int
-        self._held: list[list[bytes]]  #: an unfinished transaction, or what came during a pause
-        self._ack_wanted = False
-        self.received = 0  #: bytes since the link came up
-        self.paused = (
-            False  #: what came last waits for the end of a pause: then ``feed`` goes on, without more if need be
-        )
-        self.restart()
-
-    def restart(self) -> None:
-        """A new link: what was left unfinished will come again."""
-        self._parser = RequestParser(probe=self._probe)
-        self._half = b""
-        self._raw = []
-        self._raw_size = 0
-        self._held = []
-        self.paused = False
-        self.received = 0
-
-    @property
-    def unapplied(self) -> int:
-        """Bytes that came and wait for the rest of a command or transaction."""
-        return self._raw_size + len(self._half)
-
-    def close(self) -> None:
-        """The primary is not followed any more."""
-        self._engine.leave(self.session)
-
-    def want_ack(self) -> None:
-        """REPLCONF GETACK is running."""
-        self._ack_wanted = True
+        self._upstream = upstream
+        self.session = upstream.session
 
     def feed(self, data: bytes) -> None:
         """Apply what the primary has sent, as far as it is complete; not during a pause. Raises StreamFault, and
         LostTrack once what stood before the command that is not understood was applied."""
-        self.received += len(data)
-        data = self._half + data
-        self._half = b""
+        self._upstream.received += len(data)
+        data = self._upstream.half + data
+        self._upstream.half = b""
         at = 0
         while at < len(data) and self._engine.lane is not None and self._stands_between:
             done, end = self._apply_fast(data, at)
@@ -112,7 +74,7 @@ class PrimaryFeed:
                 replication.pass_on(GETACK)
                 continue
             if end == 0 and len(data) - done <= _HALF_MOST:
-                self._half = data[done:]
+                self._upstream.half = data[done:]
                 return
             if end <= 0:
                 at = done
@@ -126,8 +88,8 @@ class PrimaryFeed:
     def _stands_between(self) -> bool:
         """Whether what comes next is the beginning of a request, and may be applied at once."""
         engine = self._engine
-        quiet = engine.pausing.until is None and not engine.observer.onlookers
-        return quiet and not self._raw_size and self.session.queue is None
+        quiet = engine.readiness.pausing.until is None and not engine.observers.monitors.sessions
+        return quiet and not self._upstream.raw_size and self.session.queue is None
 
     def _apply_fast(self, data: bytes, begin: int) -> tuple[int, int]:
         """Have the compiled data plane apply what it can: see ``Lane.obey``."""
@@ -143,28 +105,28 @@ class PrimaryFeed:
         return done, end
 
     def _take(self, data: bytes) -> None:
-        self._raw.append(data)
-        self._raw_size += len(data)
-        self._held += self._parser.feed(data)
-        self.paused = self._engine.pausing.until is not None
-        if not self.paused:
+        self._upstream.raw.append(data)
+        self._upstream.raw_size += len(data)
+        self._upstream.held += self._upstream.parser.feed(data)
+        self._upstream.paused = self._engine.readiness.pausing.until is not None
+        if not self._upstream.paused:
             self._go_on()
-        if self._parser.fault is not None:
-            raise StreamFault(self._parser.fault)
-        if not self._held and 0 < self._raw_size <= _HALF_MOST and self._engine.lane is not None:
-            self._half = b"".join(self._raw)  # of one request
-            self._raw = []
-            self._raw_size = 0
-            self._parser = RequestParser(probe=self._probe)
+        if self._upstream.parser.fault is not None:
+            raise StreamFault(self._upstream.parser.fault)
+        if not self._upstream.held and 0 < self._upstream.raw_size <= _HALF_MOST and self._engine.lane is not None:
+            self._upstream.half = b"".join(self._upstream.raw)  # of one request
+            self._upstream.raw = []
+            self._upstream.raw_size = 0
+            self._upstream.parser = RequestParser(probe=self._upstream.probe)
 
     def _go_on(self) -> None:
-        requests = self._held
+        requests = self._upstream.held
         whole = _whole(requests)
-        self._held = requests[whole:]
+        self._upstream.held = requests[whole:]
         if whole:
             del requests[whole:]
-            rest = self._parser.pending + sum(map(packed_size, self._held))
-            self._apply(requests, self._raw_size - rest)
+            rest = self._upstream.parser.pending + sum(map(packed_size, self._upstream.held))
+            self._apply(requests, self._upstream.raw_size - rest)
 
     def _apply(self, requests: list[list[bytes]], size: int) -> None:
         """Run requests that took ``size`` bytes, and let the bytes go on."""
@@ -174,27 +136,27 @@ class PrimaryFeed:
             self._run(requests, replication.history.offset + size)
         finally:
             self._rule(served)
-        data = b"".join(self._raw)
-        self._raw = [data[size:]]
-        self._raw_size -= size
+        data = b"".join(self._upstream.raw)
+        self._upstream.raw = [data[size:]]
+        self._upstream.raw_size -= size
         replication.pass_on(data[:size])
 
     def _obey(self) -> bytearray:
         """What is done from now on is the primary's word. Gives the slots that are served by this node's own, for
         ``_rule``."""
         engine = self._engine
-        if engine.disk_fault is not None and not engine.config.replica_ignore_disk_write_errors:
+        if engine.readiness.disk_fault is not None and not engine.config.replica_ignore_disk_write_errors:
             engine.world.panic("Replica was unable to write command to disk.")
-        engine.begin(engine.now, obeying=True)
-        for database in engine.databases.opened:
+        engine.time.begin(engine.time.now, obeying=True)
+        for database in engine.keys.databases.opened:
             database.served = _ALL_SERVED
-        return engine.served
+        return engine.sharding.served
 
     def _rule(self, served: bytearray) -> None:
         engine = self._engine
-        for database in engine.databases.opened:
+        for database in engine.keys.databases.opened:
             database.served = served
-        engine.begin(engine.now)
+        engine.time.begin(engine.time.now)
 
     def _run(self, requests: list[list[bytes]], end: int) -> None:
         engine = self._engine
@@ -207,12 +169,12 @@ class PrimaryFeed:
                 for reply in answer:
                     if isinstance(reply, ReplyError):
                         self._disagree(words, reply)
-            if self._ack_wanted:
-                self._ack_wanted = False
+            if self._upstream.ack_wanted:
+                self._upstream.ack_wanted = False
                 engine.replication.acknowledge(end - sum(map(packed_size, requests[at:])))
             session.db.served = _ALL_SERVED  # SELECT may have opened a new database
         session.commands += len(requests)
-        session.last_seen = engine.now
+        session.last_seen = engine.time.now
 
     def _disagree(self, words: list[bytes], error: ReplyError) -> None:
         """A command failed here. Raises LostTrack if it is not understood."""

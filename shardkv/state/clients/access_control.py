@@ -10,23 +10,19 @@ from typing import TYPE_CHECKING, Final
 
 from ...acl.catalog import Catalog
 from ...acl.log import RefusalLog
-from ...acl.rules import RuleFault
 from ...acl.selector import Reason
 from ...acl.user import User
 from ...acl.users import Users
-from ...commands import TABLE
-from ...commands.clients.listing import client_line
-from ...config.quoting import to_text
-from ...declaration.flags import Flags
 from ...declaration.rights import channels_of, keys_of, refusal_text
 from ...declaration.spec import Command
-from ...engine.modules.resolver import ModuleError
-from ...engine.modules.tables import tables_of
 from ...errors import ReplyError
+from ..batch_time import BatchTime
+from ..call import Call
+from .client_info import client_line
+from .sessions import Sessions
 
 if TYPE_CHECKING:
     from ...config import Config
-    from ...engine.engine import Engine
     from ..session import Session
 
 #: What EXEC says of a command that was allowed when it was queued.
@@ -41,26 +37,18 @@ _WHY: Final = {
 }
 
 
-def users_of(config: Config) -> Users:
-    """The users before any line that declares some: the default one, with ``requirepass`` as its password."""
-    users = Users(tables_of(config).commands.catalog, lambda: config.acl_pubsub_default == "allchannels")
-    users.set_default_password(config.requirepass)
-    return users
-
-
-#: Commands that need no right of their own (asking a Flag each time would cost as much as all the rest).
-_OPEN: Final = frozenset(command.name for command in TABLE.values() if command.flags & Flags.NO_AUTH)
-
-
 class Access:
     """Implements ``shardkv.state.ports.AccessPort``."""
 
-    def __init__(self, engine: Engine) -> None:
+    def __init__(self, config: Config, call: Call, time: BatchTime, sessions: Sessions, users: Users) -> None:
         """The users of ``user`` lines; raises RuleFault for one that makes none."""
-        self._engine = engine
-        self.users = users_of(engine.config)
+        self._config = config
+        self._call = call
+        self._time = time
+        self._sessions = sessions
+        self.users = users
         declared: dict[bytes, User] = {}
-        for line in engine.config.user:
+        for line in config.user:
             self.users.declare(line, declared)
         for user in declared.values():
             self.users.settle(user)
@@ -88,7 +76,7 @@ class Access:
         """Let a client in as another user; a wrong name or password is noted."""
         user = self.users.authenticated(name, password)
         if user is None:
-            self._note(session, Reason.AUTH, self._engine.context.words[0], name)
+            self._note(session, Reason.AUTH, self._call.words[0], name)
             return False
         session.user = user
         session.authenticated = True
@@ -130,7 +118,7 @@ class Access:
         """Why a user may not carry out a request and the word that is to blame, or None."""
         return user.refuses(
             command.name,
-            command.name in _OPEN,
+            command.no_auth and not command.module,
             words,
             keys_of(command, words),
             channels_of(command, words),
@@ -168,32 +156,31 @@ class Access:
         return user is None or user.reads_every_key_with(command.name, words, keys_of(command, words))
 
     def _note(self, session: Session, reason: Reason, blamed: bytes, user: bytes, context: str = "toplevel") -> None:
-        engine = self._engine
         self.denied[reason] += 1
         if context == "toplevel" and session.queue is not None:
             context = "multi"
-        line = client_line(engine.context, session)
-        self.log.add(reason, context, blamed, user, line, engine.now, engine.config.acllog_max_len)
+        line = client_line(self._call, session)
+        self.log.add(reason, context, blamed, user, line, self._time.now, self._config.acllog_max_len)
 
     # ---- changes of users
 
     def settle(self, planned: User) -> None:
         """Make a changed user true. Subscribers whose channels are not all allowed any more are closed."""
         user = self.users.settle(planned)
-        self._end_subscribers([session for session in self._sessions() if session.user is user], user)
+        self._end_subscribers([session for session in self._connected() if session.user is user], user)
         self._refresh()
 
     def remove(self, names: Iterable[bytes]) -> int:
         """Delete users and close their clients; how many users there were."""
         removed = [user for user in map(self.users.remove, names) if user is not None]
-        self._expel([session for session in self._sessions() if session.user in removed])
+        self._expel([session for session in self._connected() if session.user in removed])
         return len(removed)
 
     def replace(self, users: Iterable[User]) -> None:
         """Have these users instead. Clients whose user is gone, and subscribers who have lost a channel, are closed;
         the others go on as the new user of the same name."""
         self.users.replace(users)
-        for session in self._sessions():
+        for session in self._connected():
             if session.user is None:
                 continue
             user = self.users.get(session.user.name)
@@ -205,11 +192,8 @@ class Access:
         self._refresh()
 
     def use_catalog(self, catalog: Catalog) -> None:
-        """Modules were loaded or unloaded. Raises ModuleError, and then nothing is changed."""
-        try:
-            self.users.use_catalog(catalog)
-        except RuleFault as fault:
-            raise ModuleError(f"a user has the ACL rule '{to_text(fault.word)}', which needs the module") from None
+        """Modules were loaded or unloaded. Raises RuleFault, and then nothing is changed."""
+        self.users.use_catalog(catalog)
         self._refresh()
 
     def set_default_password(self, password: bytes) -> None:
@@ -221,17 +205,17 @@ class Access:
         for session in sessions:
             channels = [*session.channels, *session.shard_channels]
             if session.subscribed and not user.keeps_subscriptions(channels, session.patterns):
-                self._engine.kill(session)
+                self._sessions.kill(session)
 
     def _expel(self, sessions: Iterable[Session]) -> None:
         for session in sessions:
             session.user = self.users.default
             session.authenticated = False
-            self._engine.kill(session)
+            self._sessions.kill(session)
 
-    def _sessions(self) -> list[Session]:
-        return list(self._engine.sessions.values())
+    def _connected(self) -> list[Session]:
+        return list(self._sessions.values())
 
     def _refresh(self) -> None:
-        for session in self._sessions():
+        for session in self._connected():
             session.refresh()

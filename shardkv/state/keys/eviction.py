@@ -6,12 +6,18 @@ from collections.abc import Sequence
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from ...engine.memory.removals import deletion, have_gone
+from ...config import Config
 from ...keyspace.bulk_delete import give_up
 from ...keyspace.eviction import Policy, eviction
+from ..batch_time import BatchTime
+from ..observers.observers import Observers
+from ..replication.propagation import Propagation, deletion
+from ..statistics.statistics import Statistics
+from .databases import Databases
 
 if TYPE_CHECKING:
-    from ...engine.engine import Engine
+    from random import Random
+
     from ...keyspace.database import Database
     from ...keyspace.memory_accounting import MemoryAccounting
 
@@ -24,46 +30,59 @@ FRUITLESS: Final = 32
 class Evicting:
     """Gives up keys of one engine by ``policy``."""
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        config: Config,
+        rng: Random,
+        time: BatchTime,
+        databases: Databases,
+        propagation: Propagation,
+        statistics: Statistics,
+        observers: Observers,
+    ) -> None:
+        self._config = config
+        self._rng = rng
+        self._time = time
+        self._databases = databases
+        self._propagation = propagation
+        self._statistics = statistics
+        self._observers = observers
         self.policy = Policy.named("noeviction")
-        self._eviction = eviction(self.policy, engine.rng)
+        self._eviction = eviction(self.policy, rng)
 
     def obey(self, policy: Policy) -> None:
         """From now on, choose by this policy."""
         if policy != self.policy:
             self.policy = policy
-            self._eviction = eviction(policy, self._engine.rng)
+            self._eviction = eviction(policy, self._rng)
 
     def make_room(self, accounting: MemoryAccounting, target: float) -> bool:
         """Give up keys until there are no more than ``target`` bytes in the accounting, or for as long as
         ``maxmemory-eviction-tenacity`` says. False if there is nothing left to give up."""
-        engine = self._engine
-        stopwatch = engine.stopwatch
+        stopwatch = self._time.stopwatch
         started = stopwatch()
-        until = started + _patience(engine.config.maxmemory_eviction_tenacity)
+        until = started + _patience(self._config.maxmemory_eviction_tenacity)
         fruitless = 0
         while accounting.used > target and fruitless < FRUITLESS:
             fruitless = 0 if self._portion(accounting, target) else fruitless + 1
             if stopwatch() >= until:
                 break
-        engine.observer.held_up("eviction-cycle", stopwatch() - started)
-        if engine.waiting.ready:
-            engine.waiting.serve()
+        self._statistics.instruments.held_up("eviction-cycle", stopwatch() - started)
+        if self._observers.waiting.ready:
+            self._observers.waiting.serve()
         return fruitless < FRUITLESS
 
     def _portion(self, accounting: MemoryAccounting, target: float) -> int:
         """Choose about as many keys as have to go, and give them up; how many have gone."""
-        engine = self._engine
-        keys = sum(database.size for database in engine.databases.opened)
+        keys = sum(database.size for database in self._databases.opened)
         if not keys:
             return 0
-        samples = engine.config.maxmemory_samples
+        samples = self._config.maxmemory_samples
         wanted = int((accounting.used - target) * keys / accounting.used) + 1  # if they weigh as much as others do
         wanted += wanted // 4  # and some more, lest the last few are chosen apart
         found = 0
         for database, chosen in self._eviction.choose(
-            engine.databases.opened, samples, min(wanted, -(-LOOKED_AT // samples))
+            self._databases.opened, samples, min(wanted, -(-LOOKED_AT // samples))
         ):
             gone = self._give_up(database, accounting, chosen)
             if gone:
@@ -73,23 +92,22 @@ class Evicting:
 
     def _give_up(self, database: Database, accounting: MemoryAccounting, keys: Sequence[bytes]) -> Sequence[bytes]:
         """Delete keys: those that were there."""
-        observer = self._engine.observer
+        observer = self._statistics.instruments
         if not observer.watches_latency:
             return give_up(database, accounting, keys)
         gone: list[bytes] = []
         for key in keys:
-            started = self._engine.stopwatch()
+            started = self._time.stopwatch()
             gone += give_up(database, accounting, (key,))
-            observer.held_up("eviction-del", self._engine.stopwatch() - started)
+            observer.held_up("eviction-del", self._time.stopwatch() - started)
         return gone
 
     def _tell(self, database: Database, keys: Sequence[bytes]) -> None:
-        engine = self._engine
-        engine.stats.evicted += len(keys)
-        have_gone(engine, database, keys, "evicted", watched=engine.watches.touched)
-        if engine.sinks:
-            verb = deletion(lazily=engine.config.lazyfree_lazy_eviction)
-            engine.propagation.send_run(database, [[verb, key] for key in keys])
+        self._statistics.stats.evicted += len(keys)
+        self._observers.removed(database, keys, "evicted", watched=self._observers.watches.touched)
+        if self._propagation.sinks:
+            verb = deletion(lazily=self._config.lazyfree_lazy_eviction)
+            self._propagation.send_run(database, [[verb, key] for key in keys])
 
 
 def _patience(tenacity: int) -> float:

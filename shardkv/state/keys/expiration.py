@@ -6,20 +6,29 @@ themselves.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from ...commands.hashes.expired_fields import expire_fields
-from ...engine.memory.removals import deletion, have_gone
+from ...config import Config
 from ...keyspace.expiry import ExpireCycle
 from ...keyspace.extended_values import revisit
+from ...values.hashes import HashValue
+from ..batch_time import BatchTime
+from ..call import Call
+from ..observers.observers import Observers
+from ..readiness import Readiness
+from ..replication.propagation import Propagation, deletion
+from ..statistics.statistics import Statistics
+from .databases import Databases
 
 if TYPE_CHECKING:
-    from ...engine.engine import Engine
     from ...keyspace.database import Database
 
 #: Fields of hashes that are expired between two looks at the clock.
 FIELDS_A_LOOK: Final = 64
+#: The most fields in one propagated HDEL.
+HDEL_FIELDS: Final = 1024
 #: Keys with a time of their own that a writable replica looks at in one step.
 OWN_KEYS_A_LOOK: Final = 512
 
@@ -27,10 +36,39 @@ OWN_KEYS_A_LOOK: Final = 512
 class Expiring:
     """What expires in one engine, and how."""
 
-    __slots__ = ("_engine", "active", "cycles", "remembered")
+    __slots__ = (
+        "_call",
+        "_config",
+        "_databases",
+        "_observers",
+        "_propagation",
+        "_readiness",
+        "_statistics",
+        "_time",
+        "active",
+        "cycles",
+        "remembered",
+    )
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        config: Config,
+        call: Call,
+        readiness: Readiness,
+        time: BatchTime,
+        databases: Databases,
+        propagation: Propagation,
+        statistics: Statistics,
+        observers: Observers,
+    ) -> None:
+        self._config = config
+        self._call = call
+        self._readiness = readiness
+        self._time = time
+        self._databases = databases
+        self._propagation = propagation
+        self._statistics = statistics
+        self._observers = observers
         self.active = True  #: DEBUG SET-ACTIVE-EXPIRE
         self.cycles: dict[int, ExpireCycle] = {}  #: by the number of the database
         self.remembered: dict[tuple[int, bytes], None] = {}  #: keys of a writable replica that expire here
@@ -51,67 +89,99 @@ class Expiring:
     @property
     def elsewhere(self) -> bool:
         """Whether another node says what has expired: the primary, or the one that data are brought in from."""
-        return self._engine.following or self._engine.config.import_mode
+        return self._readiness.following or self._config.import_mode
 
     @property
     def suspended(self) -> bool:
         """Whether what has expired stays where it is and is only not shown: where another node decides, and during a
         pause, which promises that nothing changes."""
-        return self.elsewhere or self._engine.pausing.until is not None
-
-    def count_fields(self, count: int) -> None:
-        """So many fields of hashes have expired."""
-        self._engine.stats.expired_fields += count
+        return self.elsewhere or self._readiness.pausing.until is not None
 
     def expire(self, database: Database, key: bytes) -> None:
         """Delete a key whose time has passed: DEL (UNLINK if ``lazyfree-lazy-expire`` says so) is propagated, the event
         is ``expired``. While that is suspended only a client's write does so, on a replica if clients may write."""
-        engine = self._engine
-        may_write = not engine.following or not engine.config.replica_read_only
-        if not self.suspended or (may_write and engine.context.command.is_write):
+        may_write = not self._readiness.following or not self._config.replica_read_only
+        if not self.suspended or (may_write and self._call.command.is_write):
             self._expire(database, key)
 
     def _expire(self, database: Database, key: bytes) -> None:
-        engine = self._engine
         database.discard(key)
-        engine.stats.expired += 1
-        have_gone(engine, database, (key,), "expired", watched=engine.watches.expired)
-        if engine.sinks:
-            engine.propagation.add(database, [deletion(lazily=engine.config.lazyfree_lazy_expire), key])
+        self._statistics.stats.expired += 1
+        self._observers.removed(database, (key,), "expired", watched=self._observers.watches.expired)
+        if self._propagation.sinks:
+            self._propagation.add(database, [deletion(lazily=self._config.lazyfree_lazy_expire), key])
 
     def remember(self, database: Database, key: bytes) -> None:
         """A client of a writable replica has given a key a time. The primary knows nothing of it: it expires here."""
         self.remembered[database.index, key] = None
 
+    # ---- hash fields
+
+    def fields_expired(self, db: Database, name: bytes, held: HashValue, gone: Sequence[bytes]) -> None:
+        """Propagate and notify the deletion of expired fields. The key is deleted with its last field."""
+        emptied = not len(held)
+        if emptied:
+            db.remove(name)
+        db.dirty += len(gone)
+        self._statistics.stats.expired_fields += len(gone)
+        if self._observers.interests.attentive:
+            self._observers.attend(db, name, "hexpired")
+            self._observers.messages.notice_fields(db.index, name, "hexpired", gone)
+            if emptied:
+                self._observers.attend(db, name, "del")
+        self._propagation.add(db, [b"HDEL", name, *gone])
+
+    def expire_fields(self, db: Database, now: int, limit: int) -> bool:
+        """Delete up to ``limit`` fields of the database that expired before ``now``. True if more are due.
+
+        A registered hash that was deleted or has no TTLs left is skipped and counts as one field.
+        """
+        left = limit
+        while left > 0:
+            names = db.hash_times.due(now, 1)
+            if not names:
+                return False
+            left -= 1
+            held = db.get(names[0])
+            if type(held) is not HashValue:
+                continue
+            gone = held.expire_fields(now, min(HDEL_FIELDS, left + 1))
+            left -= len(gone)
+            if gone:
+                self.fields_expired(db, names[0], held, gone)
+            if len(held):
+                note_expiry(db, names[0], held)
+        first = db.hash_times.next
+        return first is not None and first < now
+
     # ---- in the background
 
     def step(self, now: int, budget_seconds: float) -> bool:
         """One bounded step over all databases (``now`` in Unix milliseconds). True if there is more to do at once."""
-        engine = self._engine
         self._revisit_extended(now, budget_seconds)
-        if not self.active or engine.pausing.until is not None:
+        if not self.active or self._readiness.pausing.until is not None:
             return False
-        if engine.following:
+        if self._readiness.following:
             return self._expire_own(now)
-        if engine.config.import_mode:
+        if self._config.import_mode:
             return False
-        engine.begin(now)
-        started = engine.stopwatch()
+        self._time.begin(now)
+        started = self._time.stopwatch()
         until = started + budget_seconds
         more = self._keys_due(now, until)
         more = self._fields_due(now, until) or more
-        engine.propagation.leave(together=False)
-        seconds = engine.stopwatch() - started
-        engine.stats.expire_cycle_cpu_ms += seconds * 1000
-        engine.observer.held_up("expire-cycle", seconds)
-        if engine.waiting.ready:
-            engine.waiting.serve()
+        self._propagation.leave(together=False)
+        seconds = self._time.stopwatch() - started
+        self._statistics.stats.expire_cycle_cpu_ms += seconds * 1000
+        self._statistics.instruments.held_up("expire-cycle", seconds)
+        if self._observers.waiting.ready:
+            self._observers.waiting.serve()
         return more
 
     def _revisit_extended(self, now: int, budget_seconds: float) -> None:
         """Propagates nothing, so it also runs on replicas and during a pause."""
-        stopwatch = self._engine.stopwatch
-        for database in self._engine.databases.opened:
+        stopwatch = self._time.stopwatch
+        for database in self._databases.opened:
             if database.extended:
                 until = stopwatch() + budget_seconds
                 while revisit(database, now) and stopwatch() < until:
@@ -119,7 +189,7 @@ class Expiring:
 
     def _keys_due(self, now: int, until: float) -> bool:
         """Every cycle goes on until the stopwatch shows ``until``; whether much of what was seen was stale."""
-        stats, stopwatch = self._engine.stats, self._engine.stopwatch
+        stats, stopwatch = self._statistics.stats, self._time.stopwatch
         more = False
         for cycle in list(self.cycles.values()):
             stale, walked = cycle.stale, cycle.walked
@@ -135,24 +205,23 @@ class Expiring:
 
     def _fields_due(self, now: int, until: float) -> bool:
         """The same for fields of hashes; whether there are more."""
-        engine = self._engine
         more = False
-        for database in engine.databases.opened:
+        for database in self._databases.opened:
             if database.hash_times:
-                while (due := expire_fields(engine, database, now, FIELDS_A_LOOK)) and engine.stopwatch() < until:
+                while (due := self.expire_fields(database, now, FIELDS_A_LOOK)) and self._time.stopwatch() < until:
                     pass
                 more = more or due
         return more
 
     def _expire_own(self, now: int) -> bool:
         """Look at the keys that expire here though this node is a replica. True if there are more to look at."""
-        engine, remembered = self._engine, self.remembered
+        remembered = self.remembered
         if not remembered:
             return False
-        engine.begin(now)
+        self._time.begin(now)
         for index, key in list(islice(remembered, OWN_KEYS_A_LOOK)):
             del remembered[index, key]
-            database = engine.databases.open(index)
+            database = self._databases.open(index)
             at = database.expiry(key)
             if at is None:
                 continue
@@ -160,5 +229,12 @@ class Expiring:
                 self._expire(database, key)
             else:
                 remembered[index, key] = None
-        engine.propagation.leave(together=False)
+        self._propagation.leave(together=False)
         return False
+
+
+def note_expiry(db: Database, name: bytes, held: HashValue) -> None:
+    """Register a hash for active field expiration. Call this when it is stored or a field gets a TTL."""
+    first = held.next_expiry
+    if first is not None:
+        db.note_fields(name, first)

@@ -7,18 +7,26 @@ then, and what the allocator wastes is learnt from the process itself.
 
 from __future__ import annotations
 
-from collections.abc import Sized
+from collections.abc import Callable, Sized
 from sys import getsizeof
 from typing import TYPE_CHECKING, Final
 
+from ...config import Config
 from ...keyspace.key_usage import BUCKET_ENTRY
 from ...keyspace.key_usage import STARTUP as USES_STARTUP
 from ...keyspace.size_estimate import ENTRY
 from ...keyspace.slots import SLOT_COUNT
+from ...replication.history import History
+from ...replication.primary import Primary
+from ..clients.limits import ClientLimits
+from ..clients.sessions import Sessions
+from ..readiness import Readiness
 from ..session import SESSION_BYTES
+from ..statistics.stats import Stats
+from ..world import World
+from .databases import Databases
 
 if TYPE_CHECKING:
-    from ...engine.engine import Engine
     from ...keyspace.database import Database
     from ...keyspace.memory_accounting import MemoryAccounting
 
@@ -53,8 +61,28 @@ TABLES_MEASURED: Final = 256
 class Footprint:
     """The footprint of one engine, as it was last measured. All sizes are bytes."""
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        config: Config,
+        world: World,
+        readiness: Readiness,
+        stats: Stats,
+        sessions: Sessions,
+        history: History,
+        primary: Primary,
+        databases: Databases,
+        limits: ClientLimits,
+    ) -> None:
+        self._config = config
+        self._world = world
+        self._readiness = readiness
+        self._stats = stats
+        self._sessions = sessions
+        self._history = history
+        self._primary = primary
+        self._databases = databases
+        self._limits = limits
+        self.overheads: list[Callable[[], int]] = []  #: the bytes held by scripts and by services
         self.beside = STARTUP  #: what is used beside keys
         self._tables = 0.0  #: of tables, for each byte in the accounting
         self._waste = LEAST_WASTE  #: so much the process grows for each byte of accounting and tables
@@ -72,34 +100,27 @@ class Footprint:
     @property
     def uncounted(self) -> int:
         """Buffers whose growth must not make keys go, for that fills them: those of replicas and the log."""
-        return self._for_replicas(queued=True) + self._engine.aof.buffered
+        return self._for_replicas(queued=True) + self._readiness.aof.buffered
 
     def _for_replicas(self, *, queued: bool) -> int:
-        engine = self._engine
         found = 0
-        for id, replica in engine.replication.primary.replicas.items():
-            session = engine.sessions.get(id)
+        for id, replica in self._primary.replicas.items():
+            session = self._sessions.get(id)
             found += (0 if session is None else session.unsent) + (replica.queued if queued else 0)
         return found
 
     def measure(self, accounting: MemoryAccounting | None) -> None:
         """Look at what is not accounted with every change: tables and buffers."""
-        engine = self._engine
-        opened = engine.databases.opened
-        backlog = engine.replication.history.backlog
-        scripts = engine.scripts
+        opened = self._databases.opened
+        backlog = self._history.backlog
         self.beside = (
             STARTUP * len(opened)
             + USES_STARTUP * sum(database.usage is not None for database in opened)
             + self.uncounted
-            + max(0, engine.limits.total - self._for_replicas(queued=False))
-            + SESSION_BYTES * len(engine.sessions)
+            + max(0, self._limits.total - self._for_replicas(queued=False))
+            + SESSION_BYTES * len(self._sessions)
             + (0 if backlog is None else backlog.length)
-            + scripts.eval_memory
-            + scripts.function_memory
-            + scripts.cache.bytes
-            + scripts.registry.bytes
-            + sum(engine.services.memory().values())
+            + sum(size() for size in self.overheads)
         )
         if accounting is not None and accounting.complete and accounting.used > 0:
             self._tables = sum(map(_tables, opened)) / accounting.used
@@ -111,7 +132,7 @@ class Footprint:
         that costs is told by how the process grows: while it fills, in proportion to what it holds; once keys are given
         up, by how much it grows all the same. That it does not shrink then says nothing.
         """
-        facts, evicted = self._engine.world.facts(), self._engine.stats.evicted
+        facts, evicted = self._world.facts(), self._stats.evicted
         grown = facts["rss"] - facts["rss_startup"] - PROGRAM_BYTES - self.beside
         more = grown - self._grown_most
         if more > 0 and accounting is not None and accounting.complete and accounting.used > LEARNT_FROM:
@@ -122,7 +143,7 @@ class Footprint:
                 waste, most = self._waste + MORE_WASTE * more / held, WASTE_STEP
             step = min(most, max(-most, waste - self._waste))
             self._waste = min(MOST_WASTE, max(LEAST_WASTE, self._waste + step))
-        elif more <= 0 and grown + self.beside < self._engine.config.maxmemory:
+        elif more <= 0 and grown + self.beside < self._config.maxmemory:
             # What made it grow may be over: it is tried how much can be held in that, ever so slowly.
             self._waste = max(LEAST_WASTE, self._waste - WASTE_STEP / WASTE_TRIALS)
         if more > 0 or grown < self._grown_most * 3 // 4:  # much was given back to the system
@@ -131,7 +152,7 @@ class Footprint:
 
     def _coming(self, grown: int) -> float:
         """By how much a process that has grown so far will have grown when keys come and go."""
-        return COMING_WASTE * grown + min(COMING_BYTES, self._engine.config.maxmemory // COMING_SHARE)
+        return COMING_WASTE * grown + min(COMING_BYTES, self._config.maxmemory // COMING_SHARE)
 
 
 def _tables(database: Database) -> int:

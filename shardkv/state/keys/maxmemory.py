@@ -14,16 +14,21 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
+from ...config import Config
 from ...keyspace.eviction import Policy
 from ...keyspace.key_usage import Frequency, Modification, Recency, Usage
 from ...keyspace.memory_accounting import MemoryAccounting
+from ..batch_time import BatchTime
+from ..observers.interests import Interest, Interests
+from ..readiness import Objection, Readiness
+from .databases import Databases
 from .eviction import Evicting
 from .footprint import Footprint
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from random import Random
 
-    from ...engine.engine import Engine
     from ...keyspace.database import Database
 
 #: When room is made, a little more is made than is needed: at most so many bytes, and this share of the limit. Before
@@ -40,18 +45,30 @@ NEXT_COUNT: Final = 0.001
 class MemoryLimit:
     """The limit of one engine. ``accounting`` is None while there is nothing to keep any for."""
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        config: Config,
+        rng: Random,
+        readiness: Readiness,
+        time: BatchTime,
+        databases: Databases,
+        interests: Interests,
+        evicting: Evicting,
+        footprint: Footprint,
+    ) -> None:
+        self._config = config
+        self._rng = rng
+        self._readiness = readiness
+        self._time = time
+        self._databases = databases
+        self._interests = interests
+        self._evicting = evicting
         self.accounting: MemoryAccounting | None = None
         self._known: tuple[Any, ...] = ()  #: the options as they were obeyed last
-        self._evicting = Evicting(engine)
         self._usage_kind = ""
-        self.footprint = Footprint(engine)
+        self.footprint = footprint
         self._measured = 0  #: what stood in the accounting when that was measured last
         self.pressed = False  #: the limit is exceeded, as far as is known
-        self._ends_calm = (
-            False  #: that is all that is in the way of the engine's calm: nothing else has changed it since
-        )
         self.starved = False  #: and nothing can be given up
         self._exceeded_since: float | None = None
         self._exceeded_seconds = 0.0
@@ -60,10 +77,8 @@ class MemoryLimit:
 
     def configure(self) -> None:
         """Obey the options as they are now. Called whenever the engine's calm is found out anew."""
-        self._ends_calm = False
-        engine = self._engine
-        config = engine.config
-        exempt = engine.loading or (engine.following and config.replica_ignore_maxmemory)
+        config = self._config
+        exempt = self._readiness.loading or (self._readiness.following and config.replica_ignore_maxmemory)
         known = (config.maxmemory, config.maxmemory_policy, config.lfu_decay_time, exempt)
         if known == self._known:
             return
@@ -72,26 +87,26 @@ class MemoryLimit:
         self._evicting.obey(policy)
         kind = policy.order if policy.order == "lfu" or (policy.order == "lru" and config.maxmemory) else ""
         kind = "lrm" if policy.writes_only else kind
-        keeps = bool(kind or config.maxmemory) and not engine.loading
+        keeps = bool(kind or config.maxmemory) and not self._readiness.loading
         if kind != self._usage_kind or keeps != (self.accounting is not None):
             self._keep(kind, keeps)
         self.measure()
 
     def _keep(self, kind: str, keeps: bool) -> None:
         """Begin or end to account for memory, and what kind of use is kept in mind."""
-        engine = self._engine
         if kind != self._usage_kind:
             self._usage_kind = kind
-            for database in engine.databases.opened:
+            for database in self._databases.opened:
                 database.usage = self._new_usage()
             if self.accounting is not None:
                 self.accounting.recount()  # which makes the new kind know every key
         if not keeps:
             self.accounting = None
         elif self.accounting is None:
-            self.accounting = MemoryAccounting(engine.databases.opened, self._alarm)
-        for database in engine.databases.opened:
+            self.accounting = MemoryAccounting(self._databases.opened, self._alarm)
+        for database in self._databases.opened:
             database.accounting = self.accounting
+        self._interests.declare(Interest.ACCOUNTING, keeps)
         if self.accounting is not None:
             self.accounting.count(self._spent_in(FIRST_COUNT))
 
@@ -102,15 +117,14 @@ class MemoryLimit:
 
     def _new_usage(self) -> Usage | None:
         """Something to keep the uses of a database's keys in, if that is done."""
-        engine = self._engine
         if self._usage_kind == "lfu":
-            return Frequency(engine, engine.config, engine.rng)
+            return Frequency(self._time, self._config, self._rng)
         if self._usage_kind == "lrm":
-            return Modification(engine)
-        return Recency(engine) if self._usage_kind == "lru" else None
+            return Modification(self._time)
+        return Recency(self._time) if self._usage_kind == "lru" else None
 
     def _spent_in(self, seconds: float) -> Callable[[], bool]:
-        stopwatch = self._engine.stopwatch
+        stopwatch = self._time.stopwatch
         until = stopwatch() + seconds
         return lambda: stopwatch() >= until
 
@@ -138,9 +152,9 @@ class MemoryLimit:
     def _set_limit(self) -> None:
         accounting = self.accounting
         if accounting is None:
-            self.pressed = self.starved = False
+            self._relieved()
             return
-        limit, exempt = self._engine.config.maxmemory, self._known[-1]
+        limit, exempt = self._config.maxmemory, self._known[-1]
         accounting.limit = inf if not limit or exempt else self.footprint.room(limit)
         accounting.early_limit = accounting.limit - self._spare // 2
         if accounting.used > accounting.limit and accounting.complete:
@@ -159,8 +173,7 @@ class MemoryLimit:
     def _alarm(self) -> None:
         if not self.pressed:
             self.pressed = True
-            self._ends_calm = self._engine.calm
-            self._engine.calm = False
+            self._readiness.object_if(Objection.MAXMEMORY, True)
 
     # ---- making room
 
@@ -171,7 +184,7 @@ class MemoryLimit:
             return True
         if abs(accounting.used - self._measured) * MEASURED_SHARE > self._measured:
             self.measure()
-        evicts = self._evicting.policy.order and not self._engine.config.import_mode
+        evicts = self._evicting.policy.order and not self._config.import_mode
         if evicts and accounting.used > accounting.early_limit:
             self.starved = not self._evicting.make_room(accounting, accounting.limit - self._spare)
         else:
@@ -180,33 +193,27 @@ class MemoryLimit:
         if accounting.used <= accounting.limit:
             self._relieved()
         elif self._exceeded_since is None:
-            self._exceeded_since = self._engine.stopwatch()
+            self._exceeded_since = self._time.stopwatch()
         return not self.starved
 
     def _may_evict(self) -> bool:
-        engine = self._engine
         return (
             self.accounting is not None
             and self.accounting.complete
             and not (
-                engine.loading
-                or engine.pausing.until is not None
-                or engine.scripts.overtime.refusal is not None
-                or (engine.following and engine.config.replica_ignore_maxmemory)
+                self._readiness.loading
+                or self._readiness.pausing.until is not None
+                or self._readiness.busy is not None
+                or (self._readiness.following and self._config.replica_ignore_maxmemory)
             )
         )
 
     def _relieved(self) -> None:
         self.pressed = self.starved = False
         if self._exceeded_since is not None:
-            self._exceeded_seconds += self._engine.stopwatch() - self._exceeded_since
+            self._exceeded_seconds += self._time.stopwatch() - self._exceeded_since
             self._exceeded_since = None
-        if self._ends_calm:
-            self._engine.calm = True
-            if self._engine.lane is not None:
-                self._engine.lane.calm = True  # it was shut if the calm was found out anew meanwhile
-        else:
-            self._engine.refresh_calm()
+        self._readiness.object_if(Objection.MAXMEMORY, False)
 
     # ---- time
 
@@ -218,7 +225,7 @@ class MemoryLimit:
             not accounting.complete or (self.pressed and self._evicting.policy.order and not self.starved)
         ):
             return None
-        return self._engine.now if not accounting.complete or self._may_evict() else None
+        return self._time.now if not accounting.complete or self._may_evict() else None
 
     def tick(self) -> None:
         """Go on with what is not finished: counting, or giving up keys."""
@@ -237,7 +244,7 @@ class MemoryLimit:
     def exceeded_ms(self) -> tuple[int, int]:
         """For how long the limit has been exceeded in all, and since it was last kept."""
         since = self._exceeded_since
-        current = 0.0 if since is None else self._engine.stopwatch() - since
+        current = 0.0 if since is None else self._time.stopwatch() - since
         return int((self._exceeded_seconds + current) * 1000), int(current * 1000)
 
     def reset_stats(self) -> None:

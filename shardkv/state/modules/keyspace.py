@@ -8,10 +8,21 @@ from functools import lru_cache
 from typing import Any, Final, TypeVar, cast
 
 from ...cluster.nodes import ALL_SLOTS, ranges_of
+from ...config import Config
 from ...config.schema import Table
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
-from ..host import Host
+from ...resp.encoder import encode
+from ..batch_time import BatchTime
+from ..dispatch import Commands
+from ..keys.databases import Databases
+from ..keys.expiration import Expiring
+from ..keys.maxmemory import MemoryLimit
+from ..session import Session
+from ..sharding.sharding import Sharding
+from ..world import World
+from .faults import FAULTS, log_fault
+from .shards import replies_of, send_to_shards
 
 T = TypeVar("T", bound=Table)
 
@@ -22,10 +33,45 @@ _SCAN_COUNT: Final = 32
 class Keyspace:
     """Lets one service read keys without side effects, follow their changes and work in the background."""
 
-    __slots__ = ("_host", "jobs", "prefixes", "types")
+    __slots__ = (
+        "_commands",
+        "_config",
+        "_databases",
+        "_expiring",
+        "_memory",
+        "_on_follow",
+        "_on_job",
+        "_sharding",
+        "_time",
+        "_world",
+        "jobs",
+        "prefixes",
+        "types",
+    )
 
-    def __init__(self, host: Host) -> None:
-        self._host = host
+    def __init__(
+        self,
+        config: Config,
+        world: World,
+        time: BatchTime,
+        sharding: Sharding,
+        databases: Databases,
+        commands: Commands,
+        expiring: Expiring,
+        memory: MemoryLimit,
+        on_follow: Callable[[], None],
+        on_job: Callable[[], None],
+    ) -> None:
+        self._config = config
+        self._world = world
+        self._time = time
+        self._sharding = sharding
+        self._databases = databases
+        self._commands = commands
+        self._expiring = expiring
+        self._memory = memory
+        self._on_follow = on_follow
+        self._on_job = on_job
         self.prefixes: tuple[bytes, ...] = ()
         self.types: frozenset[type] = frozenset()
         self.jobs: deque[Iterator[object]] = deque()
@@ -35,30 +81,30 @@ class Keyspace:
     def follow(self, prefixes: Iterable[bytes]) -> None:
         """Report every change of keys with one of these prefixes to ``Service.changed``. Replaces earlier prefixes."""
         self.prefixes = tuple(dict.fromkeys(prefixes))
-        self._host.services.configure_feed()
+        self._on_follow()
 
     def follow_type(self, kind: type) -> None:
         """Report the keys at which a value of this type is stored. Changes in place and deletions are not reported."""
         self.types |= {kind}
-        self._host.services.configure_feed()
+        self._on_follow()
 
     # ---- reading
 
     def databases(self) -> list[int]:
         """The numbers of the databases that hold keys."""
-        return [database.index for database in self._host.databases if database is not None and database.size]
+        return [database.index for database in self._databases if database is not None and database.size]
 
     def get(self, db: int, key: bytes) -> Any:
         """The stored value, even if it has expired, or None."""
-        database = self._host.databases[db]
+        database = self._databases[db]
         return None if database is None else database.values[key_slot(key)].get(key)
 
     def visible(self, db: int, key: bytes) -> bool:
         """Whether clients can see a stored key: it has not expired, and its slot is not another shard's."""
-        database, slot = self._host.databases[db], key_slot(key)
+        database, slot = self._databases[db], key_slot(key)
         if database is None or slot in database.hidden or database.expired(key, slot):
             return False
-        cluster = self._host.cluster
+        cluster = self._sharding.cluster
         if cluster is None:
             return True
         # The keys of a slot that has moved stay until its new owner is known to have them.
@@ -67,17 +113,17 @@ class Keyspace:
 
     def all_visible(self, db: int) -> bool:
         """Whether ``visible`` is certain to hold for every stored key."""
-        database = self._host.databases[db]
+        database = self._databases[db]
         return database is None or not (database.expiring or self.hides_slots(db))
 
     def expiry(self, db: int, key: bytes) -> int | None:
         """When a key expires, in Unix milliseconds, or None."""
-        database = self._host.databases[db]
+        database = self._databases[db]
         return database.expiry(key) if database is not None and database.expiring else None
 
     def hides_slots(self, db: int) -> bool:
         """Whether some stored keys may be in slots of another shard."""
-        database, cluster = self._host.databases[db], self._host.cluster
+        database, cluster = self._databases[db], self._sharding.cluster
         if database is None or cluster is None:
             return False
         view = cluster.view
@@ -86,12 +132,12 @@ class Keyspace:
 
     def size(self, db: int) -> int:
         """The number of stored keys."""
-        database = self._host.databases[db]
+        database = self._databases[db]
         return 0 if database is None else database.size
 
     def scan(self, db: int) -> Iterator[list[bytes]]:
         """All stored keys in small batches, with the guarantees of SCAN if keys change in between."""
-        database, cursor = self._host.databases[db], 0
+        database, cursor = self._databases[db], 0
         while database is not None:
             cursor, keys = database.scan(cursor, _SCAN_COUNT, with_hidden=True)
             yield keys
@@ -103,36 +149,51 @@ class Keyspace:
     def run_in_background(self, job: Iterator[object]) -> None:
         """Run a generator between requests. It has to yield about twice a millisecond, and to end."""
         self.jobs.append(job)
-        self._host.services.wake()
+        self._on_job()
 
     def call(self, words: list[bytes], db: int = 0) -> Any:
         """Run a request as the node itself, from ``Service.tick``; writes are propagated. Returns the reply. On a
         replica, or while writes are paused, nothing is run and None is returned."""
-        host = self._host
         if not self.may_write:
             return None
-        return host.apart(host.databases.open(db), words, lambda ctx: host.run_inside(words))
+        return self._commands.apart(self._databases.open(db), words, lambda: self._commands.run_inside(words))
 
     def ask_shards(self, words: list[bytes], then: Callable[[list[Any] | ReplyError], None]) -> None:
         """``call`` on the primary of every shard. ``then`` gets the replies or the first error, at once or later."""
         if self.may_write:
-            self._host.services.ask_shards(words, then)
+            self._ask_shards(words, then)
         else:
             then(ReplyError("READONLY this node is a replica, or its writes are paused"))
+
+    def _ask_shards(self, words: list[bytes], then: Callable[[list[Any] | ReplyError], None]) -> None:
+
+        def answered(result: bytes | None) -> None:
+            try:
+                then(replies_of(result))
+            except FAULTS as error:
+                log_fault(self._world.log, "A service that asked all shards", error)
+
+        db = self._databases.open(0)
+        if self._sharding.sharded:
+            send_to_shards(
+                self._sharding, self._commands.names, Session(id=0, db=db, created=self._time.now), words, answered
+            )
+        else:
+            answered(encode([self._commands.apart(db, words, lambda: self._commands.run_inside(words))], False))
 
     @property
     def may_write(self) -> bool:
         """Whether the node is a primary whose writes are not paused."""
-        return not self._host.expiring.suspended
+        return not self._expiring.suspended
 
     @property
     def now(self) -> int:
         """The time in Unix milliseconds."""
-        return self._host.now
+        return self._time.now
 
     def stopwatch(self) -> float:
         """Seconds on a monotonic clock."""
-        return self._host.stopwatch()
+        return self._time.stopwatch()
 
     @property
     def memory_is_short(self) -> bool:
@@ -142,15 +203,15 @@ class Keyspace:
 
     def has_room(self, size: int) -> bool:
         """Whether ``size`` more bytes fit under ``maxmemory``, after eviction if the policy allows it."""
-        return self._host.memory.has_room(size)
+        return self._memory.has_room(size)
 
     def options(self, table: type[T]) -> T:
         """The current values of a module's options."""
-        return cast("T", self._host.config)
+        return cast("T", self._config)
 
     def log(self, level: str, text: str) -> None:
         """Write a line to the log; ``level`` is debug, verbose, notice or warning."""
-        self._host.world.log(level, text)
+        self._world.log(level, text)
 
 
 @lru_cache(maxsize=4)

@@ -7,22 +7,21 @@ before a command uses a service.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from functools import partial
+from typing import Any, Final, TypeVar
 
-from ...errors import ReplyError
-from ...keyspace.feed import ChangeFeed
-from ...module import Keyspace, Malformed, Reader, Service
-from ...module.isolation import FAULTS, log_fault
 from ...persist.rdb.events import ModuleAux
 from ...persist.rdb.faults import Short
-from ...persist.rdb.module_codec import encode_aux, load_fields, not_loaded
-from ...resp.encoder import encode
-from ..session import Session
-from .shards import replies_of
-from .stepped_command import is_sharded, send_to_shards
-
-if TYPE_CHECKING:
-    from ...engine.engine import Engine
+from ...persist.rdb.module_codec import Reader, encode_aux, load_fields, not_loaded
+from ...values.corruption import Malformed
+from ..batch_time import BatchTime
+from ..keys.databases import Databases
+from ..observers.interests import Interest, Interests
+from ..readiness import Readiness
+from ..world import World
+from .faults import FAULTS, log_fault
+from .keyspace import Keyspace
+from .service import Service
 
 T = TypeVar("T")
 
@@ -37,15 +36,40 @@ _DONE: Final = object()
 class Services:
     """The running services of one engine. An error in one of them is logged and affects no other."""
 
-    __slots__ = ("_host", "_next_tick", "_owners", "_running", "_staged", "feed", "scheduler")
+    __slots__ = (
+        "_interests",
+        "_new_keyspace",
+        "_next_tick",
+        "_owners",
+        "_readiness",
+        "_running",
+        "_staged",
+        "_time",
+        "_world",
+        "feed",
+        "scheduler",
+    )
 
-    def __init__(self, host: Engine) -> None:
-        self._host = host
+    def __init__(
+        self,
+        world: World,
+        readiness: Readiness,
+        time: BatchTime,
+        databases: Databases,
+        interests: Interests,
+        keyspace: partial[Keyspace],
+    ) -> None:
+        self._world = world
+        self._readiness = readiness
+        self._time = time
+        self._interests = interests
+        self._new_keyspace = partial(keyspace, self.configure_feed, self.wake)
         self._running: dict[type, Service] = {}
         self._owners: dict[type, str] = {}  #: the module whose command first asked for a service
         self._staged: dict[type, Service] | None = None  #: read from a snapshot that is still being loaded
         self._next_tick = 0
-        self.feed = ChangeFeed(self.wake)
+        self.feed = databases.feed
+        self.feed.wake = self.wake
         self.scheduler: Callable[[], None] | None = None  #: set by the node: makes it call ``step`` soon
 
     def __len__(self) -> int:
@@ -56,7 +80,7 @@ class Services:
         service = self._running.get(kind)
         if service is None:
             self._deliver(len(self.feed))
-            service = self._running[kind] = kind(Keyspace(self._host))
+            service = self._running[kind] = kind(self._new_keyspace())
             self._owners[kind] = module
             self.configure_feed()
             self.wake()
@@ -77,19 +101,20 @@ class Services:
             try:
                 results.append(call(service))
             except FAULTS as error:
-                log_fault(self._host.world.log, f"The service {type(service).__name__}", error)
+                log_fault(self._world.log, f"The service {type(service).__name__}", error)
         return results
 
     # ---- changes
 
     def configure_feed(self) -> None:
         """Follow what the services ask for; nothing while data are being loaded, since ``loaded`` comes after that."""
-        asked = [] if self._host.loading else [service.keyspace for service in self._running.values()]
+        asked = [] if self._readiness.loading else [service.keyspace for service in self._running.values()]
         self.feed.types = frozenset(kind for keyspace in asked for kind in keyspace.types)
         prefixes = tuple(dict.fromkeys(prefix for keyspace in asked for prefix in keyspace.prefixes))
         if prefixes != self.feed.prefixes:
             self.feed.prefixes = prefixes
-            self._host.refresh_calm()
+            self._interests.declare(Interest.SERVICES, bool(prefixes))
+            self._readiness.update_lane()
 
     def _deliver(self, count: int) -> None:
         if taken := self.feed.take(count):
@@ -115,8 +140,7 @@ class Services:
 
     def step(self, spent: Callable[[], bool]) -> bool:
         """Deliver changes and run jobs until ``spent()``. Returns whether work is left."""
-        host = self._host
-        if host.loading:
+        if self._readiness.loading:
             return False
         while True:
             self._deliver(max(_BATCH, len(self.feed) - FEED_MAX))
@@ -129,26 +153,10 @@ class Services:
 
     def tick(self) -> None:
         """Call ``Service.tick`` if a second has passed since the last time."""
-        now = self._host.now
-        if self._running and not self._host.loading and not 0 < self._next_tick - now <= TICK_MS:
+        now = self._time.now
+        if self._running and not self._readiness.loading and not 0 < self._next_tick - now <= TICK_MS:
             self._next_tick = now + TICK_MS
             self._each(lambda service: service.tick())
-
-    def ask_shards(self, words: list[bytes], then: Callable[[list[Any] | ReplyError], None]) -> None:
-        """See ``Keyspace.ask_shards``."""
-        host = self._host
-
-        def answered(result: bytes | None) -> None:
-            try:
-                then(replies_of(result))
-            except FAULTS as error:
-                log_fault(host.world.log, "A service that asked all shards", error)
-
-        db = host.databases.open(0)
-        if is_sharded(host):
-            send_to_shards(host, Session(id=0, db=db, created=host.now), words, answered)
-        else:
-            answered(encode([host.apart(db, words, lambda ctx: host.run_inside(words))], False))
 
     # ---- persistence
 
@@ -170,7 +178,7 @@ class Services:
             if kind is None:
                 raise Malformed(not_loaded(record.name))
             if kind not in found:
-                found[kind] = kind(Keyspace(self._host))
+                found[kind] = kind(self._new_keyspace())
             try:
                 load_fields(found[kind].load, Reader(record.fields), record.version)
             except Short:
@@ -187,7 +195,7 @@ class Services:
             self._running = {kind: kept for kind, kept in self._running.items() if not kept.type_name} | self._staged
             self._staged = None
         self.configure_feed()
-        if not self._host.loading:
+        if not self._readiness.loading:
             self.feed.clear()
             self._each(lambda service: service.loaded())
             self.wake()

@@ -10,71 +10,32 @@ While a slot is open, MIGRATE can move a key between the replies of two nodes. A
 
 from __future__ import annotations
 
-from collections.abc import Generator, Sequence
+from collections.abc import Callable, Generator, Sequence
 from operator import attrgetter
 from typing import Any, Final, NamedTuple, TypeAlias
 
 from hiredis import Reader
 
-from ...acl.selector import Selector
 from ...acl.user import User
-from ...cluster.nodes import UNKNOWN_YET, Node, bitmap_of
+from ...cluster.nodes import UNKNOWN_YET, Node
 from ...cluster.proxy.plans import Views, shard_slots
 from ...cluster.proxy.remote_requests import Pause, Plan, RemoteRequest
-from ...declaration.flags import Flags
-from ...declaration.spec import make_command
-from ...errors import ReplyError, SyntaxFault
+from ...errors import ReplyError
 from ...resp.encoder import encode_error
-from ...resp.numbers import parse_int
-from ..context import Context
+from ..command_lookup import Names
 from ..session import Session
+from ..sharding.sharding import Sharding
 
-_PRIME: Final = (1 << 63) - 25
+CHECKSUM_PRIME: Final = (1 << 63) - 25
 _RETRY_SECONDS: Final = 0.02
 #: How long MIGRATE waits for a read at most. A read that took longer is repeated with twice the time.
 _FIRST_PAUSE_MS: Final = 1000
-_LONGEST_PAUSE_MS: Final = 64_000
+LONGEST_PAUSE_MS: Final = 64_000
 #: Replies of ``_SHARDPAUSE``.
-_IN_TRANSIT: Final = -1
-_REFUSED: Final = -2
+PAUSE_IN_TRANSIT: Final = -1
+PAUSE_REFUSED: Final = -2
 
 _Requests: TypeAlias = Sequence[Sequence[bytes]]
-
-
-def _shard(ctx: Context, *patterns: bytes) -> int:
-    """Limits the keys that module commands of this connection return. Returns a checksum of the node's slots,
-    inverted if one of them is open."""
-    scope = None
-    if patterns:
-        scope = Selector()
-        for pattern in patterns[1:]:
-            if not pattern:
-                raise SyntaxFault
-            scope.allow_key(pattern[1:], pattern[0])
-    ctx.session.key_scope = scope
-    cluster = ctx.host.cluster
-    if cluster is None:
-        return 0
-    view = cluster.view
-    checksum = (view.me.slots & ~bitmap_of(ctx.db.hidden)) % _PRIME
-    return ~checksum if view.migrating or view.importing else checksum
-
-
-def _shard_pause(ctx: Context, reader: bytes, milliseconds: bytes) -> int:
-    """Holds MIGRATE back for a reader; 0 milliseconds end that. Returns how often this node has sent keys."""
-    migrating, duration = ctx.host.migrating_keys, min(parse_int(milliseconds), _LONGEST_PAUSE_MS)
-    if duration <= 0:
-        migrating.resume(reader)
-    elif not migrating.pause(reader, ctx.now + duration):
-        return _REFUSED
-    return _IN_TRANSIT if migrating.in_transit else migrating.transfers
-
-
-SHARD: Final = make_command("_SHARD", _shard, flags=Flags.NOSCRIPT, group="module", since="8.2.0", arity=-1)
-SHARD_PAUSE: Final = make_command(
-    "_SHARDPAUSE", _shard_pause, flags=Flags.NOSCRIPT | Flags.ADMIN, group="module", since="8.2.0", arity=3
-)
-SHARD.internal = SHARD_PAUSE.internal = True
 
 
 class _Answer(NamedTuple):
@@ -100,6 +61,17 @@ def _scope_of(user: User | None) -> list[bytes]:
         return []
     patterns = (entry for selector in user.selectors for entry in selector.keys.items())
     return [b"KEYS", *(bytes((rights,)) + pattern for pattern, rights in patterns)]
+
+
+def send_to_shards(
+    sharding: Sharding, names: Names, session: Session, words: list[bytes], done: Callable[[bytes | None], None]
+) -> None:
+    """Send a request from a node of a sharded cluster. ``done`` gets the argument for ``replies_of``."""
+    cluster, forwarder, command = sharding.cluster, sharding.forwarder, names.look_up(words)
+    assert cluster is not None
+    assert forwarder is not None
+    plan = ask_shards(words, session, lambda: cluster.view, writes=command is not None and command.is_write)
+    forwarder.carry(session, plan, done)
 
 
 def ask_shards(words: list[bytes], session: Session, views: Views, *, writes: bool) -> Plan:
@@ -132,7 +104,7 @@ def _read(requests: _Requests, views: Views, reader: bytes) -> Plan:
         answers = list(map(_Answer.parse, received))
         if any(answer.has_open_slot for answer in answers):
             answers, keys_moved = yield from _read_between_migrations(requests, views, reader, pause_ms)
-            pause_ms = min(pause_ms * 2, _LONGEST_PAUSE_MS) if keys_moved else pause_ms
+            pause_ms = min(pause_ms * 2, LONGEST_PAUSE_MS) if keys_moved else pause_ms
         if _cover_all_slots(answers, views):
             return _joined(answers)
         yield Pause(_RETRY_SECONDS)
@@ -148,7 +120,7 @@ def _read_between_migrations(
         return [RemoteRequest(sent, node=node.id, repeatable=True, owed=True, all_replies=True) for node in nodes]
 
     pause = (b"_SHARDPAUSE", reader, b"%d" % pause_ms)
-    in_transit, refused = b":%d\r\n" % _IN_TRANSIT, b":%d\r\n" % _REFUSED
+    in_transit, refused = b":%d\r\n" % PAUSE_IN_TRANSIT, b":%d\r\n" % PAUSE_REFUSED
     while in_transit in (before := (yield to_all(pause))) and refused not in before:
         yield Pause(_RETRY_SECONDS)
     received = [] if refused in before else (yield to_all(*requests))
@@ -173,7 +145,7 @@ def _cover_all_slots(answers: list[_Answer], views: Views) -> bool:
     """Whether every slot had exactly one owner among the nodes, from before their replies until after them."""
     before, after = ([max(n, ~n) for n in map(attrgetter(when), answers)] for when in ("before", "after"))
     assigned = sum(node.slots for node in views().nodes.values())
-    return bool(answers) and before == after and (sum(before) - assigned) % _PRIME == 0
+    return bool(answers) and before == after and (sum(before) - assigned) % CHECKSUM_PRIME == 0
 
 
 def _joined(answers: list[_Answer]) -> bytes:

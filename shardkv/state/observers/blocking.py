@@ -11,14 +11,24 @@ from collections.abc import Callable
 from heapq import heapify, heappop, heappush
 from typing import TYPE_CHECKING, Any, Final
 
+from ...cluster.proxy.waiting import Timeout
 from ...errors import ReplyError
 from ...resp.encoder import respond
 from ...resp.replies import NO_REPLY
+from ..batch_time import BatchTime
+from ..call import Call, restore_call, switch_call
+from ..clients.access_control import Access
+from ..replication.propagation import Propagation
 from ..replication.redirection import belongs_to_primary
 from ..session import Blocked, Session
+from ..sharding.sharding import Sharding, may_forward
+from ..statistics.statistics import Statistics
+from ..world import World
+from .interests import Interest, Interests
+from .observed_slots import ObservedSlots
+from .push_messages import Messages
 
 if TYPE_CHECKING:
-    from ...engine.engine import Engine
     from ...keyspace.database import Database
 
 
@@ -29,18 +39,55 @@ _ENDED_KEPT: Final = 64
 class Waiting:
     """All waits of one engine."""
 
-    __slots__ = ("_begun", "_by_key", "_deadlines", "_engine", "_sessions", "ready")
+    __slots__ = (
+        "_access",
+        "_begun",
+        "_blocked",
+        "_by_key",
+        "_call",
+        "_deadlines",
+        "_interests",
+        "_messages",
+        "_observed",
+        "_propagation",
+        "_sharding",
+        "_statistics",
+        "_time",
+        "_world",
+        "ready",
+    )
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
-        self._sessions: dict[Session, Blocked] = {}
+    def __init__(
+        self,
+        world: World,
+        call: Call,
+        time: BatchTime,
+        sharding: Sharding,
+        propagation: Propagation,
+        interests: Interests,
+        observed: ObservedSlots,
+        messages: Messages,
+        statistics: Statistics,
+        access: Access,
+    ) -> None:
+        self._world = world
+        self._call = call
+        self._time = time
+        self._sharding = sharding
+        self._propagation = propagation
+        self._interests = interests
+        self._observed = observed
+        self._messages = messages
+        self._statistics = statistics
+        self._access = access
+        self._blocked: dict[Session, Blocked] = {}
         self._by_key: dict[tuple[int, bytes], dict[Session, None]] = {}
         self._begun = 0  #: how many waits with a deadline there have been: of equal ones the first ends first
         self._deadlines: list[tuple[int, int, Session, Blocked]] = []
         self.ready: dict[tuple[int, bytes], None] = {}
 
     def __len__(self) -> int:
-        return len(self._sessions)
+        return len(self._blocked)
 
     @property
     def keys(self) -> int:
@@ -51,7 +98,7 @@ class Waiting:
     def deadline(self) -> int | None:
         """The earliest time at which a wait ends, in Unix milliseconds."""
         heap = self._deadlines
-        while heap and self._sessions.get(heap[0][2]) is not heap[0][3]:
+        while heap and self._blocked.get(heap[0][2]) is not heap[0][3]:
             heappop(heap)  # that wait has ended already
         return heap[0][0] if heap else None
 
@@ -59,13 +106,13 @@ class Waiting:
         """Let a session wait."""
         session.blocked = blocked
         session.refresh()
-        self._sessions[session] = blocked
+        self._blocked[session] = blocked
         self._plan(session, blocked)
         for key in blocked.keys:
             self._by_key.setdefault((blocked.db.index, key), {})[session] = None
-            self._engine.observed.add(key)
-        if blocked.keys and not self._engine.databases.attended:
-            self._engine.refresh_calm()
+            self._observed.add(key)
+        if blocked.keys:
+            self._interests.declare(Interest.BLOCKED_CLIENTS, bool(self._by_key))
 
     def _plan(self, session: Session, blocked: Blocked) -> None:
         """Note when the wait ends, or is to be looked at before that."""
@@ -77,51 +124,50 @@ class Waiting:
         """When a wait ends. Those that have ended before their time are thrown out when they are the larger part."""
         self._begun += 1
         heappush(self._deadlines, (deadline, self._begun, session, blocked))
-        if len(self._deadlines) > 2 * len(self._sessions) + _ENDED_KEPT:
-            self._deadlines = [entry for entry in self._deadlines if self._sessions.get(entry[2]) is entry[3]]
+        if len(self._deadlines) > 2 * len(self._blocked) + _ENDED_KEPT:
+            self._deadlines = [entry for entry in self._deadlines if self._blocked.get(entry[2]) is entry[3]]
             heapify(self._deadlines)
 
     def remove(self, session: Session) -> None:
         """End a wait, without a reply."""
-        blocked = self._sessions.pop(session, None)
+        blocked = self._blocked.pop(session, None)
         if blocked is None:
             return
         for key in blocked.keys:
             place = (blocked.db.index, key)
             held = self._by_key[place]
             del held[session]
-            self._engine.observed.remove(key)
+            self._observed.remove(key)
             if not held:
                 del self._by_key[place]
         session.blocked = None
         session.refresh()
         if blocked.keys and not self._by_key:
-            self._engine.refresh_calm()
+            self._interests.declare(Interest.BLOCKED_CLIENTS, bool(self._by_key))
 
     def end(self, session: Session, reply: Any) -> None:
         """End a wait with a reply; what the client sent meanwhile is carried out next."""
-        engine = self._engine
         blocked = session.blocked
         self.remove(session)
         if blocked is not None:
             if isinstance(reply, ReplyError):
-                engine.stats.by_command[blocked.command.name].failed += 1
-                engine.stats.error(reply.code)
-            engine.observer.waited(session, blocked)
+                self._statistics.stats.by_command[blocked.command.name].failed += 1
+                self._statistics.stats.error(reply.code)
+            self._statistics.instruments.waited(session, blocked)
         if reply is not NO_REPLY and not session.reply_off:
             before = len(session.out)
             respond(session.out, reply, session.resp3)
             if blocked is not None:
                 size = sum(map(len, session.out[before:]))
-                engine.observer.answered(session, blocked.words, reply, size)
-                if engine.slot_counts is not None:
-                    engine.slot_counts.answered(blocked, size)
-        engine.world.wake(session)
+                self._statistics.instruments.answered(session, blocked.words, reply, size)
+                if self._statistics.slot_counts is not None:
+                    self._statistics.slot_counts.answered(blocked, size)
+        self._world.wake(session)
 
     def end_all(self, reply: ReplyError, elsewhere: ReplyError | None = None) -> None:
         """The node has changed so much that no wait makes sense any more: the clients are told, and their connections
         closed. ``elsewhere`` is what those are told who can be sent to another node; who only reads here waits on."""
-        for session, blocked in list(self._sessions.items()):
+        for session, blocked in list(self._blocked.items()):
             if blocked.elsewhere or self._goes_on_elsewhere(session, blocked):
                 continue
             if elsewhere is not None and session.redirects and blocked.keys:
@@ -140,7 +186,7 @@ class Waiting:
 
     def exchanged(self, one: Database, two: Database) -> None:
         """Two databases have changed places: who waits in a number waits there still, and finds other keys."""
-        for session, blocked in self._sessions.items():
+        for session, blocked in self._blocked.items():
             if blocked.db is one or blocked.db is two:
                 blocked.db = session.db
                 for key in blocked.keys:
@@ -158,37 +204,33 @@ class Waiting:
             place = next(iter(self.ready))
             del self.ready[place]
             for session in list(self._by_key.get(place, ())):
-                blocked = self._sessions.get(session)
+                blocked = self._blocked.get(session)
                 if blocked is not None:
                     blocked.woken_by = place[1]
                     self._try(session, blocked)
 
     def _try(self, session: Session, blocked: Blocked) -> None:
-        engine = self._engine
-        ctx = engine.context
-        kept = (ctx.session, ctx.db, ctx.dirty, ctx.effects, ctx.inside, ctx.command, ctx.words)
-        ctx.session, ctx.db = session, blocked.db
-        ctx.dirty, ctx.effects, ctx.inside = 0, None, 1
-        ctx.command, ctx.words = blocked.command, blocked.words
-        engine.messages.begin_serving(session)
-        started = engine.stopwatch()
+        ctx = self._call
+        saved = switch_call(ctx, session, blocked.db, blocked.command, blocked.words)
+        self._messages.begin_serving(session)
+        started = self._time.stopwatch()
         reply: Any
         try:
             # Rights may have gone since it began to wait.
-            reply = engine.access.refuse(session, blocked.command, blocked.words) or blocked.attempt(ctx)
+            reply = self._access.refuse(session, blocked.command, blocked.words) or blocked.attempt(ctx)
         except ReplyError as error:
             reply = error.as_reply()
-        seconds = engine.stopwatch() - started
+        seconds = self._time.stopwatch() - started
         blocked.spent += seconds
         if reply is not None:
-            engine.observer.held_up("command-unblocking", seconds)
+            self._statistics.instruments.held_up("command-unblocking", seconds)
             self.end(session, reply)
-            engine.messages.remember_read(session, blocked.command, blocked.words)
+            self._messages.remember_read(session, blocked.command, blocked.words)
         else:
             ctx.dirty = 0
-        engine.messages.end_serving()
-        engine.send_effects(ctx, blocked.words)
-        ctx.session, ctx.db, ctx.dirty, ctx.effects, ctx.inside, ctx.command, ctx.words = kept
+        self._messages.end_serving()
+        self._propagation.send_effects(ctx, blocked.words)
+        restore_call(ctx, saved)
 
     def time_out(self, now: int) -> None:
         """End the waits whose time is over, and try those that asked for it."""
@@ -208,25 +250,30 @@ class Waiting:
 
     def refuse(self, why: Callable[[Session, Blocked], ReplyError | None]) -> None:
         """End the waits for keys for which there is a reason to."""
-        for session, blocked in list(self._sessions.items()):
+        for session, blocked in list(self._blocked.items()):
             refusal = why(session, blocked) if blocked.keys else None
             if refusal is not None and not self._goes_on_elsewhere(session, blocked):
                 self.end(session, refusal)
 
     def _goes_on_elsewhere(self, session: Session, blocked: Blocked) -> bool:
-        """Whether this node has a client wait at another one."""
-        return self._engine.proxy is not None and self._engine.proxy.takes_over(session, blocked)
+        """With ``cluster-proxy``, requeue the request with its remaining timeout, so that it is forwarded."""
+        if not self._sharding.proxying or not blocked.keys or not may_forward(session, blocked.command):
+            return False
+        timeout = Timeout(blocked.command.name, blocked.words, self._time.stopwatch)
+        if blocked.deadline is not None:
+            timeout.until = self._time.stopwatch() + (blocked.deadline - self._time.now) / 1000
+        self.remove(session)
+        session.waiting.appendleft(list(timeout.left()))
+        self._world.wake(session)
+        return True
 
     def cancel(self, session: Session, *, error: bool) -> bool:
         """CLIENT UNBLOCK: end a wait as by its timeout, or with an error. False if the session does not wait."""
-        blocked = self._sessions.get(session)
+        blocked = self._blocked.get(session)
         if blocked is None:
             return False
         if blocked.elsewhere:
-            return self._engine.proxy is not None and self._engine.proxy.forwarder.unblock(session, error=error)
+            return self._sharding.forwarder is not None and self._sharding.forwarder.unblock(session, error=error)
         reply = ReplyError("UNBLOCKED client unblocked via CLIENT UNBLOCK") if error else blocked.on_timeout
         self.end(session, reply)
         return True
-
-
-__all__ = ["NO_REPLY", "Waiting"]

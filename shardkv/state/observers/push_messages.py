@@ -17,7 +17,10 @@ from ...pubsub.notify import Wanted, event_channel, key_channel, wanted
 from ...pubsub.tracking import InvalidationTable
 from ...resp.encoder import encode
 from ...resp.replies import Push
+from ..call import Call
+from ..clients.sessions import Sessions
 from ..session import NAME_BYTES, Session
+from .interests import Interest, Interests
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -34,7 +37,9 @@ class Messages:
     about."""
 
     __slots__ = (
+        "_call",
         "_config",
+        "_interests",
         "_invalid",
         "_late",
         "_outer",
@@ -44,17 +49,19 @@ class Messages:
         "_world",
         "channels",
         "held",
-        "running",
         "tracking",
         "wanted",
     )
 
-    def __init__(self, config: Config, world: World, sessions: dict[int, Session]) -> None:
-        self._config, self._world, self._sessions = config, world, sessions
+    def __init__(self, config: Config, world: World, call: Call, sessions: Sessions, interests: Interests) -> None:
+        self._config = config
+        self._world = world
+        self._call = call
+        self._sessions = sessions
+        self._interests = interests
         self.channels: Channels[Session] = Channels()
         self.tracking = InvalidationTable()
         self.wanted: Wanted | None = None
-        self.running: Session | None = None
         self.held: Session | None = None  #: the running session once there is something for it to get after its reply
         self._late: list[bytes] = []
         self._invalid: list[bytes] = []  #: invalidations come last
@@ -62,9 +69,10 @@ class Messages:
         self._served: tuple[list[bytes], list[bytes]] | None = None  #: the like of the two for the client that waited
         self._round_open = False  #: keys have changed that are to be broadcast at the end of the round
 
-    def configure(self, letters: str) -> None:
-        """Publish the keyspace events of these classes (``notify-keyspace-events``) from now on."""
-        self.wanted = wanted(letters)
+    def configure(self) -> None:
+        """Call after ``notify-keyspace-events`` or a client's tracking has changed."""
+        self.wanted = wanted(self._config.notify_keyspace_events)
+        self._interests.declare(Interest.MESSAGES, bool(self.tracking) or self.wanted is not None)
 
     def leave(self, session: Session) -> None:
         """Forget what a client has subscribed to and what it may have cached."""
@@ -72,6 +80,7 @@ class Messages:
         session.subscribed_bytes = 0
         self.tracking.leave(session.id)
         session.tracking = None
+        self.configure()
         if self._round_open:
             self._rouse()
 
@@ -86,6 +95,11 @@ class Messages:
         for pattern, subscribers in channels.matching(channel):
             count += self._spread(subscribers, (b"pmessage", pattern, channel, payload))
         return count
+
+    def deliver(self, channel: bytes, payload: bytes, sharded: bool) -> None:
+        """A message that another node has published."""
+        self._call.client = None
+        self.publish(channel, payload, sharded=sharded)
 
     def _spread(self, sessions: Sequence[Session], items: Sequence[bytes]) -> int:
         forms: dict[bool, bytes] = {}
@@ -143,7 +157,7 @@ class Messages:
     def changed(self, key: bytes, *, written: bool = True) -> None:
         """A key has another value or is gone; ``written``: by the command that runs, and not because its time has
         passed."""
-        running = 0 if self.running is None else self.running.id
+        running = 0 if self._call.client is None else self._call.client.id
         clients, first = self.tracking.changed(key, running if written else 0, running)
         for client in clients:
             self._invalidate(client, [key])
@@ -160,7 +174,7 @@ class Messages:
         """Send what has gathered for the clients in broadcast mode."""
         if self._round_open:
             self._round_open = False
-            self.running = None
+            self._call.client = None
             for client, keys in self.tracking.broadcasts():
                 self._invalidate(client, keys)
 
@@ -202,10 +216,10 @@ class Messages:
         if session.close_after_reply:
             return
         served = self._served
-        if served is not None and session is self.running:
+        if served is not None and session is self._call.client:
             served[last].append(data)
             return
-        if session is not (self.running if served is None else self._outer):
+        if session is not (self._call.client if served is None else self._outer):
             session.out.append(data)
             self._world.wake(session)
             return
@@ -217,17 +231,17 @@ class Messages:
 
     def begin_serving(self, session: Session) -> None:
         """A client that waited carries out its command now."""
-        self._outer, self.running = self.running, session
+        self._outer, self._call.client = self._call.client, session
         self._served = ([], [])
 
     def end_serving(self) -> None:
         """It has its reply, if there was one to have; now come the messages that it was to hear meanwhile."""
         assert self._served is not None
-        assert self.running is not None
+        assert self._call.client is not None
         late, invalid = self._served
-        self.running.out += late
-        self.running.out += invalid
-        self.running, self._outer, self._served = self._outer, None, None
+        self._call.client.out += late
+        self._call.client.out += invalid
+        self._call.client, self._outer, self._served = self._outer, None, None
 
     def hasten(self) -> None:
         """What the session of the running command was to hear behind the reply comes before it."""

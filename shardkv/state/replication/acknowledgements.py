@@ -2,36 +2,41 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from ...cluster.in_sync import Copy
-from ...commands import TABLE
-from ...replication.stream import GETACK
+from ..batch_time import BatchTime
 from ..statistics.stats import Stats
+from .downstream import Downstream
+from .failover import Failover
+from .full_sync import Synchronizing
 
 if TYPE_CHECKING:
     from ..observers.blocking import Waiting
     from ..session import Session
-    from .replication import Replication
-
-_REPLCONF: Final = TABLE["replconf"]
 
 
 class Acknowledgements:
     """What one primary has heard of its replicas, as its clients ask for it."""
 
-    __slots__ = ("_asked", "_replication", "_stats", "_waiting", "_waits")
+    __slots__ = ("_downstream", "_failover", "_stats", "_syncs", "_time", "_waiting", "_waits")
 
-    def __init__(self, waiting: Waiting, replication: Replication, stats: Stats) -> None:
+    def __init__(
+        self,
+        time: BatchTime,
+        stats: Stats,
+        waiting: Waiting,
+        downstream: Downstream,
+        syncs: Synchronizing,
+        failover: Failover,
+    ) -> None:
+        self._time = time
         self._stats = stats
         self._waiting = waiting
-        self._replication = replication
-        self._asked = False  #: since something has gone out
+        self._downstream = downstream
+        self._syncs = syncs
+        self._failover = failover
         self._waits: dict[Session, tuple[int, int, int]] = {}  #: who waits: for which offset, how many, how many logs
-
-    def begin_round(self) -> None:
-        """Something new has gone out: replicas may be asked again."""
-        self._asked = False
 
     def forget(self, session: Session) -> None:
         """A client is gone."""
@@ -58,9 +63,9 @@ class Acknowledgements:
             self.acknowledged(session, int(offset), int(logged))
             at += 1
         if at > start:
-            self._stats.by_command[_REPLCONF.name].calls += at - start
+            self._stats.by_command["replconf"].calls += at - start
             session.commands += at - start
-            session.last_command = _REPLCONF.name
+            session.last_command = "replconf"
         return at
 
     def acknowledged(self, session: Session, offset: int, log_offset: int) -> None:
@@ -68,38 +73,29 @@ class Acknowledgements:
         replica = session.replica
         if replica is None or replica.phase is None:
             return
-        if self._replication.primary.acknowledged(replica, offset, log_offset, self._replication.now):
-            self._replication.syncs.start(replica)
+        if self._downstream.primary.acknowledged(replica, offset, log_offset, self._time.now):
+            self._syncs.start(replica)
         if replica.copy is not None:
-            self._replication.confirmed(session, Copy(*replica.copy), offset)
-        self._replication.count_near()
+            self._downstream.confirmed(session, Copy(*replica.copy), offset)
+        self._downstream.count_near()
         if self._waits:
             self.serve_waits()
-        if self._replication.failover.waiting:
-            self._replication.failover.look(self._replication.now)
+        if self._failover.waiting:
+            self._failover.look(self._time.now)
 
     def wait(self, session: Session, count: int, logs: int) -> None:
         """A client waits for replicas (``logs`` -1) or for logs from now on: ask them how far they are."""
         self._waits[session] = (session.written, count, logs)
-        self.ask()
-
-    def ask(self) -> None:
-        """REPLCONF GETACK to all, once for all that was written before it."""
-        if self._asked and not self._replication.history.stream.pieces:
-            return
-        if self._replication.primary.replicas and self._replication.address is None:
-            self._replication.feed_raw(GETACK)
-            self._replication.flush()
-            self._asked = True
+        self._downstream.ask()
 
     def reached(self, session: Session) -> int:
         """How many replicas have all that a client has written."""
-        return self._replication.primary.reached(session.written)
+        return self._downstream.primary.reached(session.written)
 
     def logged(self, session: Session) -> tuple[int, int]:
         """In how many logs all that a client has written is safe: this node's (0 or 1), and replicas'."""
-        here = self._replication.transport.logged_offset()
-        return int(here is not None and here >= session.written), self._replication.primary.logged(session.written)
+        here = self._downstream.transport.logged_offset()
+        return int(here is not None and here >= session.written), self._downstream.primary.logged(session.written)
 
     def serve_waits(self) -> None:
         """End the waits whose replicas or logs are far enough."""

@@ -6,23 +6,39 @@ replica and asks it, within PSYNC, to take over. As long as that has not happene
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from ...errors import ReplyError
 from ...replication.primary import Phase, Replica
+from ..batch_time import BatchTime
 from ..client_pause import FOREVER, Reason
+from ..readiness import Readiness
+from ..world import World
+from .downstream import Downstream
 
 if TYPE_CHECKING:
-    from ...engine.engine import Engine
-    from .replication import Endpoint, Replication
+    from .redirection import Endpoint
 
 
 class Failover:
     """The failover that is going on, if any. Times are Unix milliseconds."""
 
-    def __init__(self, engine: Engine, replication: Replication) -> None:
-        self._engine = engine
-        self._replication = replication
+    def __init__(
+        self,
+        world: World,
+        readiness: Readiness,
+        time: BatchTime,
+        downstream: Downstream,
+        follow: Callable[[str, int], None],
+        lead: Callable[[], None],
+    ) -> None:
+        self._world = world
+        self._readiness = readiness
+        self._time = time
+        self._downstream = downstream
+        self._follow = follow
+        self._lead = lead
         self.waiting = False  #: for a replica to have everything
         self.in_progress = False  #: this node follows the one that is to take over
         self._target: Endpoint | None = None
@@ -45,9 +61,9 @@ class Failover:
         """Hold writes back, and wait for a replica. Raises ReplyError."""
         if self.active:
             raise ReplyError("ERR FAILOVER already in progress.")
-        if self._replication.following:
+        if self._readiness.following:
             raise ReplyError("ERR FAILOVER is not valid when server is a replica.")
-        if not self._replication.primary.replicas:
+        if not self._downstream.primary.replicas:
             raise ReplyError("ERR FAILOVER requires connected replicas.")
         if force and (target is None or timeout is None):
             raise ReplyError("ERR FAILOVER with force option requires both a timeout and target HOST and IP options.")
@@ -57,22 +73,21 @@ class Failover:
                 raise ReplyError("ERR FAILOVER target HOST and PORT is not a replica.")
             if replica.phase is not Phase.ONLINE:
                 raise ReplyError("ERR FAILOVER target replica is not online.")
-        engine = self._engine
-        engine.world.log("notice", f"FAILOVER requested to {_shown(target)}.")
+        self._world.log("notice", f"FAILOVER requested to {_shown(target)}.")
         self._target, self._force = target, force
-        self._until = None if timeout is None else engine.now + timeout
+        self._until = None if timeout is None else self._time.now + timeout
         self.waiting = True
-        engine.pause(FOREVER, True, Reason.FAILOVER)
+        self._readiness.pause(FOREVER, True, Reason.FAILOVER)
 
     def abort(self, reason: str) -> None:
         """Take it back. Raises ReplyError if there is none."""
         if not self.active:
             raise ReplyError("ERR No failover in progress.")
-        self._engine.world.log("notice", f"FAILOVER to {_shown(self._target)} aborted: {reason}")
+        self._world.log("notice", f"FAILOVER to {_shown(self._target)} aborted: {reason}")
         was_in_progress = self.in_progress
         self._clear()
         if was_in_progress:
-            self._replication.lead()
+            self._lead()
 
     def look(self, now: int) -> None:
         """See whether a replica has everything, or time is up."""
@@ -84,8 +99,8 @@ class Failover:
             else:
                 self.abort("Replica never caught up before timeout")
             return
-        offset = self._replication.history.offset
-        for replica in self._replication.primary.replicas.values():
+        offset = self._downstream.history.offset
+        for replica in self._downstream.primary.replicas.values():
             wanted = self._target is None or self._matches(replica, self._target)
             if wanted and replica.phase is Phase.ONLINE and replica.acked == offset:
                 caught_up = (replica.shown_address, replica.port)
@@ -93,9 +108,9 @@ class Failover:
                 return
 
     def _hand_over(self, target: Endpoint, why: str) -> None:
-        self._engine.world.log("notice", why)
+        self._world.log("notice", why)
         self.waiting, self.in_progress = False, True
-        self._replication.follow(*target)
+        self._follow(*target)
 
     def refused(self, reply: str) -> None:
         """The target does not take over."""
@@ -110,10 +125,10 @@ class Failover:
     def _clear(self) -> None:
         self.waiting = self.in_progress = False
         self._target, self._until, self._force = None, None, False
-        self._engine.unpause(Reason.FAILOVER)
+        self._readiness.unpause(Reason.FAILOVER)
 
     def _find(self, target: Endpoint) -> Replica | None:
-        for replica in self._replication.primary.replicas.values():
+        for replica in self._downstream.primary.replicas.values():
             if self._matches(replica, target):
                 return replica
         return None

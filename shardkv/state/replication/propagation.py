@@ -18,9 +18,10 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from hiredis import Reader
 
 from ...keyspace.database import Database
+from ...replication.history import History
+from ..call import Call
 
 if TYPE_CHECKING:
-    from ..context import Context
     from ..keys.databases import Databases
 
 Sink: TypeAlias = Callable[[Database | None, list[bytes]], None]
@@ -35,11 +36,12 @@ _EXEC: Final = [b"EXEC"]
 class Propagation:
     """Gathers what a request became. ``sinks`` is the engine's list, which is empty when nobody follows."""
 
-    __slots__ = ("_databases", "audience", "encoded", "in_one_go", "listeners", "pending", "sinks")
+    __slots__ = ("_databases", "_history", "audience", "encoded", "in_one_go", "listeners", "pending", "sinks")
 
-    def __init__(self, databases: Databases, sinks: list[Sink]) -> None:
+    def __init__(self, history: History, databases: Databases) -> None:
+        self._history = history
         self._databases = databases
-        self.sinks = sinks
+        self.sinks: list[Sink] = []
         self.listeners: list[Sink] = []  #: those of the sinks that get what changes no data, too
         #: what a sink takes many commands for one database by, if there is something quicker than to be called for each
         self.in_one_go: dict[Sink, Callable[[Database, list[list[bytes]]], None]] = {}
@@ -85,7 +87,7 @@ class Propagation:
         if self.listeners:
             self.pending.append((database.index, words, REPLICAS))
 
-    def add_effects(self, ctx: Context, words: list[bytes]) -> None:
+    def add_effects(self, ctx: Call, words: list[bytes]) -> None:
         """What a command that changed something became: itself, or what it said instead."""
         if not self.sinks or not self.audience:
             return
@@ -93,6 +95,15 @@ class Propagation:
             self.pending.append((ctx.db.index, words, self.audience))
         else:
             self.pending += [(index, effect, self.audience) for index, effect in ctx.effects]
+
+    def send_effects(self, ctx: Call, words: list[bytes]) -> None:
+        """Propagate what a request became, with all that happened on its way."""
+        if ctx.dirty:
+            ctx.db.dirty += ctx.dirty
+            self.add_effects(ctx, words)
+        self.leave(together=not ctx.command.roams)
+        if self.sinks:
+            ctx.session.written = self._history.offset
 
     def leave(self, *, together: bool = True) -> None:
         """The request has ended: what it brought about goes out. ``together``: several things are one transaction."""
@@ -117,3 +128,8 @@ class Propagation:
         if audience == LOG:
             return [sink for sink in self.sinks if sink not in self.listeners]
         return self.listeners
+
+
+def deletion(*, lazily: bool) -> bytes:
+    """The command that propagates an expired or evicted key."""
+    return b"UNLINK" if lazily else b"DEL"

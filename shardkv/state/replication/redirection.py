@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TypeAlias
 
 from ...declaration.flags import Flags
 from ...declaration.spec import Command
 from ...errors import ReplyError
 from ..session import Session
 
-if TYPE_CHECKING:
-    from .replication import Endpoint
+Endpoint: TypeAlias = tuple[str, int]
 
 
 def belongs_to_primary(session: Session, command: Command) -> bool:

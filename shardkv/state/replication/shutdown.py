@@ -7,14 +7,17 @@ As long as the node waits it can be taken back (SHUTDOWN ABORT); a second SHUTDO
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
+from ...config import Config
 from ...errors import ReplyError
 from ...replication.primary import Phase, Replica
+from ..batch_time import BatchTime
 from ..client_pause import FOREVER, Reason
-
-if TYPE_CHECKING:
-    from ...engine.engine import Engine
+from ..clients.sessions import Sessions
+from ..observers.blocking import Waiting
+from ..readiness import Readiness
+from ..world import World
+from .downstream import Downstream
 
 _FAILED = "ERR Errors trying to SHUTDOWN. Check logs."
 
@@ -33,8 +36,23 @@ class _Order:
 class Stopping:
     """The shutdown that is going on, if any. ``by_signal``: a signal has asked for it, too."""
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        config: Config,
+        world: World,
+        readiness: Readiness,
+        time: BatchTime,
+        sessions: Sessions,
+        waiting: Waiting,
+        downstream: Downstream,
+    ) -> None:
+        self._config = config
+        self._world = world
+        self._readiness = readiness
+        self._time = time
+        self._sessions = sessions
+        self._waiting = waiting
+        self._downstream = downstream
         self._order: _Order | None = None
         self.by_signal = False
 
@@ -46,7 +64,7 @@ class Stopping:
     @property
     def left(self) -> int | None:
         """For how many milliseconds it waits yet, None if none does."""
-        return None if self._order is None else max(0, self._order.until - self._engine.now)
+        return None if self._order is None else max(0, self._order.until - self._time.now)
 
     def begin(self, *, save: bool | None, now: bool, force: bool) -> bool:
         """Shut down. ``save``: with a last snapshot, None: if there are save points; ``now``: without waiting for
@@ -54,17 +72,16 @@ class Stopping:
         and then the node goes on."""
         if self._order is not None:
             return False
-        engine = self._engine
         self._log("warning", "User requested shutdown...")
-        seconds = engine.config.shutdown_timeout
+        seconds = self._config.shutdown_timeout
         # A script that runs on and on would hold back what its replicas wait for.
-        if now or not seconds or not self._lagging() or engine.scripts.overtime.refusal is not None:
+        if now or not seconds or not self._lagging() or self._readiness.busy is not None:
             self._end(save, force=force)
             return True
-        engine.pause(FOREVER, True, Reason.SHUTDOWN)
+        self._readiness.pause(FOREVER, True, Reason.SHUTDOWN)
         self._log("notice", "Waiting for replicas before shutting down.")
-        self._order = _Order(save, force, engine.now + seconds * 1000, engine.replication.history.offset)
-        engine.replication.acks.ask()  # rather than to wait for those that come each second
+        self._order = _Order(save, force, self._time.now + seconds * 1000, self._downstream.history.offset)
+        self._downstream.ask()  # rather than to wait for those that come each second
         return False
 
     def look(self, now: int) -> None:
@@ -88,27 +105,24 @@ class Stopping:
 
     def _cancel(self) -> None:
         """The node goes on: who has asked for its end hears of it, and the writes are carried out."""
-        engine = self._engine
         self._order = None
         self.by_signal = False
-        for session in list(engine.sessions.values()):
+        for session in list(self._sessions.values()):
             if session.blocked is not None and session.blocked.command.name == "shutdown":
-                engine.waiting.end(session, ReplyError(_FAILED))
-        engine.unpause(Reason.SHUTDOWN)
+                self._waiting.end(session, ReplyError(_FAILED))
+        self._readiness.unpause(Reason.SHUTDOWN)
 
     def _lagging(self) -> list[Replica]:
-        replication = self._engine.replication
-        offset = replication.history.offset if self._order is None else self._order.offset
-        return [replica for replica in replication.primary.replicas.values() if replica.acked < offset]
+        offset = self._downstream.history.offset if self._order is None else self._order.offset
+        return [replica for replica in self._downstream.primary.replicas.values() if replica.acked < offset]
 
     def _end(self, save: bool | None, *, force: bool) -> None:
         """Tell how the replicas stand, and end. Raises OSError."""
-        engine = self._engine
-        offset = engine.replication.history.offset
-        replicas = engine.replication.primary.replicas.values()
+        offset = self._downstream.history.offset
+        replicas = self._downstream.primary.replicas.values()
         behind = self._lagging()
         for replica in behind:
-            lag = replica.lag(engine.now) if replica.phase is Phase.ONLINE else 0
+            lag = replica.lag(self._time.now) if replica.phase is Phase.ONLINE else 0
             state = replica.shown_phase
             self._log(
                 "notice",
@@ -118,7 +132,7 @@ class Stopping:
         if replicas:
             synced = len(replicas) - len(behind)
             self._log("notice", f"{synced} of {len(replicas)} replicas are in sync when shutting down.")
-        engine.world.shutdown(save=save, force=force)
+        self._world.shutdown(save=save, force=force)
 
     def _log(self, level: str, text: str) -> None:
-        self._engine.world.log(level, text)
+        self._world.log(level, text)

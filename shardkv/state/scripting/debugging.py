@@ -17,13 +17,13 @@ from ...resp.replies import NO_REPLY, Encoded
 from ...scripting.debugger import Conversation, Debugger
 from ...scripting.host import Sandbox
 from ...scripting.port import ScriptPort
+from ..call import Call
+from ..versions import script_versions
 
 if TYPE_CHECKING:
     from ...config import Config
-    from ..context import Context
     from ..world import World
     from .calls import ScriptCalls
-    from .scripts import Scripts
 
 #: Seconds after which a script is stopped even if ``busy-reply-threshold`` is 0, which means never.
 PATIENCE: Final = 5.0
@@ -33,12 +33,18 @@ class ScriptDebugging:
     """The debugging sessions of one engine."""
 
     def __init__(
-        self, config: Config, world: World, stopwatch: Callable[[], float], scripts: Scripts, calls: ScriptCalls
+        self,
+        config: Config,
+        world: World,
+        stopwatch: Callable[[], float],
+        port: ScriptPort,
+        calls: ScriptCalls,
+        run: Callable[[Call, list[bytes], Sandbox, bool], Any],
     ) -> None:
         self._config, self._world, self._stopwatch = config, world, stopwatch
-        self._scripts, self._calls = scripts, calls
+        self._port, self._calls, self._run = port, calls, run
 
-    def eval(self, ctx: Context, words: list[bytes], *, read_only: bool) -> Any:
+    def eval(self, ctx: Call, words: list[bytes], *, read_only: bool) -> Any:
         """EVAL; nothing is replied where it goes on in a child. Raises ReplyError if no session can begin."""
         if ctx.inside:
             raise ReplyError("ERR A script cannot be debugged inside of a transaction")
@@ -53,18 +59,18 @@ class ScriptDebugging:
         session.close_after_reply = True
         return NO_REPLY if reply is None else Encoded(reply)
 
-    def _session(self, ctx: Context, words: list[bytes], read_only: bool, talk: Conversation) -> bytes:
+    def _session(self, ctx: Call, words: list[bytes], read_only: bool, talk: Conversation) -> bytes:
         """The whole of it; the bytes of EVAL's reply."""
         patience = self._config.busy_reply_threshold / 1000 or PATIENCE
         debugger = Debugger(words[1], talk, self._stopwatch, patience)
-        port = _DebuggedPort(self._scripts, self._calls, debugger)
+        port = _DebuggedPort(self._port, self._calls, debugger)
         debugger.call = port.call
         limit = self._config.lua_memory_limit
-        sandbox = Sandbox(port, functions=False, limit=limit, versions=self._scripts.versions)
+        sandbox = Sandbox(port, functions=False, limit=limit, versions=script_versions())
         sandbox.attach(debugger)
         reply: Any
         try:
-            reply = self._scripts.run_alone(ctx, words, sandbox, read_only=read_only)
+            reply = self._run(ctx, words, sandbox, read_only)
         except ReplyError as error:
             reply = error.as_reply()
         debugger.end()

@@ -9,27 +9,36 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from ...engine.lane import make_inside
+from ...config import Config
 from ...errors import NotAnInteger, ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.numbers import parse_int
 from ...resp.replies import Encoded
-from ...scripting.cache import Script, ScriptCache, sha_of
+from ...scripting.cache import Script, sha_of
 from ...scripting.functions import Function, Library, Registry
 from ...scripting.host import Sandbox
 from ...scripting.shebang import ScriptFlags, checked_name, library_name, named_flags, script_flags
-from ..replication.propagation import EVERYBODY
+from ..batch_time import BatchTime
+from ..call import Call
+from ..dispatch import Commands
+from ..keys.maxmemory import MemoryLimit
+from ..ports import NestedCalls
+from ..readiness import NO_REPLICAS, READ_ONLY, Readiness
+from ..replication.propagation import EVERYBODY, Propagation
 from ..session import Session
-from ..versions import REDIS_VERSION
-from .calls import Running, RunningFunction, ScriptCalls, is_stale
+from ..sharding.sharding import Sharding
+from ..statistics.stats import Stats
+from ..versions import script_versions
+from ..world import World
+from .calls import ScriptCalls
+from .checks import ScriptChecks
 from .debugging import ScriptDebugging
+from .running import Running, RunningFunction
+from .store import ScriptStore
 from .timeouts import Overtime
 
 if TYPE_CHECKING:
     from ...declaration.spec import Command
-    from ...engine.engine import Engine
-    from ...engine.lane.inside import Inside
-    from ..context import Context
 
 _NO_SCRIPT: Final = ReplyError("NOSCRIPT No matching script. Please use EVAL.")
 _MASTER_DOWN: Final = ReplyError("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
@@ -47,30 +56,46 @@ _FEW: Final = {b"%d" % count: count for count in range(10)}
 class Scripts:
     """Implements ``shardkv.state.ports.ScriptsPort`` and ``shardkv.scripting.port.ScriptPort``."""
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
-        self._calls = ScriptCalls(engine)
-        self.overtime = Overtime(engine, self._calls)
-        self.call = self._calls.call
-        self.mind_the_time = self._calls.mind_the_time
-        self.speak = self._calls.speak
-        self.may_call = self._calls.may_call
+    def __init__(
+        self,
+        config: Config,
+        world: World,
+        call: Call,
+        readiness: Readiness,
+        time: BatchTime,
+        stats: Stats,
+        sharding: Sharding,
+        propagation: Propagation,
+        store: ScriptStore,
+        commands: Commands,
+        memory: MemoryLimit,
+        checks: ScriptChecks,
+        calls: ScriptCalls,
+        overtime: Overtime,
+    ) -> None:
+        self._config = config
+        self._world = world
+        self._call = call
+        self._readiness = readiness
+        self._time = time
+        self._stats = stats
+        self._sharding = sharding
+        self._propagation = propagation
+        self._commands = commands
+        self._memory = memory
+        self._calls = calls
+        self.store = store
+        self.checks = checks
+        self.overtime = overtime
+        self.call = calls.call
+        self.mind_the_time = calls.mind_the_time
+        self.speak = calls.speak
+        self.may_call = calls.may_call
         self.look = self.overtime.look
-        self.debugging = ScriptDebugging(engine.config, engine.world, engine.stopwatch, self, self._calls)
-        self.cache = ScriptCache()
-        self.registry = Registry()
-        self.everything_allowed = False  #: also what makes no sense in a script (DEBUG SET-DISABLE-DENY-SCRIPTS)
+        self.debugging = ScriptDebugging(config, world, time.stopwatch, self, calls, self.run_alone)
+        self.cache = store.cache
         self._for_eval: Sandbox | None = None
         self._for_functions: Sandbox | None = None
-
-    @property
-    def versions(self) -> dict[bytes, bytes | int]:
-        """What scripts see of this node's version."""
-        major, minor, patch = (int(part) for part in REDIS_VERSION.split("."))
-        return {
-            b"REDIS_VERSION": REDIS_VERSION.encode(),
-            b"REDIS_VERSION_NUM": major << 16 | minor << 8 | patch,
-        }
 
     @property
     def running(self) -> Running | None:
@@ -79,11 +104,11 @@ class Scripts:
 
     def running_seconds(self) -> float:
         """For how long it has been running."""
-        return 0.0 if self.running is None else self._engine.stopwatch() - self.running.started
+        return 0.0 if self.running is None else self._time.stopwatch() - self.running.started
 
     def _sandbox(self, *, functions: bool) -> Sandbox:
-        limit = self._engine.config.lua_memory_limit
-        return Sandbox(self, functions=functions, limit=limit, versions=self.versions)
+        limit = self._config.lua_memory_limit
+        return Sandbox(self, functions=functions, limit=limit, versions=script_versions())
 
     @property
     def _evaluating(self) -> Sandbox:
@@ -99,17 +124,17 @@ class Scripts:
 
     # ---- what a running script asks for
 
-    def short_way(self) -> Inside | None:
+    def short_way(self) -> NestedCalls | None:
         """A way past Python for the calls of one more interpreter, where the data plane is compiled."""
-        return make_inside(self._engine)
+        return self._commands.nested_calls()
 
     def log(self, level: int, text: bytes) -> None:
         """redis.log."""
-        self._engine.world.log(_LEVELS[level], text.decode("utf-8", "surrogateescape"))
+        self._world.log(_LEVELS[level], text.decode("utf-8", "surrogateescape"))
 
     def set_audience(self, flags: int) -> None:
         """redis.set_repl."""
-        self._engine.propagation.audience = flags
+        self._propagation.audience = flags
 
     def register(self, name: bytes, callback: Any, description: bytes | None, flags: list[bytes]) -> None:
         """redis.register_function."""
@@ -125,7 +150,7 @@ class Scripts:
 
     # ---- EVAL
 
-    def eval(self, ctx: Context, words: list[bytes], *, read_only: bool) -> Any:
+    def eval(self, ctx: Call, words: list[bytes], *, read_only: bool) -> Any:
         """EVAL and EVAL_RO."""
         if ctx.session.script_debug:
             return self.debugging.eval(ctx, words, read_only=read_only)
@@ -135,7 +160,7 @@ class Scripts:
             script = self._add(words[1], kept=False)
         return self._run_script(ctx, script, words, keys, read_only)
 
-    def eval_sha(self, ctx: Context, words: list[bytes], *, read_only: bool) -> Any:
+    def eval_sha(self, ctx: Call, words: list[bytes], *, read_only: bool) -> Any:
         """EVALSHA and EVALSHA_RO."""
         if len(words[1]) != _SHA_LENGTH:
             raise _NO_SCRIPT
@@ -155,18 +180,18 @@ class Scripts:
         self.cache.add(script)
         return script
 
-    def _run_script(self, ctx: Context, script: Script, words: list[bytes], keys: int, read_only: bool) -> Any:
-        run = Running(script.name, words, ctx.session, self._engine.stopwatch(), script.flags, read_only)
-        if not script.compatible or self._engine.following:
+    def _run_script(self, ctx: Call, script: Script, words: list[bytes], keys: int, read_only: bool) -> Any:
+        run = Running(script.name, words, ctx.session, self._time.stopwatch(), script.flags, read_only)
+        if not script.compatible or self._readiness.following:
             self._prepare(run)
         return self._run(ctx, run, self._for_eval or self._evaluating, script.function, keys)
 
-    def run_alone(self, ctx: Context, words: list[bytes], sandbox: Sandbox, *, read_only: bool) -> Any:
+    def run_alone(self, ctx: Call, words: list[bytes], sandbox: Sandbox, read_only: bool) -> Any:
         """The script in a request in an interpreter of its own; nothing is kept of it."""
         keys = _key_count(words)
         flags, code = script_flags(words[1])
         function = sandbox.compile(code, b"@user_script", _UNCOMPILED)
-        run = Running(sha_of(words[1]).decode(), words, ctx.session, self._engine.stopwatch(), flags, read_only)
+        run = Running(sha_of(words[1]).decode(), words, ctx.session, self._time.stopwatch(), flags, read_only)
         self._prepare(run)
         return self._run(ctx, run, sandbox, function, keys)
 
@@ -196,56 +221,28 @@ class Scripts:
         if self._for_eval is not None:
             self._for_eval.collect()
 
-    def takes_memory(self, command: Command, words: list[bytes]) -> bool:
-        """Whether the script or function that a request names is one that says what it does, and may take memory."""
-        flags = self._declared(command, words)
-        return not flags & (ScriptFlags.COMPATIBLE | ScriptFlags.NO_WRITES | ScriptFlags.ALLOW_OOM)
-
-    def writes(self, command: Command, words: list[bytes]) -> bool:
-        """Whether the script or function that a request names is one that says what it does, and may write."""
-        return not self._declared(command, words) & (ScriptFlags.COMPATIBLE | ScriptFlags.NO_WRITES)
-
-    def forgoes_writes(self, command: Command, words: list[bytes]) -> bool:
-        """Whether the script or function that a request names is one that says that it writes nothing."""
-        return bool(self._declared(command, words) & ScriptFlags.NO_WRITES)
-
-    def _declared(self, command: Command, words: list[bytes]) -> ScriptFlags:
-        """What the script or function that a request names says of itself; ``COMPATIBLE`` if it says nothing."""
-        if command.name.startswith("fcall"):
-            function = self.registry.functions.get(words[1].lower())
-            return ScriptFlags.COMPATIBLE if function is None else function.flags
-        by_name = command.name.startswith("evalsha")
-        script = self.cache.by_sha(words[1]) if by_name else self.cache.by_body(words[1])
-        if script is not None:
-            return script.flags
-        try:
-            return script_flags(b"" if by_name else words[1])[0]
-        except ReplyError:
-            return ScriptFlags.COMPATIBLE  # it is told what is wrong with its first line
-
     # ---- running
 
-    def _run(self, ctx: Context, run: Running, sandbox: Sandbox, function: Any, keys: int) -> Any:
+    def _run(self, ctx: Call, run: Running, sandbox: Sandbox, function: Any, keys: int) -> Any:
         """Run a script or function; its reply. Raises ReplyError for what it may not even begin with."""
-        engine = self._engine
         session, db = ctx.session, ctx.db
-        if engine.cluster is not None and keys:
+        if self._sharding.cluster is not None and keys:
             run.slot = key_slot(run.words[3])
-        if sandbox.limit != engine.config.lua_memory_limit:
-            sandbox.set_limit(engine.config.lua_memory_limit)
-        calm = session.plain and engine.calm
-        run.free = calm and not engine.routing
+        if sandbox.limit != self._config.lua_memory_limit:
+            sandbox.set_limit(self._config.lua_memory_limit)
+        calm = session.plain and self._readiness.calm
+        run.free = calm and not self._sharding.routing
         run.direct = run.free or (calm and bool(run.flags & _ANY_SLOT))
-        run.starved = engine.memory.starved and not session.is_primary and not run.flags & ScriptFlags.ALLOW_OOM
+        run.starved = self._memory.starved and not session.is_primary and not run.flags & ScriptFlags.ALLOW_OOM
         ctx.effects = []
         self._calls.begin(run, sandbox)
         try:
             reply = sandbox.run(function, run.name, run.words[3:], keys, session.resp3)
         finally:
             self._calls.end()
-            if self.overtime.refusal is not None:
+            if self._readiness.busy is not None:
                 self.overtime.end()
-            engine.propagation.audience = EVERYBODY
+            self._propagation.audience = EVERYBODY
             if ctx.db is not db:
                 ctx.db = session.db = db  # SELECT was the script's own
         if type(reply) is tuple:
@@ -257,19 +254,19 @@ class Scripts:
 
     def _count_errors(self, command: Command, codes: str) -> None:
         """A script has ended well, and answers with errors."""
-        self._engine.stats.by_command[command.name].failed += 1
+        self._stats.by_command[command.name].failed += 1
         for code in codes.split(" "):
             if code:
-                self._engine.stats.error(code)
+                self._stats.error(code)
 
     def _prepare(self, run: Running) -> None:
         """What is asked before a script begins, by its flags. Raises ReplyError."""
-        flags, engine = run.flags, self._engine
-        if is_stale(engine) and not run.session.is_primary and not flags & ScriptFlags.ALLOW_STALE:
+        flags = run.flags
+        if self.checks.is_stale() and not run.session.is_primary and not flags & ScriptFlags.ALLOW_STALE:
             raise _MASTER_DOWN
         if flags & ScriptFlags.COMPATIBLE:
             return
-        if flags & ScriptFlags.NO_CLUSTER and engine.cluster is not None:
+        if flags & ScriptFlags.NO_CLUSTER and self._sharding.cluster is not None:
             raise ReplyError("ERR Can not run script on cluster, 'no-cluster' flag is set.")
         if flags & ScriptFlags.NO_WRITES:
             run.read_only = True
@@ -278,24 +275,23 @@ class Scripts:
             self._refuse_writes()
         if run.read_only:
             raise ReplyError("ERR Can not execute a script with write flag using *_ro command.")
-        if engine.memory.starved and not run.session.is_primary and not flags & ScriptFlags.ALLOW_OOM:
+        if self._memory.starved and not run.session.is_primary and not flags & ScriptFlags.ALLOW_OOM:
             raise _OUT_OF_MEMORY
 
     def _refuse_writes(self) -> None:
         """A script that may write is refused where a write would be. Raises ReplyError."""
-        engine = self._engine
-        if engine.disk_fault is not None:
-            raise ReplyError(engine.disk_fault)
-        if not (engine.replication.enough or engine.following):
-            raise ReplyError("NOREPLICAS Not enough good replicas to write.")
-        if engine.following and engine.config.replica_read_only:
-            raise ReplyError("READONLY You can't write against a read only replica.")
+        if self._readiness.disk_fault is not None:
+            raise ReplyError(self._readiness.disk_fault)
+        if self._readiness.lacks_replicas:
+            raise ReplyError(NO_REPLICAS)
+        if self._readiness.following and self._config.replica_read_only:
+            raise ReplyError(READ_ONLY)
 
     # ---- functions
 
-    def call_function(self, ctx: Context, words: list[bytes], *, read_only: bool) -> Any:
+    def call_function(self, ctx: Call, words: list[bytes], *, read_only: bool) -> Any:
         """FCALL and FCALL_RO."""
-        function = self.registry.functions.get(words[1].lower())
+        function = self.store.registry.functions.get(words[1].lower())
         if function is None:
             raise ReplyError("ERR Function not found")
         try:
@@ -304,7 +300,7 @@ class Scripts:
             raise ReplyError("ERR Bad number of keys provided") from None
         _check_keys(keys, words)
         name = function.name.decode("utf-8", "surrogateescape")
-        run = RunningFunction(name, words, ctx.session, self._engine.stopwatch(), function.flags, read_only)
+        run = RunningFunction(name, words, ctx.session, self._time.stopwatch(), function.flags, read_only)
         self._prepare(run)
         return self._run(ctx, run, self._functional, function.callback, keys)
 
@@ -314,16 +310,15 @@ class Scripts:
         """FUNCTION LOAD; the library's name. Raises ReplyError, and then nothing is changed. ``registry``: into this
         one instead. ``patient``: however long its code runs."""
         name, text = library_name(code)
-        target = self.registry if registry is None else registry
+        target = self.store.registry if registry is None else registry
         if not replace and name.encode() in target.libraries:
             shown = f"'{name}'" if registry is None else name  # Redis has a text of its own for FUNCTION RESTORE
             raise ReplyError(f"ERR Library {shown} already exists")
         library = Library(name.encode(), code)
         sandbox = self._functional
         function = sandbox.compile(text, b"@user_function", "ERR Error compiling function: ")
-        engine = self._engine
-        session: Session = engine.context.session
-        run = RunningFunction(name, [], session, engine.stopwatch(), ScriptFlags.NONE, read_only=True)
+        session: Session = self._call.session
+        run = RunningFunction(name, [], session, self._time.stopwatch(), ScriptFlags.NONE, read_only=True)
         run.library = library
         run.patient = patient
         self._calls.begin(run, sandbox)
@@ -338,21 +333,21 @@ class Scripts:
 
     def flush_functions(self) -> None:
         """FUNCTION FLUSH: the libraries go, and what was compiled of them."""
-        self.registry.clear()
+        self.store.registry.clear()
         if self._for_functions is not None:
             self._for_functions.collect()
 
     def library_codes(self) -> list[bytes]:
         """The sources of all libraries, for snapshots and FUNCTION DUMP."""
-        return [library.code for library in self.registry.libraries.values()]
+        return [library.code for library in self.store.registry.libraries.values()]
 
     def restore_libraries(self, codes: list[bytes], *, flush: bool, replace: bool, patient: bool = False) -> None:
         """Load several libraries, all or none: in place of all there are (``flush``), of those with their names
         (``replace``), or beside them. Raises ReplyError."""
-        planned = Registry() if flush else self.registry.copy()
+        planned = Registry() if flush else self.store.registry.copy()
         for code in codes:
             self.load_library(code, replace=replace, registry=planned, patient=patient)
-        self.registry = planned
+        self.store.registry = planned
 
     # ---- what INFO tells
 
@@ -365,6 +360,10 @@ class Scripts:
     def function_memory(self) -> int:
         """Bytes of the libraries' interpreter."""
         return 0 if self._for_functions is None else self._for_functions.memory
+
+    def memory(self) -> int:
+        """The bytes held by both interpreters and by the source texts."""
+        return self.eval_memory + self.function_memory + self.cache.bytes + self.store.registry.bytes
 
 
 def _key_count(words: list[bytes]) -> int:

@@ -8,11 +8,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from ...config import Config
 from ...errors import ReplyError
+from ..batch_time import BatchTime
+from ..call import Call, restore_call, save_call
+from ..observers.blocking import Waiting
+from ..readiness import Readiness
+from ..replication.propagation import Propagation
+from ..world import World
 
 if TYPE_CHECKING:
-    from ...engine.engine import Engine
-    from .calls import Running, ScriptCalls
+    from .calls import ScriptCalls
+    from .running import Running
 
 BUSY_EVAL: Final = ReplyError("BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.")
 BUSY_FUNCTION: Final = ReplyError(
@@ -34,22 +41,36 @@ LOAD_SECONDS: Final = 0.5
 class Overtime:
     """Watches over the running script."""
 
-    def __init__(self, engine: Engine, calls: ScriptCalls) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        config: Config,
+        world: World,
+        call: Call,
+        readiness: Readiness,
+        time: BatchTime,
+        propagation: Propagation,
+        waiting: Waiting,
+        calls: ScriptCalls,
+    ) -> None:
+        self._config = config
+        self._world = world
+        self._call = call
+        self._readiness = readiness
+        self._time = time
+        self._propagation = propagation
+        self._waiting = waiting
         self._calls = calls
-        self.refusal: ReplyError | None = None  #: what others are told while a script runs too long
 
     def look(self) -> bytes | None:
         """The script goes on (None), or ends with this error."""
         run = self._calls.running
-        engine = self._engine
         if run is None:
             return None
-        seconds = engine.stopwatch() - run.started
+        seconds = self._time.stopwatch() - run.started
         if run.library is not None:
             return _LOAD_TIMEOUT if seconds > LOAD_SECONDS and not run.patient else None
-        if self.refusal is None:
-            threshold = engine.config.busy_reply_threshold
+        if self._readiness.busy is None:
+            threshold = self._config.busy_reply_threshold
             if not threshold or seconds * 1000 < threshold:
                 return None
             self._begin(run, seconds)
@@ -60,10 +81,9 @@ class Overtime:
         return None
 
     def _begin(self, run: Running, seconds: float) -> None:
-        self.refusal = BUSY_FUNCTION if run.is_function else BUSY_EVAL
-        self._engine.refresh_calm()
+        self._readiness.set_busy(BUSY_FUNCTION if run.is_function else BUSY_EVAL)
         kind = "FUNCTION" if run.is_function else "SCRIPT"
-        self._engine.world.log(
+        self._world.log(
             "warning",
             f"Slow script detected: still in execution after {seconds * 1000:.0f} milliseconds. You can try killing "
             f"the script using the {kind} KILL command. Script name is: {run.name}.",
@@ -71,26 +91,24 @@ class Overtime:
 
     def end(self) -> None:
         """The script is over."""
-        if self.refusal is not None:
-            self.refusal = None
-            self._engine.refresh_calm()
+        if self._readiness.busy is not None:
+            self._readiness.set_busy(None)
 
     def _serve_others(self) -> None:
         """Let the node serve other clients; of all that they do nothing touches the script that waits."""
-        engine = self._engine
-        ctx = engine.context
-        kept = (ctx.session, ctx.db, ctx.dirty, ctx.effects, ctx.inside, ctx.command, ctx.words, ctx.now)
-        now, running = engine.now, engine.messages.running
-        pending, engine.propagation.pending = engine.propagation.pending, []
-        ready, engine.waiting.ready = engine.waiting.ready, {}
+        ctx = self._call
+        saved = save_call(ctx)
+        now, running = self._time.now, self._call.client
+        pending, self._propagation.pending = self._propagation.pending, []
+        ready, self._waiting.ready = self._waiting.ready, {}
         try:
-            engine.world.serve_others()
+            self._world.serve_others()
         finally:
-            (ctx.session, ctx.db, ctx.dirty, ctx.effects, ctx.inside, ctx.command, ctx.words, ctx.now) = kept
-            engine.propagation.pending = pending + engine.propagation.pending
-            engine.waiting.ready = ready | engine.waiting.ready
-            engine.begin(now)
-            engine.messages.running = running
+            restore_call(ctx, saved)
+            self._propagation.pending = pending + self._propagation.pending
+            self._waiting.ready = ready | self._waiting.ready
+            self._time.begin(now)
+            self._call.client = running
             self._calls.stray()
 
     def kill(self, *, function: bool) -> None:

@@ -7,25 +7,39 @@ not. Only requests for a slot with such keys meet this check: the slot counts as
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from ...keyspace.slots import SLOT_COUNT, key_slot
 from ..session import Session
+from ..world import World
 
 if TYPE_CHECKING:
-    from ...engine.engine import Engine
     from ...keyspace.database import Database
 
 
 class MigratingKeys:
     """Which keys of which database are on the way, and who waits to write to them."""
 
-    __slots__ = ("_engine", "_held", "_keys", "_migrate_waits", "_routed", "_shut", "_slots", "pauses", "transfers")
+    __slots__ = (
+        "_changed",
+        "_held",
+        "_migrate_waits",
+        "_moving",
+        "_routed",
+        "_served",
+        "_shut",
+        "_slots",
+        "_world",
+        "pauses",
+        "transfers",
+    )
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
-        self._keys: dict[tuple[int, bytes], int] = {}
+    def __init__(self, world: World, served: bytearray, changed: Callable[[], None]) -> None:
+        self._world = world
+        self._served = served
+        self._changed = changed
+        self._moving: dict[tuple[int, bytes], int] = {}
         self._slots: dict[int, int] = {}
         self._shut: dict[int, None] = {}
         self._held: dict[Session, None] = {}
@@ -35,23 +49,23 @@ class MigratingKeys:
         self.transfers = 0  #: how often MIGRATE has sent keys
 
     def __len__(self) -> int:
-        return len(self._keys) + len(self._shut)
+        return len(self._moving) + len(self._shut)
 
     def route(self, served: bytes) -> None:
         """Other slots are served here from now on: 1 by slot. The very same table as before is no news."""
         if served is self._routed:
             return
         self._routed = served
-        self._engine.served[:] = served
+        self._served[:] = served
         for slot in (*self._slots, *self._shut):
-            self._engine.served[slot] = 0
+            self._served[slot] = 0
 
     def begin(self, database: Database, keys: Sequence[bytes]) -> None:
         """These keys are on their way to another node: writes to them wait."""
-        index, served = database.index, self._engine.served
+        index, served = database.index, self._served
         for key, slot in zip(keys, map(key_slot, keys), strict=True):
             place = (index, key)
-            self._keys[place] = self._keys.get(place, 0) + 1
+            self._moving[place] = self._moving.get(place, 0) + 1
             self._slots[slot] = self._slots.get(slot, 0) + 1
             served[slot] = 0
         self._changed()
@@ -61,38 +75,34 @@ class MigratingKeys:
         index = database.index
         for key, slot in zip(keys, map(key_slot, keys), strict=True):
             place = (index, key)
-            count = self._keys.pop(place) - 1
+            count = self._moving.pop(place) - 1
             if count:
-                self._keys[place] = count
+                self._moving[place] = count
             self._slots[slot] -= 1
             if not self._slots[slot]:
                 del self._slots[slot]
-                self._engine.served[slot] = self._routed[slot]
+                self._served[slot] = self._routed[slot]
         self._changed()
         self._release()
-
-    def _changed(self) -> None:
-        if self._engine.cluster is None:  # a node of a cluster routes anyway
-            self._engine.refresh_calm()
 
     def shut(self, slots: Sequence[int]) -> None:
         """Writes to these slots wait: the slots are about to go to another node as a whole."""
         self._shut.update(dict.fromkeys(slots))
         for slot in slots:
-            self._engine.served[slot] = 0
+            self._served[slot] = 0
 
     def open(self, slots: Sequence[int]) -> None:
         """They have gone, or stay: the writes go on."""
         for slot in slots:
             self._shut.pop(slot, None)
             if slot not in self._slots:
-                self._engine.served[slot] = self._routed[slot]
+                self._served[slot] = self._routed[slot]
         self._release()
 
     @property
     def in_transit(self) -> bool:
         """Whether a MIGRATE awaits its target's reply."""
-        return bool(self._keys)
+        return bool(self._moving)
 
     def pause(self, reader: bytes, until: int) -> bool:
         """Hold MIGRATE back for a cluster-wide read. Returns False if a waiting one has to run first."""
@@ -117,12 +127,12 @@ class MigratingKeys:
         for session in held:
             session.postponed = False
             session.refresh()
-            self._engine.world.wake(session)
+            self._world.wake(session)
 
     def touched_by(self, session: Session, keys: Sequence[bytes]) -> bool:
         """Whether one of these keys of the session's database is on the way, or its slot is shut."""
         index = session.db.index
-        if any((index, key) in self._keys for key in keys):
+        if any((index, key) in self._moving for key in keys):
             return True
         return bool(self._shut) and any(key_slot(key) in self._shut for key in keys)
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from ...keyspace.slots import SLOT_COUNT
+from ..readiness import Readiness
 
 if TYPE_CHECKING:
-    from ...engine.engine import Engine
     from ..session import Session
 
 _EVERYWHERE: Final = bytearray(b"\x01" * SLOT_COUNT)
@@ -20,20 +20,25 @@ _EVERYWHERE: Final = bytearray(b"\x01" * SLOT_COUNT)
 class ReplicaReads:
     """The conditions for such reads. ``open`` is set anew with ``Engine.calm``."""
 
-    __slots__ = ("_engine", "_routed", "_shard", "late", "open")
+    __slots__ = ("_readiness", "_routed", "_shard", "clustered", "late")
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(self, readiness: Readiness) -> None:
+        self._readiness = readiness
         self._shard = bytearray(SLOT_COUNT)
         self._routed = bytes(SLOT_COUNT)
-        self.open = False  #: this node is a replica whose reads may skip the gates
+        self.clustered = False
         self.late = False  #: its copy is older than ``cluster-replica-max-lag``
+
+    @property
+    def open(self) -> bool:
+        """Whether reads may skip the gates."""
+        return self._readiness.serves_replica_reads and not self.late
 
     def bound(self, *, late: bool) -> None:
         """Whether the copy is too old to be read."""
         if late is not self.late:
             self.late = late
-            self._engine.refresh_calm()
+            self._readiness.update_lane()
 
     def route(self, readable: bytes) -> None:
         """From now on these slots can be read here by who said READONLY, though another node serves them: 1 by slot."""
@@ -45,6 +50,6 @@ class ReplicaReads:
         """The slots that a session may read without the gates (1 by slot), or None."""
         if not self.open or not session.reader:
             return None
-        if self._engine.cluster is not None:
+        if self.clustered:
             return self._shard if session.readonly else None
         return _EVERYWHERE if session.readonly or not session.redirects else None

@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...cluster.routing import Asker, refuse_waiting, route
 from ...declaration.spec import Command
-from ...engine.gates import writes
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
-from ...resp.replies import NO_REPLY
-from ..client_pause import POSTPONED, may_write
+from ..call import Call
+from ..client_pause import POSTPONED
+from ..scripting.store import ScriptStore
 from ..session import Blocked, Session
-
-if TYPE_CHECKING:
-    from ...engine.engine import Engine
+from .sharding import Sharding
 
 
 class Elsewhere(Enum):
@@ -28,23 +26,18 @@ class Elsewhere(Enum):
 class Routes:
     """Whether a request is served here."""
 
-    __slots__ = ("_engine",)
+    __slots__ = ("_call", "_sharding", "_store")
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(self, call: Call, sharding: Sharding, store: ScriptStore) -> None:
+        self._call = call
+        self._sharding = sharding
+        self._store = store
 
     def admit(self, session: Session, command: Command, words: list[bytes]) -> Any:
-        """``refusal`` for a request that is about to run: one that is postponed is held back, and what is elsewhere is
-        got from there if there is a proxy."""
-        proxy = self._engine.proxy
-        if proxy is not None and proxy.on and session.plain and proxy.take_plain(session, command, words):
-            return NO_REPLY
+        """``refusal`` for a request that is about to run. A postponed one is queued for a retry."""
         refusal = self.refusal(session, command, words)
         if refusal is POSTPONED:
-            self._engine.migrating_keys.hold(session, words, migrate=command.name == "migrate")
-            return refusal
-        if proxy is not None and proxy.wants(session, command, refusal):
-            return proxy.take(session, command, words, None if refusal is Elsewhere.TOO else refusal)
+            self._sharding.migrating_keys.hold(session, words, migrate=command.name == "migrate")
         return refusal
 
     def refusal(self, session: Session, command: Command, words: list[bytes]) -> Any:
@@ -52,40 +45,51 @@ class Routes:
         node. EXEC is asked for all that it would run. ``Elsewhere.TOO``: it speaks of all shards, and this node asks
         them all."""
         keys = _keys_of(session, command, words)
-        engine = self._engine
         if not keys:
-            spread = engine.proxy is not None and engine.proxy.on and command.name in OF_ALL_SHARDS
+            spread = self._sharding.proxying and command.name in OF_ALL_SHARDS
             return Elsewhere.TOO if spread else None
         slot = key_slot(keys[0])
-        if engine.served[slot] and not session.asking:
-            if engine.cluster is not None:
+        if self._sharding.served[slot] and not session.asking:
+            if self._sharding.cluster is not None:
                 for key in keys:
                     if key_slot(key) != slot:
                         return ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
                 return None
-            if not engine.migrating_keys:
+            if not self._sharding.migrating_keys:
                 return None
-        if engine.migrating_keys.pauses and command.name == "migrate" and engine.scripts.running is None:
+        if self._sharding.migrating_keys.pauses and command.name == "migrate" and not self._call.in_script:
             return POSTPONED
         slots = [slot] if len(keys) == 1 else list(map(key_slot, keys))
-        exports = slot in engine.exported and command.name == "migrate" and not engine.migrating_keys
+        exports = slot in self._sharding.exported and command.name == "migrate" and not self._sharding.migrating_keys
         if exports and slots.count(slot) == len(slots):
             return None
-        refusal = None if engine.cluster is None else self._redirect(session, command, keys, slots, words)
-        if refusal is not None or not engine.migrating_keys or (session.queue is not None and command.name != "exec"):
+        refusal = None if self._sharding.cluster is None else self._redirect(session, command, keys, slots, words)
+        if (
+            refusal is not None
+            or not self._sharding.migrating_keys
+            or (session.queue is not None and command.name != "exec")
+        ):
             return refusal
         return (
             POSTPONED
-            if may_write(engine.scripts, session, command, words) and engine.migrating_keys.touched_by(session, keys)
+            if self._store.may_write(session, command, words)
+            and self._sharding.migrating_keys.touched_by(session, keys)
             else None
         )
+
+    def waiting_refusal(self, session: Session, blocked: Blocked) -> ReplyError | None:
+        """None if a client may go on waiting for its keys, which have one slot; or why not."""
+        assert self._sharding.cluster is not None
+        cluster = self._sharding.cluster
+        asker = Asker(write=blocked.command.is_write, readonly=session.readonly, tls=session.secure)
+        return refuse_waiting(cluster.view, cluster.machine.settings, key_slot(next(iter(blocked.keys))), asker)
 
     def _redirect(
         self, session: Session, command: Command, keys: list[bytes], slots: list[int], words: list[bytes]
     ) -> ReplyError | None:
         """The full decision for keys whose slot the served table does not settle."""
-        assert self._engine.cluster is not None
-        cluster = self._engine.cluster
+        assert self._sharding.cluster is not None
+        cluster = self._sharding.cluster
         database = session.db
 
         def missing(key: bytes) -> bool:
@@ -93,7 +97,7 @@ class Routes:
             return database.values[slot].get(key) is None or database.expired(key, slot)
 
         asker = Asker(
-            write=writes(self._engine, session, command, words),
+            write=self._store.writes(session, command, words),
             readonly=session.readonly,
             asking=session.asking or command.asks,
             migrate=command.name == "migrate",
@@ -101,7 +105,7 @@ class Routes:
             or (command.name == "copy" and any(word.upper() == b"DB" for word in words[3:])),
             shard_channels=_names_shard_channels(session, command),
             tls=session.secure,
-            late=self._engine.replica_reads.late,
+            late=self._sharding.replica_reads.late,
         )
         return route(cluster.view, cluster.machine.settings, slots, keys, asker, missing)
 
@@ -119,11 +123,3 @@ def _keys_of(session: Session, command: Command, words: list[bytes]) -> list[byt
             request[position] for queued, request in session.queue or () for position in queued.key_positions(request)
         ]
     return [words[position] for position in command.key_positions(words)]
-
-
-def waiting_refusal(engine: Engine, session: Session, blocked: Blocked) -> ReplyError | None:
-    """None if a client may go on waiting for its keys, which have one slot; or why not."""
-    assert engine.cluster is not None
-    cluster = engine.cluster
-    asker = Asker(write=blocked.command.is_write, readonly=session.readonly, tls=session.secure)
-    return refuse_waiting(cluster.view, cluster.machine.settings, key_slot(next(iter(blocked.keys))), asker)

@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
+
+from ..world import World
 
 if TYPE_CHECKING:
     from ...observation.hot_keys import Measurement
-    from ..host import Host
 
 
 class HotKeyTracker:
     """While a measurement runs, the engine times every request by itself."""
 
-    __slots__ = ("_host", "latest")
+    __slots__ = ("_changed", "_world", "latest")
 
-    def __init__(self, host: Host) -> None:
-        self._host = host
+    def __init__(self, world: World, changed: Callable[[], None]) -> None:
+        self._world = world
+        self._changed = changed
         self.latest: Measurement | None = None
 
     @property
@@ -33,15 +36,15 @@ class HotKeyTracker:
     def start(self, measurement: Measurement) -> None:
         """Replace the latest measurement with a new one."""
         self.latest = measurement
-        self._host.refresh_calm()
+        self._changed()
 
     def stop(self, now: int) -> None:
         """Stop the running measurement and keep its results."""
         assert self.latest is not None
         self.latest.stopped, self.latest.cpu_at_stop = now, self.process_cpu()
-        self._host.refresh_calm()
+        self._changed()
 
     def process_cpu(self) -> tuple[float, float]:
         """User and system seconds of the process so far."""
-        facts = self._host.world.facts()
+        facts = self._world.facts()
         return facts["cpu_user"], facts["cpu_sys"]

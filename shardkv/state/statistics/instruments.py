@@ -14,20 +14,27 @@ from collections.abc import Sequence
 from math import inf
 from typing import TYPE_CHECKING, Final
 
+from ...config import Config
 from ...declaration.flags import Flags
 from ...declaration.redaction import redacted
 from ...declaration.spec import Command
 from ...observation.commandlog import CommandLog
 from ...observation.latency import LatencyMonitor
-from ...observation.monitor_line import line
 from ...resp.encoder import encode
 from ...resp.replies import Reply
 from ...resp.sizes import request_size
+from ..batch_time import BatchTime
+from ..call import Call
+from ..command_lookup import Names
+from ..readiness import Objection, Readiness
 from ..session import Blocked, Session
+from ..world import World
 from .hot_key_tracker import HotKeyTracker
+from .stats import Stats
 
 if TYPE_CHECKING:
-    from ...engine.engine import Engine
+    from random import Random
+
 
 #: The short way times runs of requests, none of which takes long; from here on a duration is one request's own.
 EXACT_SECONDS: Final = 0.001
@@ -35,47 +42,62 @@ EXACT_SECONDS: Final = 0.001
 READ_AT_ONCE: Final = 32 * 1024
 
 
-class Observer:
+class Instruments:
     """The logs of one engine."""
 
     __slots__ = (
-        "_engine",
+        "_call",
+        "_config",
         "_large_reply",
         "_large_request",
         "_latency_ms",
+        "_names",
+        "_readiness",
+        "_rng",
         "_slow_us",
+        "_stats",
+        "_time",
         "hot_keys",
         "large_replies",
         "large_reply",
         "large_requests",
         "latency",
         "long_output",
-        "onlookers",
         "slow",
         "slow_log",
         "tracks",
     )
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(
+        self,
+        config: Config,
+        world: World,
+        rng: Random,
+        call: Call,
+        readiness: Readiness,
+        time: BatchTime,
+        names: Names,
+        stats: Stats,
+    ) -> None:
+        self._config = config
+        self._rng = rng
+        self._call = call
+        self._readiness = readiness
+        self._time = time
+        self._names = names
+        self._stats = stats
         self.slow_log = CommandLog()
         self.large_requests = CommandLog()
         self.large_replies = CommandLog()
         self.latency = LatencyMonitor()
-        self.onlookers: dict[int, Session] = {}
         self.slow = inf  #: seconds from which a command is worth a look
         self.large_reply = inf  #: bytes from which a reply is
         self.long_output = inf  #: bytes from which all is that is about to be sent to a client
         self.tracks = True  #: durations are counted
-        self.hot_keys = HotKeyTracker(engine)
+        self.hot_keys = HotKeyTracker(world, self.configure)
         self._large_request = self._large_reply = inf
         self._slow_us = inf
         self._latency_ms = inf
-
-    @property
-    def wants_each(self) -> bool:
-        """Whether every request has to be looked at by itself."""
-        return bool(self.onlookers) or self.slow < EXACT_SECONDS or self.weighs_each
 
     @property
     def weighs_each(self) -> bool:
@@ -89,7 +111,7 @@ class Observer:
 
     def configure(self) -> None:
         """Obey the options as they are now."""
-        config = self._engine.config
+        config = self._config
         slower, threshold = config.slowlog_log_slower_than, config.latency_monitor_threshold
         self._slow_us = slower if slower >= 0 else inf
         self._latency_ms = threshold or inf
@@ -102,17 +124,18 @@ class Observer:
         self.tracks = config.latency_tracking
         if self.hot_keys.active:
             self.slow = self.large_reply = 0.0
+        self._readiness.object_if(Objection.INSTRUMENTED, self.slow < EXACT_SECONDS or self.weighs_each)
+        self._readiness.update_lane()
 
     def _count_for_keys(self, command: Command, words: Sequence[bytes], amount: float, *, net: bool) -> None:
         """Add microseconds or bytes to HOTKEYS. A script counts as a whole, a transaction command by command."""
-        engine = self._engine
-        running = self.hot_keys.running(engine.now)
-        if running is None or engine.in_script or command.name == "exec" or command.parent == "hotkeys":
+        running = self.hot_keys.running(self._time.now)
+        if running is None or self._call.in_script or command.name == "exec" or command.parent == "hotkeys":
             return
-        started = engine.stopwatch()
+        started = self._time.stopwatch()
         keys = [words[position] for position in command.key_positions(list(words))]
-        running.add(running.net if net else running.cpu, keys, amount, engine.rng)
-        running.overhead += engine.stopwatch() - started
+        running.add(running.net if net else running.cpu, keys, amount, self._rng)
+        running.overhead += self._time.stopwatch() - started
 
     # ---- commands that are slow
 
@@ -123,9 +146,9 @@ class Observer:
 
     def waited(self, session: Session, blocked: Blocked) -> None:
         """A wait is over, be it in vain: only now its command counts."""
-        stats = self._engine.stats.by_command[blocked.command.name]
+        stats = self._stats.by_command[blocked.command.name]
         stats.calls += 1
-        self._engine.stats.commands += 1
+        self._stats.commands += 1
         microseconds = blocked.spent * 1e6
         stats.microseconds += microseconds
         if self.tracks:
@@ -139,24 +162,23 @@ class Observer:
         if self.hot_keys.active:
             self._count_for_keys(command, words, seconds * 1e6, net=False)
         if microseconds >= self._slow_us and not command.flags & Flags.SKIP_SLOWLOG:
-            self._engine.stats.slow_command(command.name, microseconds / 1000)
-            self._note(self.slow_log, session, command, words, microseconds, self._engine.config.slowlog_max_len)
+            self._stats.slow_command(command.name, microseconds / 1000)
+            self._note(self.slow_log, session, command, words, microseconds, self._config.slowlog_max_len)
 
     def held_up(self, event: str, seconds: float) -> None:
         """Something went on for so long; noted if that is long for the latency monitor."""
         milliseconds = int(seconds * 1e3)
         if milliseconds >= self._latency_ms:
-            self.latency.add(event, self._engine.now // 1000, milliseconds)
+            self.latency.add(event, self._time.now // 1000, milliseconds)
 
     def _note(
         self, log: CommandLog, session: Session, command: Command, words: Sequence[bytes], amount: int, most: int
     ) -> None:
         if command.flags & Flags.SKIP_SLOWLOG:
             return
-        engine = self._engine
-        address, name = ("?:0", b"") if engine.in_script else (session.address, session.name)
-        limits = engine.config.slowlog_entry_max_argc, engine.config.slowlog_entry_max_string_len
-        log.note(redacted(command.name, words), amount, engine.now // 1000, address, name, most, limits)
+        address, name = ("?:0", b"") if self._call.in_script else (session.address, session.name)
+        limits = self._config.slowlog_entry_max_argc, self._config.slowlog_entry_max_string_len
+        log.note(redacted(command.name, words), amount, self._time.now // 1000, address, name, most, limits)
 
     # ---- requests and replies that are large
 
@@ -174,9 +196,9 @@ class Observer:
     def asked(self, session: Session, words: Sequence[bytes]) -> None:
         """A request was carried out that may be a large one."""
         size = request_size(words)
-        command = self._engine.look_up(list(words[:2]))
+        command = self._names.look_up(list(words[:2]))
         if size >= self._large_request and command is not None:
-            most = self._engine.config.commandlog_large_request_max_len
+            most = self._config.commandlog_large_request_max_len
             self._note(self.large_requests, session, command, words, size, most)
 
     def answered(
@@ -195,7 +217,7 @@ class Observer:
             for (part_of, queued), part in zip(queue, reply, strict=False):
                 self._note_reply(session, part_of, queued, len(encode(part, session.resp3)))
             return
-        command = self._engine.look_up(list(words[:2]))
+        command = self._names.look_up(list(words[:2]))
         if command is not None:
             self._note_reply(session, command, words, size)
 
@@ -203,36 +225,5 @@ class Observer:
         if self.hot_keys.active:
             self._count_for_keys(command, words, request_size(words) + size, net=True)
         if size >= self._large_reply:
-            most = self._engine.config.commandlog_large_reply_max_len
+            most = self._config.commandlog_large_reply_max_len
             self._note(self.large_replies, session, command, words, size, most)
-
-    # ---- onlookers
-
-    def admit(self, session: Session) -> None:
-        """Show a session all requests from now on."""
-        session.monitoring = True
-        session.refresh()
-        self.onlookers[session.id] = session
-        self._engine.refresh_calm()
-
-    def dismiss(self, session: Session) -> None:
-        """Show it none any more."""
-        if self.onlookers.pop(session.id, None) is not None:
-            session.monitoring = False
-            session.refresh()
-            self._engine.refresh_calm()
-
-    def show(self, session: Session, command: Command, words: Sequence[bytes]) -> None:
-        """Show a request to the onlookers, unless it is one of an administrator's."""
-        engine = self._engine
-        if command.flags & Flags.ADMIN or engine.loading:
-            return
-        if engine.in_script and not command.runs_script:
-            source = "lua"
-        elif session.unix_socket:
-            source = f"unix:{session.local_address.removesuffix(':0')}"
-        else:
-            source = session.address
-        shown = line(engine.now / 1000, session.db.index, source, redacted(command.name, words))
-        for onlooker in list(self.onlookers.values()):
-            engine.messages.tell(onlooker, shown)

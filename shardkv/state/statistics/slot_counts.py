@@ -8,18 +8,21 @@ part of it.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from ...keyspace.slots import key_slot
 from ...observation.slot_stats import SlotStats
 from ...pubsub.channels import Way
 from ...resp.sizes import request_size
+from ..batch_time import BatchTime
+from ..command_lookup import Names
+from ..observers.push_messages import Messages
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from ...declaration.spec import Command
-    from ...engine.engine import Engine
     from ..session import Blocked, Session
 
 _SLOTS: Final = 16384
@@ -31,20 +34,21 @@ Queue = list[tuple["Command", list[bytes]]]
 class SlotCounts:
     """The counters of one engine, and the way past them."""
 
-    __slots__ = ("_engine", "stats")
+    __slots__ = ("_messages", "_names", "_time", "stats")
 
-    def __init__(self, engine: Engine) -> None:
-        self._engine = engine
+    def __init__(self, time: BatchTime, names: Names, messages: Messages) -> None:
+        self._time = time
+        self._names = names
+        self._messages = messages
         self.stats = SlotStats(_SLOTS)
 
-    def perform(self, session: Session, words: list[bytes]) -> None:
+    def measure(self, perform: Callable[[Session, list[bytes]], None], session: Session, words: list[bytes]) -> None:
         """Carry out a request, and count it if it got as far as that."""
-        engine = self._engine
         queue, carried_out, before = session.queue, session.commands, len(session.out)
         queued = len(queue) if queue is not None else 0
-        started = engine.stopwatch()
-        engine.perform(session, words)
-        seconds = engine.stopwatch() - started
+        started = self._time.stopwatch()
+        perform(session, words)
+        seconds = self._time.stopwatch() - started
         if session.commands != carried_out:
             self._count(session, words, queue, seconds, sum(map(len, session.out[before:])))
         elif queue is not None and len(queue) > queued:
@@ -56,7 +60,7 @@ class SlotCounts:
         self._add(blocked.command, blocked.words, 0.0, 0, sent)
 
     def _count(self, session: Session, words: list[bytes], queue: Queue | None, seconds: float, sent: int) -> None:
-        command = self._engine.look_up(words)
+        command = self._names.look_up(words)
         if command is None:
             return
         received = request_size(words)
@@ -72,7 +76,7 @@ class SlotCounts:
     def _delivered(self, words: Sequence[bytes]) -> int:
         """Bytes of a message to a shard channel, for all who listen here."""
         _, channel, text = words
-        return self._engine.messages.channels.count(channel, Way.SHARD) * request_size([b"smessage", channel, text])
+        return self._messages.channels.count(channel, Way.SHARD) * request_size([b"smessage", channel, text])
 
     def _add(self, command: Command, words: list[bytes], seconds: float, received: int, sent: int) -> None:
         positions = command.key_positions(words)

@@ -83,7 +83,7 @@ def _destination(ctx: Context, key: bytes, series: Series, name: bytes) -> Timel
     if destination is not None:
         ctx.edit(name, Series)  # eviction counts this as a use
         return destination.timeline
-    if not ctx.host.config.cluster_enabled:
+    if not ctx.config.cluster_enabled:
         del series.rules[name]
     return None
 

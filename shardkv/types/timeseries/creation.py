@@ -54,7 +54,7 @@ def _planned(ctx: Context, key: bytes, policy: str) -> dict[bytes, tuple[Aggrega
     planned = {}
     for kind, duration, retention, alignment in compaction_rules(policy):
         suffix = b"_%b_%d" % (NAMES[kind], duration) + (b"_%d" % alignment if alignment else b"")
-        name = _in_same_slot(key, suffix) if ctx.host.config.cluster_enabled else key + suffix
+        name = _in_same_slot(key, suffix) if ctx.config.cluster_enabled else key + suffix
         if not ctx.may_write(name):
             raise ReplyError("NOPERM TSDB: current user can't write the keys that ts-compaction-policy creates")
         if ctx.peek(name) is None:

@@ -74,10 +74,10 @@ class InProcess:
     def begin(self, setup: Setup, ids: Sequence[bytes]) -> None:
         """No keys, new clients, with the ids of the other side's."""
         for client in self.clients[:INSPECTOR]:
-            self.inspector.engine.leave(client.session)
+            self.inspector.engine.clients.leave(client.session)
         self.clients = []
         for client_id in ids[:INSPECTOR]:
-            self.inspector.engine.next_session = int(client_id)
+            self.inspector.engine.clients.next_session = int(client_id)
             self.clients.append(self.inspector.other(resp3=setup.resp3))
         self.clients.append(self.inspector)
         self.ids = [b"%d" % client.session.id for client in self.clients]
@@ -104,7 +104,7 @@ class InProcess:
 
     def settle(self) -> None:
         """Nothing is ever in flight. Run lazy freeing, since there is no background task."""
-        self.inspector.engine.databases.free(lambda: False)
+        self.inspector.engine.keys.databases.free(lambda: False)
 
     def at(self, milliseconds: int) -> None:
         """The engine's clock only goes forward."""

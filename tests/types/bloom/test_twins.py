@@ -14,7 +14,12 @@ def history(player: Player, requests: list[list[bytes]]) -> list[object]:
     """Replies, replication stream, final payloads and statistics."""
     dumps = [[b"DUMP", key.encode()] for key in KEYS]
     steps = [(words, player.ask(words), list(player.stream)) for words in requests + dumps]
-    return [*steps, player.client.engine.stats.hits, player.client.engine.stats.misses, player.client.db.dirty]
+    return [
+        *steps,
+        player.client.engine.statistics.stats.hits,
+        player.client.engine.statistics.stats.misses,
+        player.client.db.dirty,
+    ]
 
 
 def test_kernels_equal_the_plain_loops(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -156,7 +156,7 @@ def interleaved(kv: EngineClient, monkeypatch: pytest.MonkeyPatch, long: str, sh
     """The reply to a long request, and how often another client ran a short one meanwhile."""
     kv("JSON.SET", "k", "$", json.dumps([0] * 2000))
     monkeypatch.setattr("shardkv.state.modules.stepped_command.SLICE_SECONDS", 0)
-    kv.engine.services.scheduler = lambda: None
+    kv.engine.keys.services.scheduler = lambda: None
     other, turns = kv.other(), 0
     kv.send(*long.split())
     while kv.session.blocked is not None:

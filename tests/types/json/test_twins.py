@@ -81,7 +81,7 @@ def assert_alike(requests: list[list[bytes]], resp3: bool) -> None:
         reply = plain.ask(words)
         assert b"see the server log" not in reply, words
         assert (lane.ask(words), lane.stream) == (reply, plain.stream), words
-    ours, theirs = (player.client.engine.stats for player in (lane, plain))
+    ours, theirs = (player.client.engine.statistics.stats for player in (lane, plain))
     assert (ours.hits, ours.misses) == (theirs.hits, theirs.misses)
 
 

@@ -71,7 +71,7 @@ def _answers(client: EngineClient, name: str, seed: int) -> list[Any]:
 @pytest.mark.parametrize("seed", [1, 2, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(3, 30))])
 def test_an_index_equals_a_rebuilt_one_after_any_history(seed: int, lane: bool) -> None:
     rng, player = Random(seed), Player(lane=lane)
-    client, services = player.client, player.client.engine.services
+    client, services = player.client, player.client.engine.keys.services
     for on in ("HASH", "JSON"):
         client(*corpus.create(on, on))
     for turn in range(6):
@@ -108,9 +108,9 @@ def test_an_emptied_index_gives_all_its_memory_back() -> None:
     client(*corpus.create("i"))
     for number in range(300):
         client(*corpus.hset(f"d{number % 50}", corpus.document(rng)))
-        assert client.engine.services.get(Indexes).memory() > 0
+        assert client.engine.keys.services.get(Indexes).memory() > 0
     client("DEL", *client("KEYS", "*"))
-    assert client.engine.services.get(Indexes).indexes[b"i"].memory() == 0
+    assert client.engine.keys.services.get(Indexes).indexes[b"i"].memory() == 0
 
 
 def test_search_keeps_the_laws_of_modules() -> None:

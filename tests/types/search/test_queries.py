@@ -125,12 +125,12 @@ def test_a_temporary_index_ends_with_its_documents_when_unused(client: EngineCli
     for seconds in (9, 9, 11):
         assert keys(client, "red", index="t") == ["d1"]
         client.wait(seconds * 1000)
-        client.engine.services.tick()
+        client.engine.keys.services.tick()
     assert (len(client("FT._LIST")), client("KEYS", "*")) == (1, ["d2"])
 
 
 def test_an_index_that_runs_out_of_ids_is_rebuilt(client: EngineClient) -> None:
-    indexes = client.engine.services.get(service.Indexes)
+    indexes = client.engine.keys.services.get(service.Indexes)
     indexes.indexes[b"i"].last_id = service.LAST_ID
     client("HSET", "d2", "n", 3)
     assert keys(client, "red") == ["d2", "d1"]
@@ -175,6 +175,6 @@ def test_mutated_queries_get_results_or_a_plain_error(client: EngineClient, coun
 
 
 def test_deleted_documents_stop_counting_against_maxmemory_before_they_are_swept(client: EngineClient) -> None:
-    before = client.engine.services.get(service.Indexes).memory()
+    before = client.engine.keys.services.get(service.Indexes).memory()
     client("DEL", "d1")
-    assert client.engine.services.get(service.Indexes).memory() == before // 2
+    assert client.engine.keys.services.get(service.Indexes).memory() == before // 2

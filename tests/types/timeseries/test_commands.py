@@ -111,11 +111,11 @@ def test_the_index_follows_keys_between_databases(client: EngineClient) -> None:
 def test_the_index_forgets_deleted_series_by_itself(client: EngineClient) -> None:
     for number in range(1500):
         client("TS.CREATE", number, "CHUNK_SIZE", 48, "LABELS", "id", number, "id", number)
-    index = client.engine.services.get(LabelIndex)
+    index = client.engine.keys.services.get(LabelIndex)
     assert index.memory() > 100_000
     client("DEL", *range(1500))
     index.tick()
-    assert client.engine.services.get(LabelIndex).memory() == 0
+    assert client.engine.keys.services.get(LabelIndex).memory() == 0
 
 
 def test_retention_keeps_the_memory_of_a_series_level(client: EngineClient) -> None:

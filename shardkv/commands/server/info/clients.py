@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from ....state.context import Context
 from ....state.world import Facts
 
-if TYPE_CHECKING:
-    from ....engine.engine import Engine
 
-
-def clients(engine: Engine, facts: Facts) -> Iterator[tuple[str, Any]]:
+def clients(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
     """The fields of the section."""
     connected = held = tracking = subscribed = watching = timed = longest_input = longest_output = 0
     waiting: dict[tuple[int, bytes], bool] = {}  #: keys that clients wait for: whether one of them minds its absence
-    for session in engine.sessions.values():
+    for session in ctx.clients.sessions.values():
         if not session.is_replica:
             connected += 1
         if session.tracking is not None:
@@ -37,8 +35,8 @@ def clients(engine: Engine, facts: Facts) -> Iterator[tuple[str, Any]]:
                 place = (blocked.db.index, key)
                 waiting[place] = minds or waiting.get(place, False)
     yield "connected_clients", connected
-    yield "cluster_connections", 0 if engine.cluster is None else len(engine.cluster.links())
-    yield "maxclients", engine.config.maxclients
+    yield "cluster_connections", 0 if ctx.sharding.cluster is None else len(ctx.sharding.cluster.links())
+    yield "maxclients", ctx.config.maxclients
     yield "client_recent_max_input_buffer", longest_input
     yield "client_recent_max_output_buffer", longest_output
     yield "blocked_clients", held
@@ -46,6 +44,6 @@ def clients(engine: Engine, facts: Facts) -> Iterator[tuple[str, Any]]:
     yield "pubsub_clients", subscribed
     yield "watching_clients", watching
     yield "clients_in_timeout_table", timed
-    yield "total_watched_keys", len(engine.watches)
+    yield "total_watched_keys", len(ctx.observers.watches)
     yield "total_blocking_keys", len(waiting)
     yield "total_blocking_keys_on_nokey", sum(waiting.values())

@@ -7,10 +7,11 @@ will count stands here as the true value of a node without them: no save has run
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from ....acl.selector import Reason
 from ....pubsub.channels import Way
+from ....state.context import Context
 from ....state.versions import REDIS_VERSION, SHARDKV_VERSION
 from ....state.world import Facts
 from ...clients.connection import mode_of
@@ -20,25 +21,22 @@ from .memory import memory
 from .persistence import persistence
 from .replication import replication
 
-if TYPE_CHECKING:
-    from ....engine.engine import Engine
-
 Fields: TypeAlias = Iterator[tuple[str, Any]]
-Section: TypeAlias = "Callable[[Engine, Facts], Fields]"
+Section: TypeAlias = "Callable[[Context, Facts], Fields]"
 
 _DAY: Final = 86400
 _LRU_MASK: Final = 2**24 - 1
 
 
-def _server(engine: Engine, facts: Facts) -> Fields:
-    uptime = max(0, engine.now - facts["started"]) // 1000
+def _server(ctx: Context, facts: Facts) -> Fields:
+    uptime = max(0, ctx.now - facts["started"]) // 1000
     yield "redis_version", REDIS_VERSION
     yield "redis_git_sha1", "00000000"
     yield "redis_git_dirty", 0
     yield "redis_build_id", "0"
-    yield "redis_mode", mode_of(engine)
+    yield "redis_mode", mode_of(ctx)
     yield "shardkv_version", SHARDKV_VERSION
-    yield "shardkv_data_plane", "pure" if engine.lane is None else "compiled"
+    yield "shardkv_data_plane", "pure" if ctx.readiness.lane is None else "compiled"
     yield "python_version", facts["python"]
     yield "os", facts["os"]
     yield "arch_bits", 64
@@ -50,25 +48,25 @@ def _server(engine: Engine, facts: Facts) -> Fields:
     yield "process_supervised", facts["supervised"]
     yield "run_id", facts["run_id"]
     yield "tcp_port", facts["tcp_port"]
-    yield "server_time_usec", engine.world.microseconds()
+    yield "server_time_usec", ctx.world.microseconds()
     yield "uptime_in_seconds", uptime
     yield "uptime_in_days", uptime // _DAY
-    yield "hz", engine.config.hz
-    yield "configured_hz", engine.config.hz
-    yield "lru_clock", engine.now // 1000 & _LRU_MASK
+    yield "hz", ctx.config.hz
+    yield "configured_hz", ctx.config.hz
+    yield "lru_clock", ctx.now // 1000 & _LRU_MASK
     yield "executable", facts["executable"]
     yield "config_file", facts["config_file"]
     yield "io_threads_active", 0
-    if engine.config.availability_zone:
-        yield "availability_zone", engine.config.availability_zone
-    yield from _listeners(engine)
-    if engine.stopping.waiting:
-        yield "shutdown_in_milliseconds", engine.stopping.left
+    if ctx.config.availability_zone:
+        yield "availability_zone", ctx.config.availability_zone
+    yield from _listeners(ctx)
+    if ctx.replication.stopping.waiting:
+        yield "shutdown_in_milliseconds", ctx.replication.stopping.left
 
 
-def _listeners(engine: Engine) -> Fields:
+def _listeners(ctx: Context) -> Fields:
     """Where clients can come."""
-    config = engine.config
+    config = ctx.config
     listeners: list[tuple[str, tuple[str, ...], str]] = []
     for name, port in (("tcp", config.port), ("tls", config.tls_port)):
         if port:
@@ -89,9 +87,9 @@ _REASONS: Final = {
 }
 
 
-def _stats(engine: Engine, facts: Facts) -> Fields:
-    stats = engine.stats
-    hits, misses = engine.stats.hits, engine.stats.misses
+def _stats(ctx: Context, facts: Facts) -> Fields:
+    stats = ctx.statistics.stats
+    hits, misses = ctx.statistics.stats.hits, ctx.statistics.stats.misses
     yield "total_connections_received", stats.connections
     yield "total_commands_processed", stats.commands
     yield "instantaneous_ops_per_sec", round(stats.commands_rate.per_second)
@@ -104,9 +102,9 @@ def _stats(engine: Engine, facts: Facts) -> Fields:
     yield "instantaneous_input_repl_kbps", f"{stats.replication_input_rate.per_second / 1024:.2f}"
     yield "instantaneous_output_repl_kbps", f"{stats.replication_output_rate.per_second / 1024:.2f}"
     yield "rejected_connections", stats.rejected_connections
-    yield "sync_full", engine.replication.syncs.full
-    yield "sync_partial_ok", engine.replication.syncs.partial
-    yield "sync_partial_err", engine.replication.syncs.refused
+    yield "sync_full", ctx.replication.syncs.full
+    yield "sync_partial_ok", ctx.replication.syncs.partial
+    yield "sync_partial_err", ctx.replication.syncs.refused
     yield "expired_subkeys", stats.expired_fields
     yield "expired_keys", stats.expired
     yield "expired_stale_perc", f"{stats.expired_stale_percent:.2f}"
@@ -114,20 +112,20 @@ def _stats(engine: Engine, facts: Facts) -> Fields:
     yield "expire_cycle_cpu_milliseconds", int(stats.expire_cycle_cpu_ms)
     yield "evicted_keys", stats.evicted
     yield "evicted_clients", stats.evicted_clients
-    yield "evicted_scripts", engine.scripts.cache.evicted
-    exceeded, exceeded_now = engine.memory.exceeded_ms
+    yield "evicted_scripts", ctx.scripts.cache.evicted
+    exceeded, exceeded_now = ctx.keys.memory.exceeded_ms
     yield "total_eviction_exceeded_time", exceeded
     yield "current_eviction_exceeded_time", exceeded_now
     yield "keyspace_hits", hits
     yield "keyspace_misses", misses
-    channels = engine.messages.channels
+    channels = ctx.observers.messages.channels
     yield "pubsub_channels", channels.total()
     yield "pubsub_patterns", channels.total(Way.PATTERN)
     yield "pubsubshard_channels", channels.total(Way.SHARD)
     yield "latest_fork_usec", round(facts["fork_seconds"] * 1e6)
     yield "total_forks", facts["forks"]
     yield "migrate_cached_sockets", facts["migrate_connections"]
-    yield "slave_expires_tracked_keys", len(engine.expiring.remembered)
+    yield "slave_expires_tracked_keys", len(ctx.keys.expiring.remembered)
     for name in (
         "active_defrag_hits",
         "active_defrag_misses",
@@ -137,7 +135,7 @@ def _stats(engine: Engine, facts: Facts) -> Fields:
         "current_active_defrag_time",
     ):
         yield name, 0
-    table = engine.messages.tracking
+    table = ctx.observers.messages.tracking
     yield "tracking_total_keys", table.keys
     yield "tracking_total_items", table.items
     yield "tracking_total_prefixes", table.prefixes
@@ -152,15 +150,15 @@ def _stats(engine: Engine, facts: Facts) -> Fields:
     yield "client_output_buffer_limit_disconnections", stats.output_limit_disconnections
     yield "reply_buffer_shrinks", 0
     yield "reply_buffer_expands", 0
-    for reason, count in engine.access.denied.items():
+    for reason, count in ctx.clients.access.denied.items():
         yield f"acl_access_denied_{_REASONS[reason]}", count
-    counts, totals, longest = zip((0, 0.0, 0.0), *engine.stats.slow_commands.values(), strict=True)
+    counts, totals, longest = zip((0, 0.0, 0.0), *ctx.statistics.stats.slow_commands.values(), strict=True)
     yield "slowlog_commands_count", sum(counts)
     yield "slowlog_commands_time_ms_max", f"{max(longest):.2f}"
     yield "slowlog_commands_time_ms_sum", f"{sum(totals):.2f}"
 
 
-def _cpu(engine: Engine, facts: Facts) -> Fields:
+def _cpu(ctx: Context, facts: Facts) -> Fields:
     yield "used_cpu_sys", f"{facts['cpu_sys']:.6f}"
     yield "used_cpu_user", f"{facts['cpu_user']:.6f}"
     yield "used_cpu_sys_children", f"{facts['cpu_sys_children']:.6f}"
@@ -169,57 +167,58 @@ def _cpu(engine: Engine, facts: Facts) -> Fields:
     yield "used_cpu_user_main_thread", f"{facts['cpu_user_main']:.6f}"
 
 
-def _modules(engine: Engine, facts: Facts) -> Fields:
-    for name, module in engine.modules.tables.modules.items():
-        yield "module", f"name={name},ver={module.version_number},api=1,filters=0,usedby=[],using=[],options=[]"
-    yield from engine.services.info()
+def _modules(ctx: Context, facts: Facts) -> Fields:
+    for module in ctx.modules.listing():
+        name = module[b"name"].decode()
+        yield "module", f"name={name},ver={module[b'ver']},api=1,filters=0,usedby=[],using=[],options=[]"
+    yield from ctx.keys.services.info()
 
 
-def _commandstats(engine: Engine, facts: Facts) -> Fields:
-    for name, stats in engine.stats.by_command.items():
+def _commandstats(ctx: Context, facts: Facts) -> Fields:
+    for name, stats in ctx.statistics.stats.by_command.items():
         if stats.calls or stats.rejected or stats.failed:
             each = stats.microseconds / stats.calls if stats.calls else 0.0
             yield (
                 f"cmdstat_{name}",
                 f"calls={stats.calls},usec={round(stats.microseconds)},usec_per_call={each:.2f},"
-                f"rejected_calls={stats.rejected},failed_calls={stats.failed}{_slow_calls(engine, name)}",
+                f"rejected_calls={stats.rejected},failed_calls={stats.failed}{_slow_calls(ctx, name)}",
             )
 
 
-def _slow_calls(engine: Engine, name: str) -> str:
-    slow = engine.stats.slow_commands.get(name)
+def _slow_calls(ctx: Context, name: str) -> str:
+    slow = ctx.statistics.stats.slow_commands.get(name)
     return ",slowlog_count={},slowlog_time_ms_sum={:.2f},slowlog_time_ms_max={:.2f}".format(*slow) if slow else ""
 
 
-def _hotkeys(engine: Engine, facts: Facts) -> Fields:
-    tracker = engine.observer.hot_keys
+def _hotkeys(ctx: Context, facts: Facts) -> Fields:
+    tracker = ctx.statistics.instruments.hot_keys
     if tracker.latest is not None:
-        yield "hotkeys-tracking-active", int(tracker.running(engine.now) is not None)
+        yield "hotkeys-tracking-active", int(tracker.running(ctx.now) is not None)
         yield "hotkeys-cmd-cpu-time", round(1000 * tracker.latest.overhead)
 
 
-def _latencystats(engine: Engine, facts: Facts) -> Fields:
-    wanted = engine.config.latency_tracking_info_percentiles
-    for name, stats in engine.stats.by_command.items():
+def _latencystats(ctx: Context, facts: Facts) -> Fields:
+    wanted = ctx.config.latency_tracking_info_percentiles
+    for name, stats in ctx.statistics.stats.by_command.items():
         durations = stats.durations
         if wanted and durations.calls:
             found = zip(wanted, durations.percentiles(wanted), strict=True)
             yield f"latency_percentiles_usec_{name}", ",".join(f"p{share:g}={value:.3f}" for share, value in found)
 
 
-def _errorstats(engine: Engine, facts: Facts) -> Fields:
-    for code, count in sorted(engine.stats.errors.items()):
+def _errorstats(ctx: Context, facts: Facts) -> Fields:
+    for code, count in sorted(ctx.statistics.stats.errors.items()):
         yield f"errorstat_{code}", f"count={count}"
 
 
-def _cluster(engine: Engine, facts: Facts) -> Fields:
-    yield "cluster_enabled", int(engine.cluster is not None)
+def _cluster(ctx: Context, facts: Facts) -> Fields:
+    yield "cluster_enabled", int(ctx.sharding.cluster is not None)
 
 
-def _keyspace(engine: Engine, facts: Facts) -> Fields:
-    for index, database in enumerate(engine.databases):
+def _keyspace(ctx: Context, facts: Facts) -> Fields:
+    for index, database in enumerate(ctx.keys.databases):
         if database is not None and database.shown:
-            average = round(engine.expiring.cycles[index].average_ttl)
+            average = round(ctx.keys.expiring.cycles[index].average_ttl)
             yield (
                 f"db{index}",
                 f"keys={database.shown},expires={database.expiring},avg_ttl={average},"
@@ -258,20 +257,27 @@ def _text(title: str, fields: Iterable[tuple[str, object]]) -> str:
     return f"# {title}\r\n" + "".join(f"{name}:{shown}\r\n" for name, shown in fields)
 
 
-def render(engine: Engine, sections: Iterable[str]) -> str:
+def render(ctx: Context, sections: Iterable[str]) -> str:
     """The text of INFO. ``sections``: names in lower case, or ``default`` (which is meant by none), ``all``,
     ``everything``, or a module's name. Unknown ones are passed over.
     """
     wanted: dict[str, None] = {}
     for name in list(sections) or ["default"]:
         wanted.update(dict.fromkeys(_GROUPS.get(name, (name,))))
-    facts = engine.world.facts()
+    facts = ctx.world.facts()
     texts = []
     for title, section in SECTIONS.items():
-        if title.lower() in wanted and (section is not _hotkeys or engine.observer.hot_keys.latest is not None):
-            texts.append(_text(title, section(engine, facts)))
-    for name, module in engine.modules.tables.modules.items():
+        if title.lower() in wanted and (
+            section is not _hotkeys or ctx.statistics.instruments.hot_keys.latest is not None
+        ):
+            texts.append(_text(title, section(ctx, facts)))
+    for module in ctx.modules.listing():
+        name = module[b"name"].decode()
         if name.lower() in wanted:
-            fields = [field for kind in module.services for field in engine.services.get(kind, name).info().items()]
+            fields = [
+                field
+                for kind in ctx.modules.service_classes(name)
+                for field in ctx.keys.services.get(kind, name).info().items()
+            ]
             texts += [_text(name, fields)] if fields else []
     return "\r\n".join(texts)

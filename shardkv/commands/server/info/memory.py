@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Final
 
 from ....keyspace.size_estimate import ENTRY, EXPIRY
+from ....state.context import Context
 from ....state.keys.footprint import STARTUP
 from ....state.world import Facts
 
 if TYPE_CHECKING:
-    from ....engine.engine import Engine
     from ....state.scripting.scripts import Scripts
 
 _UNITS: Final = ((1 << 40, "T"), (1 << 30, "G"), (1 << 20, "M"), (1 << 10, "K"))
@@ -28,10 +28,10 @@ def human(size: int) -> str:
     return f"{size}B"
 
 
-def memory(engine: Engine, facts: Facts) -> Iterator[tuple[str, Any]]:
+def memory(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
     """The fields of the section."""
     rss, startup = facts["rss"], facts["rss_startup"]
-    used, dataset, overhead = in_use(engine, rss - startup)
+    used, dataset, overhead = in_use(ctx, rss - startup)
     peak = max(facts["rss_peak"] - startup, used)
     yield "used_memory", used
     yield "used_memory_human", human(used)
@@ -49,39 +49,41 @@ def memory(engine: Engine, facts: Facts) -> Iterator[tuple[str, Any]]:
         yield name, used
     yield "total_system_memory", facts["memory_total"]
     yield "total_system_memory_human", human(facts["memory_total"])
-    yield from _scripts(engine.scripts)
-    limit = engine.config.maxmemory
+    yield from _scripts(ctx.scripts)
+    limit = ctx.config.maxmemory
     yield "maxmemory", limit
     yield "maxmemory_human", human(limit)
-    yield "maxmemory_policy", engine.config.maxmemory_policy
+    yield "maxmemory_policy", ctx.config.maxmemory_policy
     for name in ("allocator_frag", "allocator_rss", "rss_overhead"):
         yield f"{name}_ratio", "1.00"
         yield f"{name}_bytes", 0
     yield "mem_fragmentation_ratio", f"{rss / used:.2f}"
     yield "mem_fragmentation_bytes", rss - used
-    backlog = engine.replication.history.backlog
+    backlog = ctx.replication.history.backlog
     kept = 0 if backlog is None else backlog.length
-    replicas = [session for session in engine.sessions.values() if session.replica is not None and session.is_replica]
+    replicas = [
+        session for session in ctx.clients.sessions.values() if session.replica is not None and session.is_replica
+    ]
     held = [session.unsent + session.replica.queued for session in replicas if session.replica is not None]
-    yield "mem_not_counted_for_evict", engine.memory.footprint.uncounted
+    yield "mem_not_counted_for_evict", ctx.keys.memory.footprint.uncounted
     yield "mem_replication_backlog", kept
     yield "mem_total_replication_buffers", kept + max(held, default=0)  # what waits for several is there once
     yield "mem_clients_slaves", sum(held)
-    normal = [session for session in engine.sessions.values() if not session.is_replica]
+    normal = [session for session in ctx.clients.sessions.values() if not session.is_replica]
     yield "mem_clients_normal", sum(session.unsent + session.query_pending for session in normal)
     yield "mem_cluster_links", 0
-    yield "mem_aof_buffer", engine.aof.buffered
+    yield "mem_aof_buffer", ctx.readiness.aof.buffered
     yield "mem_allocator", "pymalloc"
     yield "active_defrag_running", 0
-    yield "lazyfree_pending_objects", sum(database.freeing.pending for database in engine.databases.opened)
-    yield "lazyfreed_objects", sum(database.freeing.freed for database in engine.databases.opened)
+    yield "lazyfree_pending_objects", sum(database.freeing.pending for database in ctx.keys.databases.opened)
+    yield "lazyfreed_objects", sum(database.freeing.freed for database in ctx.keys.databases.opened)
 
 
-def in_use(engine: Engine, grown: int) -> tuple[int, int, int]:
+def in_use(ctx: Context, grown: int) -> tuple[int, int, int]:
     """What is used, how much of it by keys and values, and how much beside them. ``grown``: by how much the process has
     grown since its start."""
-    engine.memory.measure()
-    accounting, footprint = engine.memory.accounting, engine.memory.footprint
+    ctx.keys.memory.measure()
+    accounting, footprint = ctx.keys.memory.accounting, ctx.keys.memory.footprint
     if accounting is None:
         used = STARTUP + max(0, grown)
         overhead = min(used, footprint.beside)
@@ -94,14 +96,14 @@ def in_use(engine: Engine, grown: int) -> tuple[int, int, int]:
 def _scripts(scripts: Scripts) -> Iterator[tuple[str, Any]]:
     """What the interpreters hold (``vm``), and what scripts and libraries take beside them."""
     for_eval, for_functions = scripts.eval_memory, scripts.function_memory
-    cached, libraries = scripts.cache.bytes, scripts.registry.bytes
+    cached, libraries = scripts.cache.bytes, scripts.store.registry.bytes
     yield "used_memory_lua", for_eval
     yield "used_memory_vm_eval", for_eval
     yield "used_memory_lua_human", human(for_eval)
     yield "used_memory_scripts_eval", cached
     yield "number_of_cached_scripts", len(scripts.cache)
-    yield "number_of_functions", len(scripts.registry.functions)
-    yield "number_of_libraries", len(scripts.registry.libraries)
+    yield "number_of_functions", len(scripts.store.registry.functions)
+    yield "number_of_libraries", len(scripts.store.registry.libraries)
     yield "used_memory_vm_functions", for_functions
     yield "used_memory_vm_total", for_eval + for_functions
     yield "used_memory_vm_total_human", human(for_eval + for_functions)
@@ -110,11 +112,11 @@ def _scripts(scripts: Scripts) -> Iterator[tuple[str, Any]]:
     yield "used_memory_scripts_human", human(cached + libraries)
 
 
-def stats(engine: Engine, facts: Facts) -> dict[bytes, Any]:
+def memory_report(ctx: Context) -> dict[bytes, Any]:
     """MEMORY STATS: the same numbers, and those of each database."""
-    shown = dict(memory(engine, facts))
+    shown = dict(memory(ctx, ctx.world.facts()))
     used, startup, peak = shown["used_memory"], STARTUP, shown["used_memory_peak"]
-    keys = sum(database.size for database in engine.databases.opened)
+    keys = sum(database.size for database in ctx.keys.databases.opened)
     dataset = shown["used_memory_dataset"]
     found: dict[bytes, Any] = {
         b"peak.allocated": peak,
@@ -128,8 +130,8 @@ def stats(engine: Engine, facts: Facts) -> dict[bytes, Any]:
         b"lua.caches": shown["used_memory_scripts_eval"],
         b"functions.caches": shown["used_memory_functions"],
     }
-    found |= {f"module.{name}".encode(): size for name, size in engine.services.memory().items()}
-    for database in sorted(engine.databases.opened, key=lambda opened: opened.index):
+    found |= {f"module.{name}".encode(): size for name, size in ctx.keys.services.memory().items()}
+    for database in sorted(ctx.keys.databases.opened, key=lambda opened: opened.index):
         if database.size:
             found[b"db.%d" % database.index] = {
                 b"overhead.hashtable.main": ENTRY * database.size,

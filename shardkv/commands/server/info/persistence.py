@@ -7,20 +7,20 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from ....persist.aof.state import REWRITING_CHILD
 from ....persist.snapshots import SNAPSHOT_CHILDREN
+from ....state.context import Context
 from ....state.world import Facts
 
 if TYPE_CHECKING:
-    from ....engine.engine import Engine
     from ....persist.loading import LoadProgress
 
 Fields: TypeAlias = Iterator[tuple[str, Any]]
 
 
-def persistence(engine: Engine, facts: Facts) -> Fields:
+def persistence(ctx: Context, facts: Facts) -> Fields:
     """The section. Times in seconds, sizes in bytes."""
-    yield "loading", int(engine.loading)
-    yield "async_loading", int(engine.loading_aside)
-    state, child = engine.snapshots, facts["child"]
+    yield "loading", int(ctx.readiness.loading)
+    yield "async_loading", int(ctx.readiness.loading_aside)
+    state, child = ctx.readiness.snapshots, facts["child"]
     saving = child is not None and child["kind"] in SNAPSHOT_CHILDREN
     yield "current_cow_peak", child["copied_peak"] if child else 0
     yield "current_cow_size", child["copied"] if child else 0
@@ -29,7 +29,7 @@ def persistence(engine: Engine, facts: Facts) -> Fields:
     yield "current_fork_perc", f"{100 * keys / total if total else 0:.2f}"
     yield "current_save_keys_processed", keys
     yield "current_save_keys_total", total
-    yield "rdb_changes_since_last_save", engine.databases.changes - state.settled
+    yield "rdb_changes_since_last_save", ctx.keys.databases.changes - state.settled
     yield "rdb_bgsave_in_progress", int(saving)
     yield "rdb_last_save_time", state.last_save
     yield "rdb_last_bgsave_status", "ok" if state.ok else "err"
@@ -39,20 +39,23 @@ def persistence(engine: Engine, facts: Facts) -> Fields:
     yield "rdb_last_cow_size", state.last_copied
     yield "rdb_last_load_keys_expired", state.expired_keys
     yield "rdb_last_load_keys_loaded", state.loaded_keys
-    yield from _log(engine, facts)
+    yield from _log(ctx, facts)
     yield "module_fork_in_progress", 0
     yield "module_fork_last_cow_size", 0
-    if engine.aof.enabled:
-        yield from _log_sizes(engine)
-    if engine.progress is not None:
-        yield from _loading(engine.progress, engine.now // 1000)
+    if ctx.readiness.aof.enabled:
+        yield from _log_sizes(ctx)
+    if ctx.readiness.progress is not None:
+        yield from _loading(ctx.readiness.progress, ctx.now // 1000)
 
 
-def _log(engine: Engine, facts: Facts) -> Fields:
+def _log(ctx: Context, facts: Facts) -> Fields:
     """The log of writes, and how it is written anew. Times in seconds."""
-    state, child = engine.aof, facts["child"]
+    state, child = ctx.readiness.aof, facts["child"]
     rewriting = child is not None and child["kind"] == REWRITING_CHILD
-    yield "backup_in_progress", int(engine.aof.backup is not None and engine.aof.backup.status.in_progress)
+    yield (
+        "backup_in_progress",
+        int(ctx.readiness.aof.backup is not None and ctx.readiness.aof.backup.status.in_progress),
+    )
     yield "aof_enabled", int(state.enabled)
     yield "aof_rewrite_in_progress", int(rewriting)
     yield "aof_rewrite_scheduled", int(state.scheduled)
@@ -65,9 +68,9 @@ def _log(engine: Engine, facts: Facts) -> Fields:
     yield "aof_last_cow_size", state.last_copied
 
 
-def _log_sizes(engine: Engine) -> Fields:
+def _log_sizes(ctx: Context) -> Fields:
     """Bytes of the log, and what waits for the disk."""
-    state = engine.aof
+    state = ctx.readiness.aof
     yield "aof_current_size", state.size
     yield "aof_base_size", state.base_size
     yield "aof_pending_rewrite", int(state.scheduled)

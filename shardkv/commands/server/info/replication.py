@@ -3,38 +3,36 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ....replication.primary import Phase
 from ....replication.replica import ReplicaLink, State
+from ....state.context import Context
 from ....state.world import Facts
 
-if TYPE_CHECKING:
-    from ....engine.engine import Engine
 
-
-def replication(engine: Engine, facts: Facts) -> Iterator[tuple[str, Any]]:
+def replication(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
     """The fields of the section."""
-    state = engine.replication
+    state = ctx.replication
     state.flush()
     history = state.history
     yield "role", "master" if state.address is None else "slave"
     if state.address is not None:
-        yield from _primary(engine)
+        yield from _primary(ctx)
     yield "connected_slaves", len(state.primary)
-    config = engine.config
+    config = ctx.config
     if config.min_replicas_to_write and config.min_replicas_max_lag:
-        yield "min_slaves_good_slaves", state.primary.near(engine.now, config.min_replicas_max_lag)
+        yield "min_slaves_good_slaves", state.primary.near(ctx.now, config.min_replicas_max_lag)
     for number, replica in enumerate(state.primary.replicas.values()):
         if replica.phase is not None:
-            lag = replica.lag(engine.now) if replica.phase is Phase.ONLINE else 0
+            lag = replica.lag(ctx.now) if replica.phase is Phase.ONLINE else 0
             yield (
                 f"slave{number}",
                 f"ip={replica.shown_address},port={replica.port},state={replica.shown_phase},"
                 f"offset={replica.acked},lag={lag}",
             )
-    if engine.cluster is not None and config.durability == "quorum":
-        yield from _durability(engine)
+    if ctx.sharding.cluster is not None and config.durability == "quorum":
+        yield from _durability(ctx)
     yield "master_failover_state", state.failover.state
     yield "master_replid", history.id
     yield "master_replid2", history.id2
@@ -47,9 +45,9 @@ def replication(engine: Engine, facts: Facts) -> Iterator[tuple[str, Any]]:
     yield "repl_backlog_histlen", 0 if backlog is None else backlog.length
 
 
-def _durability(engine: Engine) -> Iterator[tuple[str, Any]]:
+def _durability(ctx: Context) -> Iterator[tuple[str, Any]]:
     """Who has every answered write, and how far each copy is that is waited for."""
-    state, answers = engine.replication, engine.replication.answers
+    state, answers = ctx.replication, ctx.replication.answers
     order = answers.order
     yield "durability", "quorum"
     if state.address is not None:
@@ -61,11 +59,11 @@ def _durability(engine: Engine) -> Iterator[tuple[str, Any]]:
         yield f"durability_copy{number}", f"node={copy.node},offset={answers.acknowledged_by(copy)}"
 
 
-def _primary(engine: Engine) -> Iterator[tuple[str, Any]]:
+def _primary(ctx: Context) -> Iterator[tuple[str, Any]]:
     """What a replica tells of its primary."""
-    state = engine.replication
+    state = ctx.replication
     assert state.address is not None
-    link, now, config = state.link, engine.stopwatch(), engine.config
+    link, now, config = state.link, ctx.time.stopwatch(), ctx.config
     up = link is not None and link.state is State.CONNECTED
     applied = state.history.offset if state.history.known else 1
     unapplied = 0 if state.feed_in is None else state.feed_in.unapplied

@@ -100,9 +100,9 @@ def add(ctx: Context, words: list[bytes]) -> Reply:
     if not pairs:
         raise ReplyError("Fields must be specified in FIELD VALUE pairs")
     if b"PARTIAL" in options:
-        ctx.edit(name, HashValue, HashValue).update(pairs, ctx.host.config)
+        ctx.edit(name, HashValue, HashValue).update(pairs, ctx.config)
     else:
-        ctx.store(name, HashValue.of(pairs, ctx.host.config))
+        ctx.store(name, HashValue.of(pairs, ctx.config))
     ctx.touch(name, "hset")
     return OK
 

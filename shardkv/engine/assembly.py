@@ -1,0 +1,166 @@
+"""Builds the parts of an engine in dependency order: each one is given only parts that were built before it.
+
+The few notifications in the other direction are callbacks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from ..commands.server.config import apply_config
+from ..config import Config
+from ..declaration.table import CommandTable
+from ..replication.history import History
+from ..replication.primary import Primary
+from ..state.batch_time import BatchTime
+from ..state.clients.access_control import Access
+from ..state.clients.clients import Clients
+from ..state.clients.limits import ClientLimits
+from ..state.clients.sessions import Sessions
+from ..state.clients.transactions import Transactions
+from ..state.command_lookup import Names
+from ..state.context import Context
+from ..state.dispatch import Commands
+from ..state.keys.databases import Databases
+from ..state.keys.eviction import Evicting
+from ..state.keys.expiration import Expiring
+from ..state.keys.footprint import Footprint
+from ..state.keys.keys import Keys
+from ..state.keys.maxmemory import MemoryLimit
+from ..state.modules.keyspace import Keyspace
+from ..state.modules.services import Services
+from ..state.modules.stepped_command import SteppedCommand
+from ..state.observers.blocking import Waiting
+from ..state.observers.interests import Interests
+from ..state.observers.monitors import Monitors
+from ..state.observers.observed_slots import ObservedSlots
+from ..state.observers.observers import Observers
+from ..state.observers.push_messages import Messages
+from ..state.observers.watch import Watches
+from ..state.readiness import Readiness
+from ..state.replication.downstream import Downstream
+from ..state.replication.propagation import Propagation
+from ..state.replication.replication import Replication
+from ..state.scripting.calls import ScriptCalls
+from ..state.scripting.checks import ScriptChecks
+from ..state.scripting.scripts import Scripts
+from ..state.scripting.store import ScriptStore
+from ..state.scripting.timeouts import Overtime
+from ..state.session import Session
+from ..state.sharding.routing import Routes
+from ..state.sharding.sharding import Sharding
+from ..state.statistics.instruments import Instruments
+from ..state.statistics.statistics import Statistics
+from ..state.statistics.stats import Stats
+from ..state.world import World
+from .modules.registry import Modules
+from .modules.tables import users_of
+
+if TYPE_CHECKING:
+    from random import Random
+
+
+def assemble(
+    config: Config, world: World, rng: Random, stopwatch: Callable[[], float], modules: Modules, *, sparse: bool
+) -> Context:
+    """A ``Context`` that holds all parts. ``sparse``: see ``Database``."""
+    call = ctx = Context()
+    ctx.config, ctx.world, ctx.rng, ctx.modules = config, world, rng, modules
+    ctx.readiness = readiness = Readiness(config, world)
+    ctx.time = time = BatchTime(world, call, readiness, stopwatch)
+    ctx.sharding = sharding = Sharding(world, readiness, time)
+    time.on_lease_over = sharding.lease_over
+
+    # Data that several parts share.
+    names = Names(modules.tables.commands, config.rename_command)
+    stats, store, observed = Stats(), ScriptStore(), ObservedSlots()
+    history, primary = History(rng.randbytes(20).hex()), Primary()
+    sessions = Sessions(world, call)
+    access = Access(config, call, time, sessions, users_of(config))
+    databases = Databases(time, sharding, _database_count(config), sparse=sparse)
+    propagation = Propagation(history, databases)
+    interests = Interests(readiness, databases)
+    messages = Messages(config, world, call, sessions, interests)
+
+    instruments = Instruments(config, world, rng, call, readiness, time, names, stats)
+    ctx.statistics = statistics = Statistics(config, readiness, time, names, stats, sharding, messages, instruments)
+
+    monitors = Monitors(call, readiness, time, messages)
+    watches = Watches(interests, observed)
+    waiting = Waiting(world, call, time, sharding, propagation, interests, observed, messages, statistics, access)
+    ctx.observers = observers = Observers(call, interests, observed, messages, monitors, watches, waiting)
+
+    routes = Routes(call, sharding, store)
+    ctx.commands = commands = Commands(
+        config, call, readiness, time, names, stats, propagation, messages, monitors, instruments, waiting, routes
+    )
+
+    limits = ClientLimits(config, world, stats, sessions)
+    transactions = Transactions(sharding, databases, instruments, limits, access, watches, commands)
+    ctx.clients = clients = Clients(
+        readiness, time, stats, sessions, sharding, databases, limits, access, observers, transactions
+    )
+
+    expiring = Expiring(config, call, readiness, time, databases, propagation, statistics, observers)
+    evicting = Evicting(config, rng, time, databases, propagation, statistics, observers)
+    footprint = Footprint(config, world, readiness, stats, sessions, history, primary, databases, limits)
+    memory = MemoryLimit(config, rng, readiness, time, databases, interests, evicting, footprint)
+    keyspace = partial(Keyspace, config, world, time, sharding, databases, commands, expiring, memory)
+    services = Services(world, readiness, time, databases, interests, keyspace)
+    ctx.keys = keys = Keys(sessions, databases, observers, expiring, memory, services)
+
+    downstream = Downstream(
+        config, world, rng, readiness, time, stats, sessions, history, primary, sharding, propagation
+    )
+    ctx.replication = replication = Replication(
+        config, world, rng, readiness, time, stats, sessions, sharding, propagation, waiting, clients, keys, downstream
+    )
+
+    checks = ScriptChecks(config, readiness, sharding, access, routes, replication)
+    calls = ScriptCalls(config, call, time, stats, access, commands, checks)
+    overtime = Overtime(config, world, call, readiness, time, propagation, waiting, calls)
+    ctx.scripts = Scripts(
+        config,
+        world,
+        call,
+        readiness,
+        time,
+        stats,
+        sharding,
+        propagation,
+        store,
+        commands,
+        memory,
+        checks,
+        calls,
+        overtime,
+    )
+
+    footprint.overheads += [ctx.scripts.memory, lambda: sum(services.memory().values())]
+    ctx.stepped = partial(
+        SteppedCommand, call, readiness, time, sharding, propagation, waiting, commands, services, downstream
+    )
+    modules.on_change = partial(_use_table, ctx)
+
+    # Placeholders until the first request.
+    ctx.db = databases.open(0)
+    ctx.session = Session(id=0, db=ctx.db, created=0)
+    ctx.command, ctx.words = names.table["ping"], []
+    apply_config(ctx)
+    return ctx
+
+
+def _database_count(config: Config) -> int:
+    if config.cluster_enabled and config.cluster_databases == 1:
+        config.assign(type(config).databases, 1)  # for CONFIG GET
+    return config.cluster_databases if config.cluster_enabled else config.databases
+
+
+def _use_table(ctx: Context, table: CommandTable) -> None:
+    """A module is loaded or unloaded. Raises RuleFault, and then nothing has changed."""
+    ctx.clients.access.use_catalog(table.catalog)
+    ctx.commands.names.use(table)
+    if ctx.readiness.lane is not None:
+        ctx.readiness.lane.learn_commands()

@@ -1,1 +1,0 @@
-"""maxmemory and eviction, expiration, memory given back while nothing else is to do."""

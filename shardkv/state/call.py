@@ -1,0 +1,76 @@
+"""The command that is running: its client, its arguments and what it has changed so far."""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+from ..declaration.spec import Command
+from ..keyspace.database import Database
+from .session import Session
+
+#: Requests to propagate, each with the number of its database.
+Effects: TypeAlias = list[tuple[int, list[bytes]]]
+SavedCall: TypeAlias = tuple[Session, Database, Command, list[bytes], int, Effects | None, int]
+
+
+class Call:
+    """One instance serves all commands of an engine. Parts see this class; commands see its subclass ``Context``."""
+
+    __slots__ = (
+        "client",
+        "command",
+        "db",
+        "dirty",
+        "effects",
+        "in_script",
+        "inside",
+        "now",
+        "opened",
+        "script_resp3",
+        "session",
+        "words",
+    )
+
+    session: Session
+    db: Database
+    command: Command
+    words: list[bytes]
+
+    def __init__(self) -> None:
+        self.now = 0  #: Unix milliseconds
+        self.client: Session | None = None  #: the client that gets the reply; None in timers and bus events
+        self.dirty = 0  #: the number of changes
+        self.effects: Effects | None = None  #: propagated instead of the request
+        self.inside = 0  #: nesting depth: positive in EXEC or a script, where nothing may block
+        self.in_script = False
+        #: while a third-party command runs: the keys it may have changed, True if that is certain and not touched yet
+        self.opened: dict[bytes, bool] | None = None
+        self.script_resp3: bool | None = None  #: the protocol of the running script (``redis.setresp``)
+
+    @property
+    def obeying(self) -> bool:
+        """Whether this is from a log or a primary's stream, whose word is law: what it says is exact, and nothing has
+        expired before it says so."""
+        return not self.db.now
+
+    @property
+    def resp3(self) -> bool:
+        """Whether the reply is sent in RESP3: to the client, or to the script that makes the call."""
+        return self.session.resp3 if self.script_resp3 is None else self.script_resp3
+
+
+def save_call(call: Call) -> SavedCall:
+    """The state that ``restore_call`` needs after other commands have run."""
+    return call.session, call.db, call.command, call.words, call.dirty, call.effects, call.inside
+
+
+def switch_call(call: Call, session: Session, db: Database, command: Command, words: list[bytes]) -> SavedCall:
+    """Interrupt the running command with one that may not block. Returns the state to restore."""
+    saved = save_call(call)
+    restore_call(call, (session, db, command, words, 0, None, 1))
+    return saved
+
+
+def restore_call(call: Call, saved: SavedCall) -> None:
+    """Return to the interrupted command."""
+    call.session, call.db, call.command, call.words, call.dirty, call.effects, call.inside = saved

@@ -1,0 +1,78 @@
+"""Connecting and disconnecting clients."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from ..batch_time import BatchTime
+from ..keys.databases import Databases
+from ..observers.observers import Observers
+from ..readiness import Readiness
+from ..session import Session
+from ..sharding.sharding import Sharding
+from ..statistics.stats import Stats
+from .access_control import Access
+from .limits import ClientLimits
+from .sessions import Sessions
+from .transactions import Transactions
+
+
+class Clients:
+    """The sessions of one engine, with their permissions, limits and transactions."""
+
+    def __init__(
+        self,
+        readiness: Readiness,
+        time: BatchTime,
+        stats: Stats,
+        sessions: Sessions,
+        sharding: Sharding,
+        databases: Databases,
+        limits: ClientLimits,
+        access: Access,
+        observers: Observers,
+        transactions: Transactions,
+    ) -> None:
+        self._readiness = readiness
+        self._time = time
+        self._stats = stats
+        self._sharding = sharding
+        self._databases = databases
+        self._observers = observers
+        self.sessions = sessions
+        self.limits = limits
+        self.access = access
+        self.transactions = transactions
+        self.next_session = 1
+        self.on_leave: Callable[[Session], None] = lambda session: None  #: called before a session is removed
+
+    def open(self, **facts: Any) -> Session:
+        """A new client. ``facts`` are fields of Session (addresses, fd)."""
+        session = Session(id=self.next_session, db=self._databases.open(0), created=self._time.now, **facts)
+        self.next_session += 1
+        session.last_seen = self._time.now
+        self.access.greet(session)
+        self.sessions[session.id] = session
+        self._stats.connections += 1
+        return session
+
+    def leave(self, session: Session) -> None:
+        """A client is gone: its watches, waits and subscriptions go with it."""
+        session.closed = True
+        self.on_leave(session)
+        self.sessions.pop(session.id, None)
+        self._observers.monitors.remove(session)
+        self.transactions.unwatch(session)
+        if session.blocked is not None:
+            self._observers.waiting.remove(session)
+        self._readiness.pausing.forget(session)
+        self.limits.forget(session)
+        self._sharding.forget(session)
+        if session.tracking is not None or session.subscribed:
+            self.forget_messages(session)
+
+    def forget_messages(self, session: Session) -> None:
+        """End a session's subscriptions and its tracking, without a word to it."""
+        self._observers.messages.leave(session)
+        self.limits.weigh(session)

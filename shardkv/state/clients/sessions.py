@@ -1,0 +1,23 @@
+"""The connected clients by ID."""
+
+from __future__ import annotations
+
+from ..call import Call
+from ..session import Session
+from ..world import World
+
+
+class Sessions(dict[int, Session]):
+    """In the order in which they connected."""
+
+    def __init__(self, world: World, call: Call) -> None:
+        self._world = world
+        self._call = call
+
+    def kill(self, session: Session) -> None:
+        """Close a client: after its reply if its command is running, otherwise at once."""
+        if session is self._call.session:
+            session.close_after_reply = True
+            session.refresh()
+        else:
+            self._world.close(session)

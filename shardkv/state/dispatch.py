@@ -1,0 +1,184 @@
+"""Runs a command that has passed the gates: calls its function, counts it, propagates it and serves blocked clients.
+
+This is Redis's ``call``. ``Lane.invoke`` is the compiled equivalent.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from ..config import Config
+from ..declaration.spec import Command
+from ..errors import ReplyError
+from ..keyspace.database import Database
+from ..scripting.failure import ScriptError
+from .batch_time import BatchTime
+from .call import Call, restore_call, switch_call
+from .command_lookup import Names
+from .observers.blocking import Waiting
+from .observers.monitors import Monitors
+from .observers.push_messages import Messages
+from .ports import NestedCalls
+from .readiness import Readiness
+from .replication.propagation import Propagation
+from .session import Session
+from .sharding.routing import Routes
+from .statistics.instruments import EXACT_SECONDS, Instruments
+from .statistics.stats import Stats
+
+
+class Commands:
+    """Finds, routes and runs the commands of one engine."""
+
+    def __init__(
+        self,
+        config: Config,
+        call: Call,
+        readiness: Readiness,
+        time: BatchTime,
+        names: Names,
+        stats: Stats,
+        propagation: Propagation,
+        messages: Messages,
+        monitors: Monitors,
+        instruments: Instruments,
+        waiting: Waiting,
+        routes: Routes,
+    ) -> None:
+        self._config = config
+        self._call = call
+        self._readiness = readiness
+        self._time = time
+        self._stats = stats
+        self._propagation = propagation
+        self._messages = messages
+        self._monitors = monitors
+        self._instruments = instruments
+        self._waiting = waiting
+        self.names = names
+        self.routes = routes
+        self.look_up = names.look_up
+        #: the routing check before a command; ``Engine.join_cluster`` wraps it with the proxy
+        self.route: Callable[[Session, Command, list[bytes]], Any] = routes.admit
+        self.nested_calls: Callable[[], NestedCalls | None] = lambda: None  #: replaced when a lane is attached
+        self.replies_at_once = False  #: the caller needs the reply now, so a long command is not run in slices
+        self._behind = False  #: a command took so long that the batch time is out of date
+
+    def call(self, session: Session, command: Command, words: list[bytes]) -> Any:
+        """Run a command that passed the gates; its effects are propagated and waiting clients served."""
+        ctx = self._call
+        ctx.session = session
+        ctx.db = session.db
+        ctx.dirty = 0
+        ctx.effects = None
+        ctx.inside = 0
+        self._call.client = session
+        session.last_command = command.name
+        reply = self._import(ctx, command, words) if session.imports else self._invoke(ctx, command, words)
+        if ctx.dirty or self._propagation.pending:
+            self._propagation.send_effects(ctx, words)
+        if self._behind:
+            self._behind = False
+            self._time.catch_up()
+        if self._waiting.ready:
+            self._waiting.serve()
+        return reply
+
+    def _import(self, ctx: Call, command: Command, words: list[bytes]) -> Any:
+        """Run a command for a client that brings data in: it meets what has expired as if it had not."""
+        if not self._config.import_mode or self._readiness.following or not self._time.horizon:
+            return self._invoke(ctx, command, words)
+        self._time.set_horizon(1)
+        try:
+            return self._invoke(ctx, command, words)
+        finally:
+            self._time.set_horizon(self._time.now)
+
+    def _invoke(self, ctx: Call, command: Command, words: list[bytes]) -> Any:
+        """The body itself, timed and counted."""
+        ctx.command = command
+        ctx.words = words
+        session = ctx.session
+        session.commands += 1
+        stats = self._stats.by_command[command.name]
+        instruments, monitors = self._instruments, self._monitors
+        scripted = command.runs_script
+        if scripted:
+            ctx.in_script = True
+            if monitors.sessions:
+                monitors.show(session, command, words)
+        started = self._time.stopwatch()
+        try:
+            reply = command.run(ctx, words)
+        except ReplyError as error:
+            reply = error.as_reply()
+        finally:
+            if scripted:
+                ctx.in_script = False
+        seconds = self._time.stopwatch() - started
+        if isinstance(reply, ReplyError):
+            stats.failed += 1
+            if type(reply) is not ScriptError or not reply.counted:
+                self._stats.error(reply.code)
+        if session.blocked is None or ctx.inside:
+            stats.calls += 1
+            self._stats.commands += 1
+            microseconds = seconds * 1e6
+            stats.microseconds += microseconds
+            if instruments.tracks:
+                stats.durations.add(microseconds)
+            if seconds >= instruments.slow:
+                instruments.took(session, command, words, seconds)
+        else:
+            session.blocked.spent = seconds  # it counts when the wait is over
+        if seconds >= EXACT_SECONDS:
+            self._behind = True
+        if monitors.sessions and not scripted:
+            monitors.show(session, command, words)
+        if session.tracking is not None:
+            self._messages.remember_read(session, command, words)
+        return reply
+
+    def run_inside(self, words: list[bytes]) -> Any:
+        """Run a request inside the one that is running; the reply as a plain value."""
+        command = self.look_up(words)
+        if command is None:
+            return self.names.unknown(words)
+        return self.call_inside(command, words)
+
+    def call_inside(self, command: Command, words: list[bytes]) -> Any:
+        """The same for a command that was looked up and checked already (EXEC)."""
+        ctx = self._call
+        kept = (ctx.command, ctx.words, ctx.effects, ctx.dirty)
+        ctx.effects = None
+        ctx.dirty = 0
+        ctx.inside += 1
+        reply = self._invoke(ctx, command, words)
+        ctx.inside -= 1
+        dirty = ctx.dirty
+        if dirty and (command.is_write or ctx.effects is not None):
+            self._propagation.add_effects(ctx, words)
+        ctx.command, ctx.words, ctx.effects, ctx.dirty = kept
+        if dirty:
+            ctx.dirty += dirty
+            ctx.effects = ctx.effects or []  # what ran inside has spoken for itself
+        return reply
+
+    def apart(self, database: Database, words: list[bytes], body: Callable[[], Any]) -> Any:
+        """Run something that no client has just asked for, with all consequences; its result, or a ReplyError."""
+        self._time.begin(self._time.now)
+        ctx = self._call
+        session = Session(id=0, db=database, created=self._time.now)
+        saved = switch_call(ctx, session, database, self.names.table[words[0].decode().lower()], words)
+        result: Any
+        try:
+            result = body()
+        except ReplyError as error:
+            result = error.as_reply()
+        if ctx.dirty or self._propagation.pending:
+            self._propagation.send_effects(ctx, words)
+        restore_call(ctx, saved)
+        if self._waiting.ready:
+            self._waiting.serve()
+        return result

@@ -1,0 +1,41 @@
+"""Whether a write has to be reported to anything. Usually it does not, and then it costs one flag check."""
+
+from __future__ import annotations
+
+from enum import IntEnum, auto
+
+from ..keys.databases import Databases
+from ..readiness import Readiness
+
+
+class Interest(IntEnum):
+    """A reason to report changes of keys."""
+
+    WATCHES = auto()
+    BLOCKED_CLIENTS = auto()
+    MESSAGES = auto()  #: client-side caching or keyspace events
+    SERVICES = auto()
+    ACCOUNTING = auto()
+
+
+class Interests:
+    """Each part declares its own interest."""
+
+    __slots__ = ("_databases", "_declared", "_readiness", "any_key_observed", "attentive")
+
+    def __init__(self, readiness: Readiness, databases: Databases) -> None:
+        self._readiness = readiness
+        self._databases = databases
+        self._declared: set[Interest] = set()
+        self.attentive = False  #: there is an interest
+        self.any_key_observed = False  #: there is one that is not limited to known slots or prefixes
+
+    def declare(self, interest: Interest, applies: bool) -> None:
+        """Add an interest if it applies, and remove it otherwise."""
+        declared = self._declared
+        if applies != (interest in declared):
+            declared ^= {interest}
+            self.attentive = bool(declared)
+            self.any_key_observed = Interest.MESSAGES in declared
+            self._databases.attend(bool(declared - {Interest.ACCOUNTING}))
+            self._readiness.update_lane()

@@ -1,0 +1,54 @@
+"""MONITOR: clients that are sent every request."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...declaration.flags import Flags
+from ...declaration.redaction import redacted
+from ...declaration.spec import Command
+from ...observation.monitor_line import line
+from ..batch_time import BatchTime
+from ..call import Call
+from ..readiness import Objection, Readiness
+from ..session import Session
+from .push_messages import Messages
+
+
+class Monitors:
+    """The monitoring clients of one engine."""
+
+    def __init__(self, call: Call, readiness: Readiness, time: BatchTime, messages: Messages) -> None:
+        self._call = call
+        self._readiness = readiness
+        self._time = time
+        self._messages = messages
+        self.sessions: dict[int, Session] = {}
+
+    def add(self, session: Session) -> None:
+        """Show a session all requests from now on."""
+        session.monitoring = True
+        session.refresh()
+        self.sessions[session.id] = session
+        self._readiness.object_if(Objection.MONITORED, bool(self.sessions))
+
+    def remove(self, session: Session) -> None:
+        """Show it none any more."""
+        if self.sessions.pop(session.id, None) is not None:
+            session.monitoring = False
+            session.refresh()
+            self._readiness.object_if(Objection.MONITORED, bool(self.sessions))
+
+    def show(self, session: Session, command: Command, words: Sequence[bytes]) -> None:
+        """Show a request to the monitors, unless it is one of an administrator's."""
+        if command.flags & Flags.ADMIN or self._readiness.loading:
+            return
+        if self._call.in_script and not command.runs_script:
+            source = "lua"
+        elif session.unix_socket:
+            source = f"unix:{session.local_address.removesuffix(':0')}"
+        else:
+            source = session.address
+        shown = line(self._time.now / 1000, session.db.index, source, redacted(command.name, words))
+        for monitor in list(self.sessions.values()):
+            self._messages.tell(monitor, shown)

@@ -1,0 +1,77 @@
+"""Reports a changed key to everything that depends on it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from ...keyspace.database import Database
+from ...keyspace.slots import key_slot
+from ..call import Call
+from .blocking import Waiting
+from .interests import Interests
+from .monitors import Monitors
+from .observed_slots import ObservedSlots
+from .push_messages import Messages
+from .watch import Watches
+
+
+class Observers:
+    """Callers check ``interests.attentive`` first."""
+
+    def __init__(
+        self,
+        call: Call,
+        interests: Interests,
+        observed: ObservedSlots,
+        messages: Messages,
+        monitors: Monitors,
+        watches: Watches,
+        waiting: Waiting,
+    ) -> None:
+        self._call = call
+        self.interests = interests
+        self.observed = observed
+        self.messages = messages
+        self.monitors = monitors
+        self.watches = watches
+        self.waiting = waiting
+
+    def attend(self, database: Database, key: bytes, event: str | None, *, wakes: bool = True) -> None:
+        """Tell everybody who cares that a key was changed; who waits for it only if it ``wakes``."""
+        if database.accounting is not None:
+            database.accounting.changed(database, key_slot(key), key, sum(map(len, self._call.words)))
+        if database.feed.prefixes:
+            database.feed.changed(database.index, key)
+        if database.usage is not None and not database.usage.counts_reads and database.get(key) is not None:
+            database.usage.used(key_slot(key), key)
+        self.watches.touched(database, key)
+        if self.waiting and wakes:
+            self.waiting.touched(database, key)
+        if self.messages.tracking:
+            self.messages.changed(key)
+        if event is not None:
+            self.notice(database, key, event)
+
+    def notice(self, database: Database, key: bytes, event: str) -> None:
+        """Tell subscribers of keyspace events."""
+        if self.messages.wanted is not None:
+            self.messages.notice(database.index, key, event)
+
+    def awaken(self, database: Database, key: bytes) -> None:
+        """Have those who wait for a key look again, though it was not changed as watchers and caches see it."""
+        if self.waiting:
+            self.waiting.touched(database, key)
+
+    def removed(
+        self, database: Database, keys: Sequence[bytes], event: str, *, watched: Callable[[Database, bytes], None]
+    ) -> None:
+        """Report expired or evicted keys. ``watched`` invalidates the watches of one key."""
+        database.dirty += len(keys)
+        if database.attended:
+            for key in keys:
+                database.feed.changed(database.index, key)
+                watched(database, key)
+                self.awaken(database, key)
+                if self.messages.tracking:
+                    self.messages.changed(key, written=False)
+                self.notice(database, key, event)

@@ -1,0 +1,144 @@
+"""Whether the node can serve requests without checking them.
+
+A part that may have to refuse, delay or inspect requests raises an objection, and withdraws it afterwards. The node is
+*calm* while there is none, and then plain sessions skip the gates.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from enum import IntEnum, auto
+from typing import Final
+
+from ..config import Config
+from ..errors import ReplyError
+from ..persist.aof.state import AofState
+from ..persist.loading import LoadProgress
+from ..persist.snapshots import SnapshotState
+from .client_pause import Pause, Reason
+from .ports import DataPlane
+from .session import Session
+from .world import World
+
+READ_ONLY: Final = "READONLY You can't write against a read only replica."
+NO_REPLICAS: Final = "NOREPLICAS Not enough good replicas to write."
+
+
+class Objection(IntEnum):
+    """A reason why requests must pass the gates."""
+
+    LOADING = auto()
+    PAUSED = auto()
+    DISK_FAULT = auto()
+    BUSY_SCRIPT = auto()
+    MONITORED = auto()
+    INSTRUMENTED = auto()  #: each request is timed or measured separately
+    SLOT_STATS = auto()
+    MAXMEMORY = auto()
+    REPLICA = auto()
+    STALE = auto()  #: the link to the primary is down and ``replica-serve-stale-data`` is off
+    MIN_REPLICAS = auto()
+    NO_QUORUM = auto()
+
+
+#: Objections that do not affect reads on a replica.
+_HARMLESS_TO_READS: Final = frozenset({Objection.REPLICA, Objection.MIN_REPLICAS, Objection.NO_QUORUM})
+
+
+class Readiness:
+    """The current objections, and the node-wide conditions behind them."""
+
+    def __init__(self, config: Config, world: World) -> None:
+        self._config = config
+        self._world = world
+        self.objections: set[Objection] = set()
+        self.calm = True
+        self.lane: DataPlane | None = None
+        self.following = False  #: this node is a replica
+        self.loading = False
+        self.loading_aside = False  #: a new data set is loading while the old one is served
+        self.progress: LoadProgress | None = None
+        self.snapshots = SnapshotState()
+        self.aof = AofState()
+        self.disk_fault: str | None = None  #: the error for writes while persistence fails
+        self.busy: ReplyError | None = None  #: the error for other clients while a script exceeds its time limit
+        self.pausing = Pause()
+        self.on_unpause: Callable[[], None] = lambda: None  #: called when the last pause ends
+
+    def object_if(self, objection: Objection, applies: bool) -> None:
+        """Raise an objection if it applies, and withdraw it otherwise."""
+        if applies == (objection in self.objections):
+            return
+        self.objections ^= {objection}
+        self.calm = not self.objections
+        if objection is not Objection.MAXMEMORY or self.following:
+            self.update_lane()
+        elif self.calm and self.lane is not None:
+            self.lane.calm = True  # the lane evicts before its own writes, so this objection never closes it
+
+    def update_lane(self) -> None:
+        """Call after changing a flag or an option that the lane caches."""
+        if self.lane is not None:
+            self.lane.configure()
+
+    @property
+    def serves_replica_reads(self) -> bool:
+        """Whether this is a replica on which no gate could refuse a read."""
+        return self.following and self.objections <= _HARMLESS_TO_READS
+
+    def set_loading(self, progress: LoadProgress | None) -> None:
+        """Start loading, or finish it with None."""
+        self.progress = progress
+        self.loading = progress is not None
+        self.object_if(Objection.LOADING, self.loading)
+
+    def set_following(self, following: bool) -> None:
+        """Become a replica or a primary."""
+        self.following = following
+        self.object_if(Objection.REPLICA, following)
+
+    def set_busy(self, error: ReplyError | None) -> None:
+        """Refuse other clients with this error while a script runs; None ends that."""
+        self.busy = error
+        self.object_if(Objection.BUSY_SCRIPT, error is not None)
+
+    def check_disk(self) -> None:
+        """Call after a snapshot or an AOF write has failed or recovered."""
+        self.disk_fault = self.snapshots.refusal(self._config) or self.aof.refusal
+        self.object_if(Objection.DISK_FAULT, self.disk_fault is not None)
+
+    def write_refusal(self) -> ReplyError | None:
+        """The error for a write by a script or stepped command that passed the gates earlier, or None."""
+        if self.following and self._config.replica_read_only:
+            return ReplyError(READ_ONLY)
+        if self.disk_fault is not None:
+            return ReplyError(self.disk_fault)
+        return ReplyError(NO_REPLICAS) if self.lacks_replicas else None
+
+    @property
+    def lacks_replicas(self) -> bool:
+        """Whether this is a primary with fewer good replicas than ``min-replicas-to-write``."""
+        return Objection.MIN_REPLICAS in self.objections and not self.following
+
+    # ---- pauses
+
+    def pause(self, until: int, writes_only: bool, reason: Reason = Reason.CLIENT) -> None:
+        """Postpone commands until a time. A longer or stricter pause stays in force."""
+        self.pausing.begin(until, writes_only, reason)
+        self.object_if(Objection.PAUSED, True)
+
+    def unpause(self, reason: Reason = Reason.CLIENT) -> None:
+        """End the pause for one reason."""
+        self._release(self.pausing.end(reason))
+
+    def time_out(self, now: int) -> None:
+        """End the pauses that have expired."""
+        if self.pausing.until is not None and now >= self.pausing.until:
+            self._release(self.pausing.time_out(now))
+
+    def _release(self, sessions: list[Session]) -> None:
+        self.object_if(Objection.PAUSED, self.pausing.until is not None)
+        for session in sessions:
+            self._world.wake(session)
+        if self.pausing.until is None:
+            self.on_unpause()

@@ -1,0 +1,223 @@
+"""The replication stream to this node's replicas. Without a backlog it is no sink, and costs writes nothing."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ...cluster.effects import AwaitCopies
+from ...cluster.events import CopyState
+from ...cluster.in_sync import Copy
+from ...cluster.nodes import FAIL
+from ...config import Config
+from ...errors import ReplyError
+from ...keyspace.database import Database
+from ...replication.history import History
+from ...replication.primary import Primary, Replica, Rules
+from ...replication.stream import GETACK
+from ..batch_time import BatchTime
+from ..clients.sessions import Sessions
+from ..readiness import Objection, Readiness
+from ..session import Session
+from ..sharding.sharding import Sharding
+from ..statistics.stats import Stats
+from ..world import World
+from .answers import Answers
+from .propagation import Propagation
+from .transport import NoTransport, Transport
+
+if TYPE_CHECKING:
+    from random import Random
+
+
+class Downstream:
+    """Feeds the backlog and the replicas, and tracks whether enough of them are in sync."""
+
+    def __init__(
+        self,
+        config: Config,
+        world: World,
+        rng: Random,
+        readiness: Readiness,
+        time: BatchTime,
+        stats: Stats,
+        sessions: Sessions,
+        history: History,
+        primary: Primary,
+        sharding: Sharding,
+        propagation: Propagation,
+    ) -> None:
+        self._config = config
+        self._world = world
+        self._rng = rng
+        self._readiness = readiness
+        self._time = time
+        self._stats = stats
+        self._sessions = sessions
+        self._sharding = sharding
+        self._propagation = propagation
+        self.history = history
+        self.primary = primary
+        self.transport: Transport = NoTransport()
+        self.answers = Answers()
+        self._asked = False  #: GETACK was sent after the last write
+
+    def new_id(self) -> str:
+        """A name for a history."""
+        return self._rng.randbytes(20).hex()
+
+    def feed(self, database: Database | None, words: list[bytes]) -> None:
+        """A sink of the engine: a command for whoever follows. It goes out with the next ``flush``."""
+        self.history.offset += self.history.stream.feed(database, words)
+
+    def _feed_run(self, database: Database, requests: list[list[bytes]]) -> None:
+        """The same for several of one database."""
+        self.history.offset += self.history.stream.feed_run(database, requests)
+
+    def _feed_encoded(self, database: Database, data: bytes) -> None:
+        """The same for several that are encoded already."""
+        self.history.offset += self.history.stream.feed_encoded(database, data)
+
+    def feed_raw(self, data: bytes) -> None:
+        """The same for bytes that are a command already."""
+        self.history.offset += self.history.stream.add(data)
+
+    def flush(self) -> None:
+        """Hand what has gathered to the backlog and the replicas, whatever the number of commands. The node calls it
+        once a round, before the replies of the round leave."""
+        if self.history.stream.pieces:
+            self.answers.written = self.history.offset
+            if self.answers.may_ask():
+                self.feed_raw(GETACK)
+            self._asked = False
+            self.share(self.history.gather())
+
+    def share(self, data: bytes) -> None:
+        sessions, wake = self._sessions, self._world.wake
+        for replica in self.primary.share(data):
+            session = sessions[replica.id]
+            session.out.append(data)
+            wake(session)
+            self._stats.replication_bytes_out += len(data)
+
+    def listen(self) -> None:
+        """Take part in what the engine propagates, or don't: a primary with a backlog does."""
+        wanted = not self._readiness.following and self.history.backlog is not None
+        if wanted and self.feed not in self._propagation.sinks:
+            self._propagation.sinks.append(self.feed)
+            self._propagation.listeners.append(self.feed)
+            self._propagation.in_one_go[self.feed] = self._feed_run
+            self._propagation.encoded[self.feed] = self._feed_encoded
+        elif not wanted and self.feed in self._propagation.sinks:
+            self.flush()
+            self._propagation.sinks.remove(self.feed)
+            self._propagation.listeners.remove(self.feed)
+            del self._propagation.in_one_go[self.feed]
+            del self._propagation.encoded[self.feed]
+
+    def introduce(self, session: Session) -> Replica:
+        """What a client has told of itself as a replica, or will."""
+        if session.replica is None:
+            session.replica = Replica(session.id, session.address.rpartition(":")[0].strip("[]"))
+        return session.replica
+
+    def answered(self, session: Session) -> None:
+        """A replica has asked for something that has an answer, which would stand in its stream."""
+        told = f"Replica generated a reply to command '{session.last_command}', disconnecting it: {session.address}"
+        self._world.log("warning", told)
+        session.close_after_reply = True
+
+    def disconnect_replicas(self) -> None:
+        """End the links of all replicas: they come back and are told what has changed."""
+        self.flush()
+        for replica in list(self.primary.replicas.values()):
+            self._world.close(self._sessions[replica.id])
+
+    def count_near(self) -> None:
+        """Set ``enough`` anew."""
+        config = self._config
+        wanted, lag = config.min_replicas_to_write, config.min_replicas_max_lag
+        enough = not wanted or not lag or self.primary.near(self._time.now, lag) >= wanted
+        self._readiness.object_if(Objection.MIN_REPLICAS, not enough)
+
+    def await_copies(self, order: AwaitCopies) -> None:
+        """The cluster says whose acknowledgement replies wait for."""
+        self.flush()
+        before = self.answers.order
+        self.answers.obey(order)
+        if order.copies and order.copies != before.copies:
+            self.ask()
+        self._readiness.object_if(Objection.NO_QUORUM, bool(order.refusal))
+
+    def confirmed(self, session: Session, copy: Copy, offset: int) -> None:
+        """A copy has all up to ``offset``: replies may leave."""
+        self.answers.acknowledged(copy, offset, self._time.stopwatch())
+        self.flush()
+        if self.answers.may_ask():
+            self.feed_raw(GETACK)
+            self.share(self.history.gather())
+        self._world.wake(session)  # so that the round looks at them
+
+    def copies(self) -> tuple[CopyState, ...]:
+        """How far the replicas are that have said what copies they are."""
+        linked = [Copy(*replica.copy) for replica in self.primary.replicas.values() if replica.copy is not None]
+        if not self.answers.awaits(linked):
+            self.ask()  # they will be admitted when they have all
+        return self.answers.states(linked, self._time.stopwatch())
+
+    def rules(self) -> Rules:
+        """The options of a primary as they are now."""
+        config = self._config
+        return Rules(
+            timeout=config.repl_timeout * 1000,
+            ping_period=config.repl_ping_replica_period * 1000,
+            backlog_ttl=config.repl_backlog_ttl * 1000,
+            diskless=config.repl_diskless_sync,
+            diskless_delay=config.repl_diskless_sync_delay * 1000,
+            diskless_max=config.repl_diskless_sync_max_replicas,
+            max_lag=config.min_replicas_max_lag,
+            followers=self._followers(),
+        )
+
+    def _followers(self) -> int:
+        """How many healthy replicas the cluster knows this node to have; nobody else is to be waited for."""
+        if self._sharding.cluster is None or not self.primary.replicas:
+            return 0
+        view = self._sharding.cluster.view
+        return sum(not node.flags & FAIL for node in view.replicas_of(view.myself))
+
+    def enforce_output_limit(self) -> None:
+        """A replica that gets its snapshot too slowly is dropped before its queue outgrows the output limit."""
+        hard, _, _ = self._config.client_output_buffer_limit.get("replica", (0, 0, 0))
+        if not hard:
+            return
+        hard = max(hard, self._config.repl_backlog_size)
+        for replica in list(self.primary.replicas.values()):
+            if replica.queued > hard:
+                self._world.log(
+                    "warning",
+                    f"Client id={replica.id} addr={replica_name(replica)} scheduled to be closed ASAP for "
+                    "overcoming of output buffer limits.",
+                )
+                self._stats.output_limit_disconnections += 1
+                self._world.close(self._sessions[replica.id])
+
+    def ask(self) -> None:
+        """REPLCONF GETACK to all, once for all that was written before it."""
+        if self._asked and not self.history.stream.pieces:
+            return
+        if self.primary.replicas and not self._readiness.following:
+            self.feed_raw(GETACK)
+            self.flush()
+            self._asked = True
+
+    def quorum_refusal(self) -> ReplyError | None:
+        """The error for reads and writes while ``durability quorum`` cannot be guaranteed, or None."""
+        refusal = self.answers.order.refusal
+        if not refusal or self._readiness.following:
+            return None
+        return ReplyError(f"NOREPLICAS Durability by quorum is not possible now: {refusal}.")
+
+
+def replica_name(replica: Replica) -> str:
+    """A replica as the log calls it."""
+    return f"{replica.shown_address}:{replica.port}"

@@ -1,0 +1,37 @@
+"""What a replica has received from its primary and not applied yet."""
+
+from __future__ import annotations
+
+from ...resp.parser import RequestParser
+from ..session import Session
+
+
+class Upstream:
+    """``session`` represents the primary as a client. Its selected database outlives the link."""
+
+    def __init__(self, session: Session, probe: bytes) -> None:
+        self.session = session
+        session.reply_off = True
+        session.refresh()
+        self.probe = probe  #: see ``RequestParser``
+        self.ack_wanted = False
+        self.restart()
+
+    def restart(self) -> None:
+        """Discard unapplied data: a new link sends them again."""
+        self.parser = RequestParser(probe=self.probe)
+        self.half = b""  #: the start of a request that the lane will apply
+        self.raw: list[bytes] = []  #: bytes given to the parser and not applied yet
+        self.raw_size = 0
+        self.held: list[list[bytes]] = []  #: an unfinished transaction, or requests received during a pause
+        self.paused = False  #: ``held`` waits for the end of a pause
+        self.received = 0  #: bytes since the link came up
+
+    @property
+    def unapplied(self) -> int:
+        """Bytes that came and wait for the rest of a command or transaction."""
+        return self.raw_size + len(self.half)
+
+    def want_ack(self) -> None:
+        """REPLCONF GETACK is running."""
+        self.ack_wanted = True

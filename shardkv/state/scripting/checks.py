@@ -1,0 +1,128 @@
+"""The checks before a command inside a script, in Redis's order (scriptCall)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final, TypeAlias
+
+from ...config import Config
+from ...declaration.flags import Flags
+from ...declaration.spec import Command
+from ...errors import OutOfMemory, ReplyError
+from ...keyspace.slots import key_slot
+from ...scripting.shebang import ScriptFlags
+from ..client_pause import POSTPONED
+from ..clients.access_control import Access
+from ..readiness import Readiness
+from ..replication.replication import Replication
+from ..sharding.routing import Routes
+from ..sharding.sharding import Sharding
+from .running import Running
+
+Check: TypeAlias = Callable[[Running, Command, list[bytes]], ReplyError | None]
+
+_NOT_HERE: Final = ReplyError("ERR This Redis command is not allowed from script")
+_READ_ONLY: Final = ReplyError("ERR Write commands are not allowed from read-only scripts.")
+_FOREIGN: Final = ReplyError("ERR Script attempted to access a non local key in a cluster node")
+_ON_ITS_WAY: Final = ReplyError("TRYAGAIN Script attempted to write a key that is on its way to another node")
+_SCATTERED: Final = ReplyError("ERR Script attempted to access keys that do not hash to the same slot")
+_STALE: Final = ReplyError("ERR Can not execute the command on a stale replica")
+_DOWN: Final = ReplyError("ERR Script attempted to execute a command while the cluster is down")
+_DOWN_READ_ONLY: Final = ReplyError(
+    "ERR Script attempted to execute a write command while the cluster is down and readonly"
+)
+
+
+class ScriptChecks:
+    """Each check returns an error, or None to let the command run."""
+
+    def __init__(
+        self,
+        config: Config,
+        readiness: Readiness,
+        sharding: Sharding,
+        access: Access,
+        routes: Routes,
+        replication: Replication,
+    ) -> None:
+        self._config = config
+        self._readiness = readiness
+        self._sharding = sharding
+        self._access = access
+        self._routes = routes
+        self._replication = replication
+        self.everything_allowed = False  #: DEBUG SET-DISABLE-DENY-SCRIPTS
+        #: enough for a plain session on a calm node
+        self.minimal: tuple[Check, ...] = (self.allowed_here, self.read_only)
+        self.all: tuple[Check, ...] = (
+            self.allowed_here,
+            self.fresh_enough,
+            self.permitted,
+            self.read_only,
+            self.gated,
+            self.affordable,
+            self.local,
+        )
+
+    def allowed_here(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
+        """Some commands make no sense in a script."""
+        return _NOT_HERE if command.flags & Flags.NOSCRIPT and not self.everything_allowed else None
+
+    def fresh_enough(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
+        """A script that was let in with stale data keeps to commands that may see it."""
+        if command.flags & Flags.STALE or run.session.is_primary or not self.is_stale():
+            return None
+        return _STALE
+
+    def is_stale(self) -> bool:
+        """Whether this is a replica that has lost its primary and may not tell old things."""
+        return bool(self._readiness.following and not self._config.replica_serve_stale_data and self._replication.stale)
+
+    def permitted(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
+        """The rights of the caller are those of the script."""
+        user = run.session.user
+        if user is None or user.unrestricted:
+            return None
+        refusal: ReplyError | None = self._access.refuse(run.session, command, words, script=True)
+        return refusal
+
+    def read_only(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
+        """A script that promised not to write keeps its promise."""
+        if run.read_only and command.flags & (Flags.WRITE | Flags.MAY_REPLICATE):
+            return _READ_ONLY
+        return None
+
+    def gated(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
+        """Refuse a write on a read-only replica, after a disk error or with too few replicas."""
+        if self._readiness.calm or not command.is_write or run.session.is_primary:
+            return None
+        return self._readiness.write_refusal()
+
+    def affordable(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
+        """A script that began when memory was out may not take more, unless it said that it would. One that has written
+        cannot be stopped halfway."""
+        if not run.starved or run.wrote or not command.flags & Flags.DENYOOM:
+            return None
+        return OutOfMemory()
+
+    def local(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
+        """In a cluster a script may use only keys of this node, and by default of one slot. It may not write a
+        migrating key, because it cannot wait for the migration."""
+        if not self._sharding.routing or run.session.is_primary or not command.keys:
+            return None
+        refusal = self._routes.refusal(run.session, command, words)
+        if refusal is POSTPONED:
+            return _ON_ITS_WAY
+        if refusal is not None:
+            if refusal.text.startswith("CLUSTERDOWN The cluster is down"):
+                return _DOWN_READ_ONLY if "read commands" in refusal.text else _DOWN
+            return _FOREIGN
+        if self._sharding.cluster is None or run.flags & (ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_KEYS):
+            return None
+        for position in command.key_positions(words):
+            slot = key_slot(words[position])
+            if run.slot is None:
+                run.slot = slot
+            elif run.slot != slot:
+                return _SCATTERED
+        return None

@@ -1,0 +1,89 @@
+"""The node's place in a cluster. A standalone node serves all slots."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from ...declaration.spec import Command
+from ...keyspace.slots import SLOT_COUNT
+from ..batch_time import BatchTime
+from ..ports import ClusterPort, ForwarderPort
+from ..readiness import Readiness
+from ..session import Session
+from ..world import World
+from .migrating_keys import MigratingKeys
+from .replica_reads import ReplicaReads
+
+#: Commands that check the user's permissions while they run, like scripts.
+_CHECKS_PERMISSIONS: Final = frozenset({"sort", "sort_ro"})
+
+
+class Sharding:
+    """The slots that this node serves, and its connections to the cluster."""
+
+    def __init__(self, world: World, readiness: Readiness, time: BatchTime) -> None:
+        self._readiness = readiness
+        self._time = time
+        self.cluster: ClusterPort | None = None
+        self.forwarder: ForwarderPort | None = None
+        self.proxying = False  #: requests for other nodes are forwarded (``cluster-proxy``)
+        self.routing = False  #: requests may have to be redirected or postponed
+        self.served = bytearray(b"\x01" * SLOT_COUNT)  #: 1 for each slot that needs no routing check
+        self.exported: frozenset[int] = frozenset()  #: slots in the MIGRATING state
+        self.imported: frozenset[int] = frozenset()  #: slots in the IMPORTING state
+        self.hidden: dict[int, bool] = {}  #: slots whose keys are not this node's; see ``Database``
+        self.migrating_keys = MigratingKeys(world, self.served, self.configure)
+        self.replica_reads = ReplicaReads(readiness)
+
+    def configure(self) -> None:
+        """Call after the node has joined a cluster, or a migration has started or ended."""
+        self.replica_reads.clustered = self.cluster is not None
+        routing = self.cluster is not None or bool(self.migrating_keys)
+        if routing != self.routing:
+            self.routing = routing
+            self._readiness.update_lane()
+
+    def lease_over(self) -> None:
+        """Make the cluster renew the lease or stop serving."""
+        if self.cluster is not None:
+            self.cluster.lease_over()
+
+    @property
+    def sharded(self) -> bool:
+        """Whether other shards hold keys and can be queried."""
+        if self.cluster is None or self.forwarder is None or not self._time.horizon:
+            return False
+        view = self.cluster.view
+        own = (view.myself, view.me.primary)
+        return bool(view.migrating) or any(node.slots and node.id not in own for node in view.nodes.values())
+
+    def unwatch(self, session: Session) -> None:
+        """Remove a client's watches on other nodes."""
+        if self.forwarder is not None:
+            for node in self.forwarder.watching.pop(session, ()):
+                self.forwarder.forget(session, node)
+
+    def forget(self, session: Session) -> None:
+        """Drop the postponed and forwarded requests of a disconnected client."""
+        self.migrating_keys.forget(session)
+        if self.forwarder is not None:
+            self.forwarder.leave(session)
+
+
+def may_forward(session: Session, command: Command) -> bool:
+    """Whether this client needs somebody who speaks for it, and may have that."""
+    if (
+        follows_redirects(session)
+        or session.readonly
+        or session.asking
+        or session.tracking is not None
+        or session.imports
+    ):
+        return False
+    limited = session.user is not None and not session.user.unrestricted
+    return not (limited and (command.runs_script or command.name in _CHECKS_PERMISSIONS))
+
+
+def follows_redirects(session: Session) -> bool:
+    """Whether a client can go to other nodes itself, as it has said."""
+    return session.redirects or session.knows_cluster

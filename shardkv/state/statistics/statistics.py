@@ -1,0 +1,51 @@
+"""Everything that an engine counts and measures."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from ...config import Config
+from ..batch_time import BatchTime
+from ..command_lookup import Names
+from ..observers.push_messages import Messages
+from ..readiness import Objection, Readiness
+from ..sharding.sharding import Sharding
+from .instruments import Instruments
+from .slot_counts import SlotCounts
+from .stats import Stats
+
+
+class Statistics:
+    """``slot_counts`` is None unless ``cluster-slot-stats-enabled`` is on."""
+
+    def __init__(
+        self,
+        config: Config,
+        readiness: Readiness,
+        time: BatchTime,
+        names: Names,
+        stats: Stats,
+        sharding: Sharding,
+        messages: Messages,
+        instruments: Instruments,
+    ) -> None:
+        self._config = config
+        self._readiness = readiness
+        self._sharding = sharding
+        self.stats = stats
+        self.instruments = instruments
+        self.slot_counts: SlotCounts | None = None
+        self._new_slot_counts = partial(SlotCounts, time, names, messages)
+        #: by the type names of COMMANDLOG
+        self.command_logs = {
+            b"slow": instruments.slow_log,
+            b"large-request": instruments.large_requests,
+            b"large-reply": instruments.large_replies,
+        }
+
+    def configure(self) -> None:
+        """Apply the current options."""
+        self.instruments.configure()
+        counted = self._sharding.cluster is not None and bool(self._config.cluster_slot_stats_enabled)
+        self.slot_counts = (self.slot_counts or self._new_slot_counts()) if counted else None
+        self._readiness.object_if(Objection.SLOT_STATS, counted)
