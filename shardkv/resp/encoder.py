@@ -12,6 +12,7 @@ from .replies import (
     BigNumber,
     DoubleText,
     Encoded,
+    EncodedParts,
     Named,
     NullArray,
     Pairs,
@@ -169,6 +170,10 @@ def _encoded(parts: list[bytes], reply: Encoded, resp3: bool) -> None:
     parts.append(reply)
 
 
+def _encoded_parts(parts: list[bytes], reply: EncodedParts, resp3: bool) -> None:
+    parts += reply
+
+
 def _sentinel(parts: list[bytes], reply: object, resp3: bool) -> None:
     if reply is NullArray:
         parts.append(NULL3 if resp3 else NULL_ARRAY2)
@@ -281,6 +286,7 @@ _WORKERS: Final[dict[type, _Worker]] = {
     DoubleText: _double_text,
     Push: _push,
     Encoded: _encoded,
+    EncodedParts: _encoded_parts,
     ReplyError: _error,
     type(NullArray): _sentinel,
 }

@@ -21,6 +21,7 @@ bool                   boolean (``:1``/``:0`` in RESP2)
 ``Push``               out-of-band push (an array in RESP2)
 ``ReplyError``         error; may also stand inside an array (EXEC)
 ``Encoded``            bytes that are already in their final form
+``EncodedParts``       the same in pieces, for a reply that is too large to copy
 ``NO_REPLY``           nothing is sent (a blocked client, REPLCONF ACK)
 =====================  ==========================================================
 """
@@ -41,6 +42,12 @@ class Simple(str):
 
 class Encoded(bytes):
     """A reply in its final bytes."""
+
+    __slots__ = ()
+
+
+class EncodedParts(tuple[bytes, ...]):
+    """A reply in its final bytes, cut anywhere."""
 
     __slots__ = ()
 

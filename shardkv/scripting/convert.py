@@ -24,6 +24,7 @@ from ..resp.replies import (
     BigNumber,
     DoubleText,
     Encoded,
+    EncodedParts,
     Named,
     NullArray,
     Pairs,
@@ -98,6 +99,7 @@ class Converter:
             BigNumber: lambda reply: reply.digits,
             DoubleText: lambda reply: reply.digits,
             Encoded: lambda reply: self.to_lua(decoded(reply), False),
+            EncodedParts: lambda reply: self.to_lua(decoded(b"".join(reply)), False),
         }
         self._rows3: dict[type, Callable[[Any], Any]] = self._rows | {
             type(None): _nil,
@@ -117,6 +119,7 @@ class Converter:
             BigNumber: lambda reply: table({b"big_number": reply.digits}),
             DoubleText: lambda reply: table({b"double": float(reply.digits)}),
             Encoded: lambda reply: self.to_lua(decoded(reply), True),
+            EncodedParts: lambda reply: self.to_lua(decoded(b"".join(reply)), True),
         }
 
     def to_lua(self, reply: Any, resp3: bool) -> Any:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from shardkv.errors import ReplyError
 from shardkv.types.json.api import Document, compile_path, dumps, select, select_texts
+from shardkv.values.corruption import DamagedValue
 from shardkv.values.hashes import HashValue
 
 from .arguments import to_number
@@ -168,6 +170,22 @@ class JsonSource(Source):
 
     def expanded(self, name: bytes) -> Any:
         return _as_reply(self._matches(name)) or None
+
+
+def plain_hashes(values: Iterable[Any]) -> list[dict[bytes, bytes]] | None:
+    """The fields of each value, to be read only; None unless all are small hashes without field expiry."""
+    found = []
+    for value in values:
+        if type(value) is not HashValue or value.times is not None:
+            return None
+        try:
+            fields = value.as_dict() if value.rests else value.fields
+        except DamagedValue:
+            return None
+        if type(fields) is not dict:
+            return None
+        found.append(fields)
+    return found
 
 
 def open_source(schema: Schema, key: bytes, value: object, now: int) -> Source | None:

@@ -22,6 +22,7 @@ from .fields.numbers import NumberIndex
 from .fields.places import PlaceIndex
 from .fields.tags import TagIndex
 from .options import SearchOptions
+from .results.prepared import PreparedRequests
 from .schema import Field, Schema
 from .shapes.index import ShapeIndex
 from .tables.column import Column
@@ -120,6 +121,7 @@ class Index:
     def follow_schema(self, *, rescan: bool = False) -> None:
         """Take over new fields and synonyms. Without ``rescan`` they only apply to later writes."""
         self.text.follow_schema()
+        self.prepared = PreparedRequests()
         for name, field in self.schema.fields.items():
             if field.kind != "TEXT" and name not in self.fields:
                 self.fields[name] = _FIELD_INDEXES[field.kind](field, self.schema.on_json)

@@ -24,6 +24,24 @@ def in_slices(values: Iterator[T], count: int) -> Steps[list[T]]:
     return found
 
 
+def finished(steps: Steps[T]) -> T:
+    """The result of work that is known to be short, without a break."""
+    try:
+        while True:
+            next(steps)
+    except StopIteration as end:
+        result: T = end.value
+        return result
+
+
+def release(*lists: list[Any]) -> Iterator[None]:
+    """Empty these lists, and so free what only they hold."""
+    for items in lists:
+        while items:
+            del items[-_RUN:]
+            yield
+
+
 def drained(run: list[T]) -> Iterator[T]:
     """The items of a list, which lets go of each: freeing a million at once would take too long."""
     run.reverse()
@@ -39,4 +57,6 @@ def sorted_start(values: Iterable[Any], count: int, key: Callable[[Any], Any] | 
         yield
     if len(runs) == 1:
         return runs[0][:count]
-    return (yield from in_slices(islice(merge(*map(drained, runs), key=key), count), MERGED_PER_SLICE))
+    found = yield from in_slices(islice(merge(*map(drained, runs), key=key), count), MERGED_PER_SLICE)
+    yield from release(*runs)
+    return found

@@ -17,6 +17,7 @@ from .query.options import QueryOptions
 from .query.parser import parse_query
 from .query.running import Deadline
 from .service import open_index
+from .slicing import in_slices
 from .text import loops
 from .text.words import fold
 
@@ -38,10 +39,16 @@ class SpellCheck:
         args = Arguments(words, 3)
         while args:
             self._take(ctx, args)
-        nodes = list(parse_query(words[2], self._index.schema, self.options).walk())
+        self._query = words[2]
+
+    def parse(self) -> Steps[None]:
+        """Find the words to check, before anything else."""
+        root = yield from parse_query(self._query, self._index.schema, self.options)
+        nodes = yield from in_slices(root.walk(), _WORDS_PER_SLICE)
         tags = {tag for node in nodes if isinstance(node, Tags) for tag in node.walk()}
         terms = (node for node in nodes if isinstance(node, Term) and node not in tags)
-        self._terms = [term for term in terms if not any(term.text in each for each in self._lists[b"EXCLUDE"])]
+        checked = (term for term in terms if not any(term.text in each for each in self._lists[b"EXCLUDE"]))
+        self._terms = yield from in_slices(checked, _WORDS_PER_SLICE)
 
     def _take(self, ctx: Context, args: Arguments) -> None:
         if args.accept(b"DISTANCE"):

@@ -9,7 +9,7 @@ import pytest
 from shardkv.types.search.schema import Field
 from shardkv.types.search.shapes.index import ShapeIndex
 from shardkv.types.search.shapes.wkt import BadShape, read_shape
-from tests.types.search.stepping import finished
+from shardkv.types.search.slicing import finished
 
 FRAME = "POLYGON((0 0, 0 9, 9 9, 9 0), (3 3, 3 6, 6 6, 6 3))"
 CUP = "POLYGON((0 0, 0 9, 3 9, 3 3, 6 3, 6 9, 9 9, 9 0))"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from random import Random
 
+from shardkv.types.search.slicing import finished
 from shardkv.types.search.suggestions import Suggestions
 from shardkv.types.search.text.plain_kernels import within_distance
-from tests.types.search.stepping import finished
 
 
 def test_completions_are_the_strings_that_begin_within_one_edit() -> None:

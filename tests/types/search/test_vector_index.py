@@ -10,13 +10,13 @@ import pytest
 from pyroaring import BitMap
 
 from shardkv.types.search.schema import Field
+from shardkv.types.search.slicing import finished
 from shardkv.types.search.vectors import store
 from shardkv.types.search.vectors.elements import ELEMENTS, METRICS, element_size, pack
 from shardkv.types.search.vectors.graph import Graph
 from shardkv.types.search.vectors.index import VectorIndex
 from shardkv.types.search.vectors.space import PlainSpace, Space
 from shardkv.types.search.vectors.spec import VectorSpec
-from tests.types.search.stepping import finished
 
 
 def new_index(algorithm: str) -> VectorIndex:

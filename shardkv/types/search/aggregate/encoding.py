@@ -8,7 +8,7 @@ from itertools import repeat
 
 from shardkv.module import Simple
 from shardkv.resp.encoder import encode
-from shardkv.resp.replies import Encoded, Reply
+from shardkv.resp.replies import Encoded, EncodedParts, Reply
 
 from ..arguments import number_text
 from ..expressions.values import NULL, Value
@@ -22,9 +22,9 @@ def labelled(**fields: Reply) -> dict[Simple, Reply]:
     return {Simple(name): value for name, value in fields.items()}
 
 
-def joined(count: int, pieces: Sequence[bytes]) -> Encoded:
+def joined(count: int, pieces: Sequence[bytes]) -> EncodedParts:
     """An array of ``count`` elements that are already encoded."""
-    return Encoded(b"*%d\r\n%b" % (count, b"".join(pieces)))
+    return EncodedParts((b"*%d\r\n" % count, *pieces))
 
 
 class RowEncoder:

@@ -25,11 +25,12 @@ TEXT_SCORE: Final = "text score"
 VECTOR_SCORE: Final = "vector score"
 
 
-def _parsed(text: bytes, index: Index, request: HybridRequest, section: str) -> Node:
-    root = parse_query(text, index.schema, request.options)
-    if any(isinstance(node, Knn | VectorRange) for node in root.walk()):
-        raise ReplyError(f"Vector expressions are not allowed in FT.HYBRID {section}")
+def _parsed(text: bytes, index: Index, request: HybridRequest, section: str) -> Steps[Node]:
+    root = yield from parse_query(text, index.schema, request.options)
     for node in root.walk():
+        yield
+        if isinstance(node, Knn | VectorRange):
+            raise ReplyError(f"Vector expressions are not allowed in FT.HYBRID {section}")
         if isinstance(node, Tags) and node.weight == 1:
             node.weight = 0.0  # as in Redis, tags only filter here unless they are given a weight
     return root
@@ -52,8 +53,12 @@ class Candidates(Prepared):
         if not isinstance(vectors, VectorIndex):
             raise ReplyError(f"Expected a VECTOR field `{shown(request.field)}`")
         self._index, self._request, self._vectors = index, request, vectors
-        self._root = _parsed(request.text, index, request, "SEARCH")
-        self._filter = _parsed(request.filter or b"*", index, request, "VSIM FILTER")
+
+    def parse(self) -> Steps[None]:
+        """Read the query and the filter, before ``start``."""
+        index, request = self._index, self._request
+        self._root = yield from _parsed(request.text, index, request, "SEARCH")
+        self._filter = yield from _parsed(request.filter or b"*", index, request, "VSIM FILTER")
 
     def start(self) -> Steps[None]:
         """See Origin."""

@@ -10,10 +10,8 @@ from typing import Any, Final
 
 from pyroaring import BitMap
 
-from shardkv.values.hashes import HashValue
-
 from ..arguments import Steps
-from ..documents import MULTI_VALUE_DIALECT, Source
+from ..documents import MULTI_VALUE_DIALECT, Source, plain_hashes
 from ..expressions.parser import MATCHED_TERMS
 from ..expressions.values import Value, as_number
 from ..index import Index
@@ -66,7 +64,7 @@ class Matching(Origin):
         for name, distances in matches.distances.items():
             columns[name] = list(map(distances.get, docs))
         if self.with_scores:
-            columns[SCORE] = list(matches.scores(docs))
+            columns[SCORE] = list((yield from matches.scores(docs)))
         if self.with_terms:
             columns[MATCHED_TERMS] = yield from in_slices(map(tuple, map(matches.terms, docs)), _LOADS_PER_SLICE)
         return Batch(len(docs), columns)
@@ -112,10 +110,9 @@ class Load(Transform):
         keys = index.keys.values(batch.columns[DOCUMENT])
         if index.schema.on_json or self.everything or len(self.fields) > _FEW_FIELDS or loops.has_none(keys):
             return False
-        hashes = list(map(index.keyspace.get, repeat(0), keys))
-        if not loops.all_of_type(hashes, HashValue) or any(each.times is not None for each in hashes):
+        contents = plain_hashes(map(index.keyspace.get, repeat(0), keys))
+        if contents is None:
             return False
-        contents = [each.as_dict() if each.rests else each.fields for each in hashes]
         for name, source in self.fields.items():
             field = index.schema.fields.get(source)
             path = source if field is None else field.path

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from shardkv.module import Context, ReplyError
 
-from ..arguments import Arguments, shown
+from ..arguments import Arguments, Steps, shown
 from ..options import SearchOptions
 from ..query.nodes import Knn, distance_names
 from ..query.options import QueryOptions
@@ -30,7 +30,7 @@ class Request(NamedTuple):
     scored: bytes | None
 
 
-def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOptions, sharded: bool) -> Request:
+def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOptions, sharded: bool) -> Steps[Request]:
     """The plan of FT.AGGREGATE."""
     index, args = open_index(ctx, words[1]), Arguments(words, 2)
     text = args.required("No query string provided")
@@ -43,7 +43,7 @@ def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOpti
         elif not clauses.take(args) and not options.take(args):
             raise ReplyError(f"Unknown argument `{shown(args.word())}` at position {args.at - 3} for <main>")
     options.check_format(index.schema, ctx.resp3)
-    root = parse_query(text, index.schema, options)
+    root = yield from parse_query(text, index.schema, options)
     origin = Matching(index, root, options)
     origin.with_scores = b"ADDSCORES" in flags
     plan = Plan(index, options, origin, [*distance_names(root), *[SCORE] * origin.with_scores])
@@ -68,7 +68,9 @@ def _count_exactly(clauses: Clauses, default_rows: int) -> None:
             step.exact = True
 
 
-def hybrid_request(ctx: Context, words: Sequence[bytes], settings: SearchOptions, only: str | None = None) -> Request:
+def hybrid_request(
+    ctx: Context, words: Sequence[bytes], settings: SearchOptions, only: str | None = None
+) -> Steps[Request]:
     """The plan of FT.HYBRID; see Fuse for ``only``."""
     index = open_index(ctx, words[1], f"No such index {shown(words[1])}")
     request = HybridRequest(words, settings, ctx.rng.random)
@@ -81,7 +83,9 @@ def hybrid_request(ctx: Context, words: Sequence[bytes], settings: SearchOptions
             raise ReplyError(f"Property `{shown(alias)}` specified more than once")
     if not loads:
         loads = [Loading({KEY: KEY} if request.combined_alias else {KEY: KEY, SCORE: SCORE})]
-    plan = Plan(index, request.options, Candidates(index, request), ())
+    candidates = Candidates(index, request)
+    yield from candidates.parse()
+    plan = Plan(index, request.options, candidates, ())
     plan.stages.append(fuse := Fuse(request, only))
     for load in loads:
         for name, path in (load.fields or {}).items():

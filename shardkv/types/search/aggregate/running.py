@@ -25,7 +25,7 @@ from .shards import FromShards, answer_shard
 def aggregate(ctx: Context, words: Sequence[bytes], profile: Profile | None = None) -> Steps[Reply]:
     """The reply to FT.AGGREGATE."""
     settings = ctx.options(SearchOptions)
-    request = aggregate_request(ctx, words, settings, ctx.sharded)
+    request = yield from aggregate_request(ctx, words, settings, ctx.sharded)
     pipeline = yield from _start(ctx, request, b"_FT.AGGREGATE", words, profile)
     if request.paging is not None:
         cursors = ctx.service(Cursors)
@@ -37,7 +37,7 @@ def aggregate(ctx: Context, words: Sequence[bytes], profile: Profile | None = No
 
 def hybrid(ctx: Context, words: Sequence[bytes], profile: Profile | None = None) -> Steps[Reply]:
     """The reply to FT.HYBRID."""
-    request = hybrid_request(ctx, words, ctx.options(SearchOptions))
+    request = yield from hybrid_request(ctx, words, ctx.options(SearchOptions))
     if request.paging is not None and profile is None:
         return (yield from _hybrid_cursors(ctx, words))
     stopwatch = request.plan.index.keyspace.stopwatch
@@ -57,7 +57,7 @@ def _hybrid_cursors(ctx: Context, words: Sequence[bytes]) -> Steps[Reply]:
     """WITHCURSOR opens a cursor for each of the two queries, and fuses nothing."""
     numbers = {}
     for name, score in (("SEARCH", TEXT_SCORE), ("VSIM", VECTOR_SCORE)):
-        request = hybrid_request(ctx, words, ctx.options(SearchOptions), score)
+        request = yield from hybrid_request(ctx, words, ctx.options(SearchOptions), score)
         pipeline = yield from _start(ctx, request, b"_FT.HYBRID", words, None)
         assert request.paging is not None
         numbers[name] = ctx.service(Cursors).add(ctx, pipeline, request.paging)
@@ -114,9 +114,9 @@ def answer_coordinator(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     )
     original = [words[0], *words[args.at :]]
     if words[0].upper() == b"_FT.HYBRID":
-        request = hybrid_request(ctx, original, settings)
+        request = yield from hybrid_request(ctx, original, settings)
     else:
-        request = aggregate_request(ctx, original, settings, sharded=True)
+        request = yield from aggregate_request(ctx, original, settings, sharded=True)
     if words[1]:
         request.plan.options.statistics = unpacked_statistics(words[1])
-    return answer_shard(request.plan, paged=request.paging is not None)
+    return (yield from answer_shard(request.plan, paged=request.paging is not None))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from heapq import merge
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 
 from shardkv.declaration.grammar import block, flag, integer, maybe, one_of, value
@@ -13,12 +14,14 @@ from ..arguments import Arguments, Steps, simple
 from ..declaration import READS, command, counted
 from ..options import SearchOptions
 from ..service import UNKNOWN_INDEX, Indexes, open_index
+from ..slicing import in_slices
 from .cluster import of_all_shards, packed
 
 if TYPE_CHECKING:
     from ..index import Index
 
 
+_LINES_PER_SLICE: Final = 128
 _INDEX: Final = value("index")
 _QUERY: Final = value("query")
 _DIALECT: Final = maybe(integer("dialect", token="DIALECT"))
@@ -64,27 +67,29 @@ def search_shard(ctx: Context, words: list[bytes]) -> Reply:
     return ctx.run_steps(answer_coordinator(ctx, words[1], words[2], words[3:]))
 
 
-def _plan(ctx: Context, words: list[bytes]) -> list[bytes]:
+def _plan(ctx: Context, words: list[bytes], as_lines: bool) -> Steps[Reply]:
     from ..query.expansion import Expander
     from ..query.explain import explain
     from ..results.request import SearchRequest
 
     index = open_index(ctx, words[1])
-    request = SearchRequest(index, words, ctx.options(SearchOptions), ctx.resp3)
+    request = yield from SearchRequest(index, words, ctx.options(SearchOptions), ctx.resp3).parsed()
     index.dialects.add(request.options.dialect)
-    return [*explain(Expander(index.text.analyzer, request.options).expand(request.root), index.schema), b""]
+    root = yield from Expander(index.text.analyzer, request.options).expand(request.root)
+    lines = yield from in_slices(chain(explain(root, index.schema), [b""]), _LINES_PER_SLICE)
+    return (yield from in_slices(map(simple, lines), _LINES_PER_SLICE)) if as_lines else b"\n".join(lines)
 
 
 @command("FT.EXPLAIN", READS, _INDEX, _QUERY, _DIALECT)
 def explain(ctx: Context, words: list[bytes]) -> Reply:
     """Returns how a query is parsed and expanded."""
-    return b"\n".join(_plan(ctx, words))
+    return ctx.run_steps(_plan(ctx, words, as_lines=False))
 
 
 @command("FT.EXPLAINCLI", READS, _INDEX, _QUERY, _DIALECT)
 def explain_lines(ctx: Context, words: list[bytes]) -> Reply:
     """Returns how a query is parsed and expanded, as a list of lines."""
-    return list(map(simple, _plan(ctx, words)))
+    return ctx.run_steps(_plan(ctx, words, as_lines=True))
 
 
 @command("FT.PROFILE", READS, _INDEX, *_PROFILE, acl="read", since="2.2.0", complexity="O(N) for N matches")

@@ -59,6 +59,7 @@ def spellcheck(ctx: Context, words: list[bytes]) -> Reply:
     check = SpellCheck(ctx, words)
 
     def steps() -> Steps[Reply]:
+        yield from check.parse()
         request = [b"_FT.SPELLCHECK", *words[1:], b"DIALECT", b"%d" % check.options.dialect]
         return check.reply((yield from of_all_shards(ctx, request, check.find())), ctx.resp3)
 
@@ -70,4 +71,10 @@ def spellcheck_shard(ctx: Context, words: list[bytes]) -> Reply:
     """This shard's part of FT.SPELLCHECK."""
     from ..spelling import SpellCheck
 
-    return ctx.run_steps(packed(SpellCheck(ctx, words).find()))
+    check = SpellCheck(ctx, words)
+
+    def steps() -> Steps[Reply]:
+        yield from check.parse()
+        return (yield from packed(check.find()))
+
+    return ctx.run_steps(steps())

@@ -86,14 +86,14 @@ class NumberIndex(FieldIndex):
                 yield
         return BitMap.union(*parts)
 
-    def first(self, among: BitMap, descending: bool, count: int) -> Steps[dict[int, float]]:
+    def first(self, among: BitMap, descending: bool, count: int) -> Steps[list[tuple[int, float]]]:
         """The first of these documents in the order of value and id, with their values."""
-        found: dict[int, float] = {}
+        found: list[tuple[int, float]] = []
         step = -1 if descending else 1
         for number, (values, ids, documents) in enumerate(self._blocks[::step], 1):
             if matching := documents.intersect(among):
                 places = compress(range(len(ids))[::step], map(among.__contains__, ids[::step]))
-                found |= {ids[at]: values[at] for at in islice(places, count - len(found))}
+                found += [(ids[at], values[at]) for at in islice(places, count - len(found))]
                 if len(found) == count:
                     break
             if matching or number % _BLOCKS_PER_SLICE == 0:

@@ -7,7 +7,7 @@ from typing import Final
 
 from shardkv.errors import ReplyError
 
-from ..arguments import shown, to_integer, to_number
+from ..arguments import Steps, shown, to_integer, to_number
 from ..fields.places import METERS_PER_UNIT
 from . import nodes
 from .lexer import Tokens, unescape
@@ -47,23 +47,27 @@ def pattern(tokens: Tokens) -> nodes.Pattern:
     return nodes.Pattern(kind, text)
 
 
-def tags(tokens: Tokens, field: bytes) -> Node:
+def tags(tokens: Tokens, field: bytes) -> Steps[Node]:
     """What follows ``{``. Dialect 1 does not insist on the closing brace."""
-    found = [_tag(tokens)]
+    found = [(yield from _tag(tokens))]
     while tokens.accept("|"):
-        found.append(_tag(tokens))
+        found.append((yield from _tag(tokens)))
+        if tokens.pause_is_due():
+            yield
     if tokens.modern or tokens.next.kind != "END":
         tokens.take("}")
     return nodes.Tags(field, children=found)
 
 
-def _tag(tokens: Tokens) -> Node:
+def _tag(tokens: Tokens) -> Steps[Node]:
     if tokens.next.kind in PATTERNS:
         return pattern(tokens)
     words: list[Node] = []
     while not words or tokens.next.kind in (*WORDS, "QUOTED", "PARAM"):
         quoted = tokens.next.kind == "QUOTED"
         words.append(nodes.Term(tokens.word(*WORDS, "QUOTED"), verbatim=quoted))
+        if tokens.pause_is_due():
+            yield
     return words[0] if len(words) == 1 else nodes.Intersection(children=words)
 
 

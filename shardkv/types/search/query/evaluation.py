@@ -16,7 +16,7 @@ from ..fields.places import METERS_PER_UNIT
 from ..text import loops
 from ..text.words import MAX_WORD_BYTES
 from . import nodes
-from .hits import POSITIONS_COST, Hits, batches
+from .hits import POSITIONS_COST, Hits, batch_size, batches, positions_of
 from .nodes import Node
 from .options import MAX_SLOP, QueryOptions
 
@@ -48,7 +48,7 @@ def nothing() -> Hits:
 def _union(children: list[Hits], description: bytes) -> Steps[Hits]:
     ids = BitMap()
     for start in range(0, len(children), _UNITED_AT_ONCE):
-        ids = ids.union(*(child.ids for child in children[start : start + _UNITED_AT_ONCE]))
+        ids = ids.union(*[child.ids for child in children[start : start + _UNITED_AT_ONCE]])
         yield
     return Hits("UNION", ids, children, term=description) if children else nothing()
 
@@ -133,12 +133,9 @@ class Evaluator:
         rarest_first = sorted(children, key=lambda child: len(child.ids))
         hits = Hits("INTERSECT", BitMap.intersection(*(child.ids for child in rarest_first)), children)
         if slop >= 0 or in_order:
-            candidates, hits.ids = batches(hits.ids, hits.batch_size(POSITIONS_COST)), BitMap()
+            candidates, hits.ids = batches(hits.ids, batch_size(POSITIONS_COST + len(children))), BitMap()
             for batch in candidates:
-                parts = []
-                for child in children:
-                    parts.append(child.positions(batch))
-                    yield
+                parts = yield from positions_of(children, batch)
                 hits.ids.update(loops.near(batch, parts, slop if slop >= 0 else MAX_SLOP, in_order))
                 yield
         hits.ordered = in_order

@@ -13,6 +13,7 @@ from ..text.words import MAX_WORD_BYTES, split
 from .nodes import Node, Phrase, Tags, Term, Union
 
 if TYPE_CHECKING:
+    from ..arguments import Steps
     from .options import QueryOptions
 
 
@@ -28,14 +29,18 @@ class Expander:
         self._options = options
         self._language = options.language or analyzer.schema.language
 
-    def expand(self, node: Node) -> Node:
+    def expand(self, node: Node) -> Steps[Node]:
         """The tree that is evaluated for ``node``."""
         if isinstance(node, Term):
             return self._word(node, node.verbatim or self._options.verbatim)
         if isinstance(node, Tags) or not node.children:
             return node
+        children = []
+        for child in node.children:
+            children.append((yield from self.expand(child)))
+            yield
         node = copy(node)
-        node.children = [self.expand(child) for child in node.children]
+        node.children = children
         if isinstance(node, Phrase):
             node.children = [word for child in node.children for word in child.children or [child]]
         return node

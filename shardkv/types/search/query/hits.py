@@ -6,7 +6,6 @@ from array import array
 from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from math import isqrt
 from typing import TYPE_CHECKING, Final
 
 from pyroaring import BitMap
@@ -14,12 +13,11 @@ from pyroaring import BitMap
 from ..text import loops
 
 if TYPE_CHECKING:
+    from ..arguments import Steps
     from ..text.postings import Postings
 
-#: The documents of one slice for a query of one word. In a large tree most nodes have few of a slice's documents.
+#: The documents for which one word is scored without a break.
 _SLICE_WORK: Final = 32_768
-#: Few documents can be spread over many blocks of postings; a slice reads about this many.
-_SLICE_BLOCKS: Final = 1024
 _SMALLEST_BATCH: Final = 128
 #: Reading a document's positions takes about this many times as long as scoring it.
 POSITIONS_COST: Final = 8
@@ -63,25 +61,31 @@ class Hits:
             for child in self.children:
                 yield from child.terms(doc)
 
-    def positions(self, ids: array[int]) -> array[int]:
+    def positions(self, ids: array[int]) -> Steps[array[int]]:
         """The occurrences of the matching words in these documents."""
         if self.kind == "INTERSECT":
             ids = (BitMap(ids, optimize=False) & self.ids).to_array()
         if self.postings is not None:
             return loops.read_positions(*self.postings, ids)
-        runs = deque(child.positions(ids) for child in self.children if self.kind != "NOT")
+        runs = deque((yield from positions_of(() if self.kind == "NOT" else self.children, ids)))
         while len(runs) > 1:
             runs.append(loops.merge_positions(runs.popleft(), runs.popleft()))
+            yield
         return runs[0] if runs else array("Q")
 
-    def batch_size(self, cost: int = 1) -> int:
-        """How many documents make a slice, if each takes ``cost`` times as long as plain scoring."""
-        nodes = blocks = 0
-        for hits in self.walk():
-            nodes += 1
-            blocks += 0 if hits.postings is None else len(hits.postings.blocks) - 1
-        size = min(_SLICE_WORK // (cost * isqrt(nodes)), len(self.ids) * _SLICE_BLOCKS // max(1, blocks))
-        return max(_SMALLEST_BATCH, size)
+
+def batch_size(cost: int = 1) -> int:
+    """How many documents make a slice, if each takes ``cost`` times as long as plain scoring."""
+    return max(_SMALLEST_BATCH, _SLICE_WORK // cost)
+
+
+def positions_of(parts: Sequence[Hits], ids: array[int]) -> Steps[list[array[int]]]:
+    """``positions`` of each part."""
+    found = []
+    for part in parts:
+        found.append((yield from part.positions(ids)))
+        yield
+    return found
 
 
 def batches(ids: BitMap, size: int) -> Iterator[array[int]]:

@@ -12,6 +12,7 @@ from ..arguments import shown
 
 MAX_TOKENS: Final = 100_000
 MAX_BYTES: Final = 4 << 20
+TOKENS_PER_SLICE: Final = 128
 
 _ESCAPE: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
 _LETTER: Final = rb"(?:[\w\x80-\xff]|\\[!-/:-@\[-`{-~\s])"
@@ -79,7 +80,7 @@ class Tokens:
         self.modern = dialect > 1
         self._params = params
         self._matches = _pattern(self.modern).finditer(query)
-        self._count = 0
+        self._count = self._paused_at = 0
         self.next = self._read(Token("", b"", 0))
         self.after_next = self._read(self.next)
 
@@ -102,6 +103,13 @@ class Tokens:
         self._count += tokens
         if self._count > MAX_TOKENS:
             raise ReplyError(f"Syntax error at offset {offset}: a query is limited to {MAX_TOKENS} tokens")
+
+    def pause_is_due(self) -> bool:
+        """Whether a slice's worth of tokens was read since this was last true."""
+        if self._count < self._paused_at + TOKENS_PER_SLICE:
+            return False
+        self._paused_at = self._count
+        return True
 
     def take(self, *kinds: str) -> Token:
         """Consume a token, which must be of one of these kinds, if any are given."""

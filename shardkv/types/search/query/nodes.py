@@ -23,7 +23,8 @@ class Node:
         while waiting:
             node = waiting.pop()
             yield node
-            waiting += reversed(node.children)
+            if node.children:
+                waiting += reversed(node.children)
 
     @property
     def has_attributes(self) -> bool:
@@ -146,4 +147,8 @@ class Knn(Vector):
 
 def distance_names(root: Node) -> list[bytes]:
     """The names under which a query yields vector distances."""
-    return [node.alias for node in root.walk() if isinstance(node, Vector) and node.alias is not None]
+    names = [root.alias] if isinstance(root, Vector) and root.alias is not None else []
+    for child in root.children:
+        if type(child) is not Term:
+            names += distance_names(child)
+    return names

@@ -8,11 +8,12 @@ from typing import TYPE_CHECKING, Final
 
 from shardkv.errors import ReplyError
 
-from ..arguments import shown
+from ..arguments import Steps, shown
+from ..slicing import in_slices
 from ..text.words import fold, split
 from . import conditions, nodes
 from .conditions import COMPARISONS, PATTERNS, WORDS
-from .lexer import Tokens, unescape
+from .lexer import TOKENS_PER_SLICE, Tokens, unescape
 from .nodes import Node
 
 if TYPE_CHECKING:
@@ -24,20 +25,21 @@ _MAX_FUZZINESS: Final = 3
 _OPERAND_STARTS: Final = frozenset((*WORDS, *PATTERNS, "PARAM", "QUOTED", "FIELD", "(", "-", "~", "%", '"'))
 
 
-def parse_query(text: bytes, schema: Schema, options: QueryOptions) -> Node:
+def parse_query(text: bytes, schema: Schema, options: QueryOptions) -> Steps[Node]:
     """The tree of a query, with parameters filled in and without stop words."""
     tokens = Tokens(text, options.dialect, options.params)
     stopwords = schema.stopword_set() if options.stopwords else frozenset()
-    root = (_Modern if tokens.modern else _Dialect1)(tokens, stopwords).query()
-    _check(root, schema)
+    root = yield from (_Modern if tokens.modern else _Dialect1)(tokens, stopwords).query()
+    yield from _check(root, schema)
     return root
 
 
-def _check(root: Node, schema: Schema) -> None:
+def _check(root: Node, schema: Schema) -> Steps[None]:
     level = [root]
     for _ in range(2 * MAX_DEPTH):
         if not (level := [child for node in level for child in node.children]):
             break
+        yield
     else:
         raise _too_deep(0)
     seen = set()
@@ -74,18 +76,18 @@ class _Parser(ABC):
         self._in_field = False
 
     @abstractmethod
-    def expression(self, after: str) -> Node:
+    def expression(self, after: str) -> Steps[Node]:
         """All that belongs to the operator ``after``: an opening parenthesis, a colon, a minus or a tilde."""
 
     @abstractmethod
-    def words(self) -> Node:
+    def words(self) -> Steps[Node]:
         """An operand that starts with a word, a number or a parameter."""
 
-    def query(self) -> Node:
+    def query(self) -> Steps[Node]:
         tokens = self.tokens
         if tokens.next.kind == "END":
             return nodes.Nothing()
-        root = nodes.Everything() if tokens.accept("*") else self.expression("(")
+        root = nodes.Everything() if tokens.accept("*") else (yield from self.expression("("))
         if tokens.modern and tokens.accept("=>"):
             nearest = conditions.knn(tokens)
             nearest.children = [] if isinstance(root, nodes.Everything | nodes.Nothing) else [root]
@@ -93,43 +95,45 @@ class _Parser(ABC):
         tokens.take("END")
         return root
 
-    def operand(self) -> Node:
+    def operand(self) -> Steps[Node]:
         tokens = self.tokens
         self._depth += 1
         if self._depth > MAX_DEPTH:
             raise _too_deep(tokens.next.offset)
-        node = self._bare_operand()
+        node = yield from self._bare_operand()
         while tokens.next.kind == "=>" and tokens.after_next.kind != "[":
             tokens.take()
             conditions.attributes(tokens, node)
         self._depth -= 1
+        if tokens.pause_is_due():
+            yield
         return node
 
-    def _bare_operand(self) -> Node:
+    def _bare_operand(self) -> Steps[Node]:
         tokens = self.tokens
         match kind := tokens.next.kind:
             case "(":
                 tokens.take()
                 star = tokens.modern and not self._in_field and tokens.accept("*")
-                node = nodes.Everything() if star else self.expression("(")
+                node = nodes.Everything() if star else (yield from self.expression("("))
                 tokens.take(")")
                 return node
             case "-" | "~":
-                node = self.expression(tokens.take().kind)
+                node = yield from self.expression(tokens.take().kind)
                 if isinstance(node, nodes.Nothing):
                     return node
                 return (nodes.Negation if kind == "-" else nodes.Optional)(children=[node])
             case "FIELD" if not (tokens.modern and self._in_field):
-                return self._of_field()
+                return (yield from self._of_field())
             case "%":
                 return self._fuzzy()
             case "QUOTED" | '"':
-                return self._phrase()
+                return (yield from self._phrase())
             case _ if kind in PATTERNS:
                 pattern = conditions.pattern(tokens)
                 pattern.text = fold(pattern.text)
                 return pattern
-        return self.words()
+        return (yield from self.words())
 
     def word(self) -> Node:
         literal = self.tokens.next.kind == "WORD"
@@ -145,7 +149,7 @@ class _Parser(ABC):
             self.tokens.take("%")
         return nodes.Pattern("FUZZY", text, distance)
 
-    def _phrase(self) -> Node:
+    def _phrase(self) -> Steps[Node]:
         tokens = self.tokens
         kind, text, offset = tokens.take()
         if kind == "QUOTED":
@@ -161,46 +165,54 @@ class _Parser(ABC):
                     words.append(word)
                 elif len(words) < 2:
                     raise tokens.error(token)
-        terms: list[Node] = [nodes.Term(word, verbatim=True) for word in words]
+                if tokens.pause_is_due():
+                    yield
+        terms: list[Node] = yield from in_slices((nodes.Term(word, verbatim=True) for word in words), TOKENS_PER_SLICE)
         return terms[0] if len(terms) == 1 and not (tokens.modern and text) else nodes.Phrase(children=terms)
 
-    def _of_field(self) -> Node:
+    def _of_field(self) -> Steps[Node]:
         tokens = self.tokens
         names = [tokens.value()]
         if tokens.next.kind in COMPARISONS:
             return conditions.comparison(tokens, names[0])
         while tokens.accept("|"):
             names.append(unescape(tokens.take(*WORDS).text))
+            if tokens.pause_is_due():
+                yield
         tokens.take(":")
         if len(names) == 1 and tokens.accept("{"):
-            return conditions.tags(tokens, names[0])
+            return (yield from conditions.tags(tokens, names[0]))
         if len(names) == 1 and tokens.accept("["):
             return conditions.bracketed(tokens, names[0])
         self._in_field = True
-        found = self.expression(":")
+        found = yield from self.expression(":")
         self._in_field = False
         fields = frozenset(names)
-        for node in found.walk():
+        for count, node in enumerate(found.walk(), 1):
             node.fields = fields if node.fields is None else node.fields & fields
+            if count % TOKENS_PER_SLICE == 0:
+                yield
         return found
 
 
 class _Modern(_Parser):
     """Dialects 2 to 4: prefixes take one operand, and an intersection binds tighter than a union."""
 
-    def expression(self, after: str) -> Node:
+    def expression(self, after: str) -> Steps[Node]:
         if after != "(":
-            return self.operand()
+            return (yield from self.operand())
         choices: list[Node] = []
         while not choices or self.tokens.accept("|"):
-            operands = [self.operand()]
+            operands = [(yield from self.operand())]
             while self.tokens.next.kind in _OPERAND_STARTS:
-                operands.append(self.operand())
+                operands.append((yield from self.operand()))
             choices.append(_joined(nodes.Intersection, operands))
         return _joined(nodes.Union, choices)
 
-    def words(self) -> Node:
+    def words(self) -> Steps[Node]:
         tokens = self.tokens
+        if tokens.pause_is_due():
+            yield
         if tokens.after_next.kind != "(" or tokens.next.kind != "WORD" or tokens.next.text.lower() != b"ismissing":
             return self.word()
         field = [tokens.take(kind) for kind in ("WORD", "(", "FIELD", ")")][2]
@@ -219,20 +231,22 @@ _REACH: Final = {
 class _Dialect1(_Parser):
     """A row of plain words is one operand, a union binds tighter than an intersection, and prefixes reach far."""
 
-    def expression(self, after: str) -> Node:
+    def expression(self, after: str) -> Steps[Node]:
         operands: list[Node] = []
         while not operands or self.tokens.next.kind in _REACH[after]:
-            choices = [self.operand()]
+            choices = [(yield from self.operand())]
             while self.tokens.accept("|"):
-                choices.append(self.operand())
+                choices.append((yield from self.operand()))
             operands.append(_joined(nodes.Union, choices))
         return _joined(nodes.Intersection, operands)
 
-    def words(self) -> Node:
+    def words(self) -> Steps[Node]:
         row = [self.word()]
         while self.tokens.next.kind in WORDS and not isinstance(row[0], nodes.Nothing):
             token = self.tokens.next
             if len(row) == 1 and fold(token.text) in self.stopwords:
                 break
             row.append(self.word())
+            if self.tokens.pause_is_due():
+                yield
         return _joined(nodes.Intersection, row)

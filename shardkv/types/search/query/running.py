@@ -14,11 +14,12 @@ from pyroaring import BitMap
 from shardkv.errors import ReplyError
 
 from ..arguments import Steps, shown
+from ..tables.loops import untracked
 from ..text import loops
 from ..text.analysis import is_derived
 from .evaluation import Evaluator, nothing
 from .expansion import Expander
-from .hits import Hits, batches
+from .hits import Hits, batch_size, batches
 from .nodes import Node, distance_names
 from .scorers import NORMALIZED, SCORERS
 from .scoring import Scorer, Statistics
@@ -98,30 +99,31 @@ class Matches:
         statistics = Statistics(*(options.statistics or (len(index.keys), index.text.total_length, {})))
         return SCORERS[options.scorer](index, self.root, statistics, options.payload, options.tanh_factor)
 
-    def scores(self, ids: array[int]) -> array[float]:
+    def scores(self, ids: array[int]) -> Steps[array[float]]:
         """The scores of a sorted batch of the documents."""
-        scores = self.scorer.scores(ids)
+        scores = yield from self.scorer.scores(ids)
         return array("d", [score / self.divisor for score in scores]) if self.divisor else scores
 
     def best(self, count: int) -> Steps[list[tuple[int, float]]]:
         """The documents with the highest scores, and those. Of equal ones the older comes first."""
-        heap: list[tuple[float, int]] = []
+        heap: list[tuple[float, int]] = untracked([])
         count = min(count, len(self.ids))
         if count < _FEW and self.scorer.is_zero():
             return [(doc, 0.0) for doc in islice(self.ids, count)]
-        size = self.root.batch_size(self.scorer.cost if count < _FEW else max(8, self.scorer.cost))
+        size = batch_size(self.scorer.cost if count < _FEW else max(8, self.scorer.cost))
         for batch in batches(self.ids, size) if count else ():
-            loops.keep_best(heap, count, batch, self.scores(batch))
+            loops.keep_best(heap, count, batch, (yield from self.scores(batch)))
             yield
             if self.deadline.passed():
                 break
-        worst_first = []
+        ranking: list[tuple[int, float]] = untracked([])
         while heap:
             score, negated = heappop(heap)
-            worst_first.append((-negated, score))
-            if len(worst_first) % 256 == 0:
+            ranking.append((-negated, score))
+            if len(ranking) % 256 == 0:
                 yield
-        return worst_first[::-1]
+        ranking.reverse()
+        return ranking
 
     def terms(self, doc: int) -> list[bytes]:
         """The words and tags of the query that a document has."""
@@ -136,7 +138,7 @@ def run_query(index: Index, root: Node, options: QueryOptions) -> Steps[Matches]
     if index.backlog.paused:
         matches.warnings.append("Index contains partial data due to an indexing failure caused by insufficient memory")
     evaluator = Evaluator(index, options, matches.warnings)
-    evaluation = evaluator.run(Expander(index.text.analyzer, options).expand(root))
+    evaluation = evaluator.run((yield from Expander(index.text.analyzer, options).expand(root)))
     matches.root, matches.ids = yield from matches.deadline.limit(evaluation, (matches.root, matches.ids))
     matches.distances = {name: evaluator.distances.get(name, {}) for name in distance_names(root)}
     if options.scorer == NORMALIZED and matches.ids:

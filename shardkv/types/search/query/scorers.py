@@ -7,7 +7,8 @@ from math import floor, inf, log, log2, tanh
 from operator import truediv
 from typing import Any, ClassVar, Final
 
-from ..arguments import shown
+from ..arguments import Steps, shown
+from ..slicing import finished
 from ..text.analysis import display
 from ..text.postings import HIGHEST_FREQUENCY, LENGTH
 from .hits import POSITIONS_COST, Hits
@@ -34,9 +35,10 @@ class TfIdf(_Classic):
     norm: ClassVar[int] = HIGHEST_FREQUENCY
     group_line = "(Weight {weight:.2f} * total children TFIDF {sum:.2f})"
 
-    def scores(self, ids: array[int]) -> array[float]:
+    def scores(self, ids: array[int]) -> Steps[array[float]]:
         norms = [norm or inf for norm in self.index.text.norms(ids, self.norm)]
-        return array("d", map(truediv, map(truediv, self.with_document_scores(ids), norms), self.slops(ids)))
+        sums = yield from self.with_document_scores(ids)
+        return array("d", map(truediv, map(truediv, sums, norms), (yield from self.slops(ids))))
 
     def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
         if not leaf.document_frequency:
@@ -45,9 +47,10 @@ class TfIdf(_Classic):
 
     def explain(self, doc: int) -> Any:
         ids = array("I", [doc])
+        [words], [slop] = finished(self.sums(ids)), finished(self.slops(ids))
         line = (
-            f"Final TFIDF : words TFIDF {self.sums(ids)[0]:.2f} * document score {self.document_score(doc):.2f} "
-            f"/ norm {self.index.text.norms(ids, self.norm)[0]:.0f} / slop {self.slops(ids)[0]}"
+            f"Final TFIDF : words TFIDF {words:.2f} * document score {self.document_score(doc):.2f} "
+            f"/ norm {self.index.text.norms(ids, self.norm)[0]:.0f} / slop {slop}"
         )
         return [line, [self.explain_part(self.root, doc)]]
 
@@ -59,7 +62,7 @@ class TfIdfByLength(TfIdf):
 
 
 def _final_bm25(scorer: TreeScorer, doc: int, ending: str = "") -> list[Any]:
-    [words] = scorer.sums(array("I", [doc]))
+    [words] = finished(scorer.sums(array("I", [doc])))
     line = f"Final BM25 : words BM25 {words:.2f} * document score {scorer.document_score(doc):.2f}{ending}"
     return [line, [scorer.explain_part(scorer.root, doc)]]
 
@@ -72,8 +75,8 @@ class LegacyBm25(_Classic):
     def damping(self, ids: array[int]) -> array[float]:
         return array("d", [_K1 * (0.5 + 0.5 * self.average_length)]) * len(ids)
 
-    def scores(self, ids: array[int]) -> array[float]:
-        return array("d", map(truediv, self.with_document_scores(ids), self.slops(ids)))
+    def scores(self, ids: array[int]) -> Steps[array[float]]:
+        return array("d", map(truediv, (yield from self.with_document_scores(ids)), (yield from self.slops(ids))))
 
     def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
         if not score:
@@ -85,7 +88,7 @@ class LegacyBm25(_Classic):
         )
 
     def explain(self, doc: int) -> Any:
-        return _final_bm25(self, doc, f" / slop {self.slops(array('I', [doc]))[0]}")
+        return _final_bm25(self, doc, f" / slop {finished(self.slops(array('I', [doc])))[0]}")
 
 
 class Bm25(TreeScorer):
@@ -103,10 +106,13 @@ class Bm25(TreeScorer):
     def scale(self, leaf: Hits) -> float:
         return self._idf(leaf) * _K1_PLUS_1 if self.average_length else 0.0
 
+    def is_zero(self) -> bool:
+        return not self.average_length or super().is_zero()
+
     def damping(self, ids: array[int]) -> array[float]:
         return self.index.text.norms(ids, LENGTH, _K1 * (1 - self.b), _K1 * self.b / (self.average_length or 1))
 
-    def scores(self, ids: array[int]) -> array[float]:
+    def scores(self, ids: array[int]) -> Steps[array[float]]:
         return self.with_document_scores(ids)
 
     def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
@@ -129,11 +135,12 @@ class Bm25Tanh(Bm25):
 
     cost = 2
 
-    def scores(self, ids: array[int]) -> array[float]:
-        return array("d", [tanh(score / self.tanh_factor) for score in super().scores(ids)])
+    def scores(self, ids: array[int]) -> Steps[array[float]]:
+        scores = yield from super().scores(ids)
+        return array("d", [tanh(score / self.tanh_factor) for score in scores])
 
     def explain(self, doc: int) -> Any:
-        [score] = super().scores(array("I", [doc]))
+        [score] = finished(super().scores(array("I", [doc])))
         line = f"Final Normalized BM25 : tanh(stretch factor 1/{self.tanh_factor} * Final BM25 {score:.2f})"
         return [line, [super().explain(doc)]]
 
@@ -147,7 +154,7 @@ class DisMax(TreeScorer):
     def scale(self, leaf: Hits) -> float:
         return leaf.document_frequency > 0 or leaf.kind in _COUNTED
 
-    def scores(self, ids: array[int]) -> array[float]:
+    def scores(self, ids: array[int]) -> Steps[array[float]]:
         return self.sums(ids)
 
     def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
@@ -162,7 +169,8 @@ class DocumentScore(Scorer):
 
     cost = 4
 
-    def scores(self, ids: array[int]) -> array[float]:
+    def scores(self, ids: array[int]) -> Steps[array[float]]:
+        yield
         return array("d", self.document_scores(ids))
 
     def explain(self, doc: int) -> Any:
@@ -180,7 +188,8 @@ class Hamming(Scorer):
             return None
         return (int.from_bytes(payload) ^ int.from_bytes(self.payload)).bit_count()
 
-    def scores(self, ids: array[int]) -> array[float]:
+    def scores(self, ids: array[int]) -> Steps[array[float]]:
+        yield
         return array("d", [0.0 if bits is None else 1 / (1 + bits) for bits in map(self._distance, ids)])
 
     def explain(self, doc: int) -> Any:

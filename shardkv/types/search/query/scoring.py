@@ -11,11 +11,13 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from pyroaring import BitMap
 
+from ..slicing import finished
 from ..text import loops
+from .hits import Hits, positions_of
 
 if TYPE_CHECKING:
+    from ..arguments import Steps
     from ..index import Index
-    from .hits import Hits
 
 
 class Statistics(NamedTuple):
@@ -56,7 +58,7 @@ class Scorer(ABC):
         self.tanh_factor = tanh_factor
 
     @abstractmethod
-    def scores(self, ids: array[int]) -> array[float]:
+    def scores(self, ids: array[int]) -> Steps[array[float]]:
         """The scores of matching documents, whose ids are sorted."""
 
     @abstractmethod
@@ -103,13 +105,13 @@ class TreeScorer(Scorer):
         known = self.statistics.frequencies
         return known.get(leaf.identity, leaf.document_frequency) if known else leaf.document_frequency
 
-    def sums(self, ids: array[int], part: Hits | None = None) -> array[float]:
+    def sums(self, ids: array[int], part: Hits | None = None) -> Steps[array[float]]:
         """The scores that a part of the query, by default all of it, gives to documents that match it."""
         scores = _zeros(len(ids))
-        self._add(part or self.root, _Batch(ids, scores, self.damping(ids)), largest=False, all_match=True)
+        yield from self._add(part or self.root, _Batch(ids, scores, self.damping(ids)), largest=False, all_match=True)
         return scores
 
-    def _add(self, part: Hits, batch: _Batch, *, largest: bool, all_match: bool) -> None:
+    def _add(self, part: Hits, batch: _Batch, *, largest: bool, all_match: bool) -> Steps[None]:
         """Add a part's scores to a batch, or keep the ``largest``. ``all_match``: it matches the whole batch."""
         ids, scores, damping = batch
         if part.postings is not None:
@@ -117,12 +119,12 @@ class TreeScorer(Scorer):
             return
         if part.kind == "NOT" or not (part.children or self.scale(part)):
             return
-        # The parts of a union or an option know their own documents.
-        members = (
-            ids
-            if all_match or part.kind in ("UNION", "OPTIONAL")
-            else (part.ids & BitMap(ids, optimize=False)).to_array()
-        )
+        if all_match or part.kind in ("UNION", "OPTIONAL"):  # whose parts know their own documents
+            members = ids
+        elif len(part.ids) <= len(ids):  # ``accumulate`` leaves out those of other batches
+            members = part.ids.to_array()
+        else:
+            members = (part.ids & BitMap(ids, optimize=False)).to_array()
         if not part.children:
             loops.accumulate(scores, ids, members, None, damping, part.weight * self.scale(part), largest)
             return
@@ -131,13 +133,14 @@ class TreeScorer(Scorer):
         if best or largest or part.weight != 1 or members is not ids:
             inner = _Batch(members, _zeros(len(members)), damping if members is ids else self.damping(members))
         for child in part.children:
-            self._add(child, inner, largest=best, all_match=part.kind == "INTERSECT")
+            yield from self._add(child, inner, largest=best, all_match=part.kind == "INTERSECT")
+            yield
         if inner is not batch:
             loops.accumulate(scores, ids, members, inner.scores, None, part.weight, largest)
 
-    def with_document_scores(self, ids: array[int]) -> array[float]:
+    def with_document_scores(self, ids: array[int]) -> Steps[array[float]]:
         """``sums``, multiplied by the score of each document."""
-        sums = self.sums(ids)
+        sums = yield from self.sums(ids)
         if not self.index.scores and self.index.default_score == 1:
             return sums
         return array(
@@ -155,7 +158,7 @@ class TreeScorer(Scorer):
         rarest_first = group.kind == "INTERSECT" and not group.ordered
         return sorted(group.children, key=self._estimate) if rarest_first else group.children
 
-    def slops(self, ids: array[int]) -> list[int]:
+    def slops(self, ids: array[int]) -> Steps[list[int]]:
         """How far the top-level parts of the query are apart in each document; at least 1."""
         parts = self._parts(self.root)
         if len(parts) < 2 or self.root.best_only:
@@ -163,18 +166,19 @@ class TreeScorer(Scorer):
         wanted, matched = BitMap(ids), _zeros(len(ids))
         for part in parts:
             loops.accumulate(matched, ids, (part.ids & wanted).to_array(), None, None, 1.0, False)
-        spreads = loops.spreads(ids, [part.positions(ids) for part in parts])
+            yield
+        spreads = loops.spreads(ids, (yield from positions_of(parts, ids)))
         return [spread or int(count) - 1 or 1 for spread, count in zip(spreads, matched, strict=True)]
 
     def explain_part(self, hits: Hits, doc: int) -> Any:
         """The explanation of one node's score."""
         ids = array("I", [doc])
-        [score] = self.sums(ids, hits)
+        [score] = finished(self.sums(ids, hits))
         parts = [self.explain_part(child, doc) for child in self._parts(hits) if doc in child.ids]
         if parts and hits.kind == "OPTIONAL" and hits.weight == 1:
             return parts[0]
         if parts:
-            [unweighted] = self.sums(ids, replace(hits, weight=1.0))
+            [unweighted] = finished(self.sums(ids, replace(hits, weight=1.0)))
             return [self.group_line.format(score=score, weight=hits.weight, sum=unweighted), parts]
         frequency = array("d", [1.0])
         if hits.postings is not None:

@@ -7,20 +7,24 @@ from collections.abc import Callable
 from functools import partial
 from heapq import merge
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, Final
-
-from pyroaring import BitMap
+from operator import itemgetter
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ..fields.numbers import NumberIndex
 from ..query.hits import batches
+from ..slicing import in_slices, release
 
 if TYPE_CHECKING:
     from ..arguments import Steps
     from ..index import Index
     from ..query.running import Matches
 
+#: Documents in the order of the reply, each with the score or the value that put it there.
+Ranking: TypeAlias = list[tuple[int, Any]]
+
 _BATCH: Final = 2048
 _LOADED_BATCH: Final = 128
+_VALUE_AND_ID: Final = itemgetter(1, 0)
 
 
 def _load(index: Index, name: bytes, doc: int) -> bytes | float | None:
@@ -28,22 +32,22 @@ def _load(index: Index, name: bytes, doc: int) -> bytes | float | None:
     return None if source is None else source.sort_value(index.schema.fields[name])
 
 
-def first_sorted(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[dict[int, Any]]:
+def first_sorted(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[Ranking]:
     """The first ``count`` documents with their values. Those without one come last; ids break ties."""
     distances = matches.distances.get(name)
-    if distances is not None and len(distances) <= _BATCH and BitMap(distances, optimize=False) == matches.ids:
-        ranked = sorted(zip(distances.values(), distances, strict=True), reverse=descending)
-        return {doc: distance for distance, doc in ranked[:count]}
+    if distances is not None and len(matches.ids) <= _BATCH and distances.keys() == set(matches.ids):
+        return sorted(distances.items(), key=_VALUE_AND_ID, reverse=descending)[:count]
     numbers = index.fields.get(name)
     # Walking the field's index meets a match about every ``records / len(matches.ids)`` steps.
     if type(numbers) is NumberIndex and not numbers.multi_valued and count * numbers.records < len(matches.ids) ** 2:
         found = yield from numbers.first(matches.ids, descending, count)
         if len(found) == count:
             return found
+        yield from release(found)
     return (yield from _by_values(index, matches, name, descending, count))
 
 
-def _by_values(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[dict[int, Any]]:
+def _by_values(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[Ranking]:
     column, distances = index.columns.get(name), matches.distances.get(name)
     value_of: Callable[[int], Any] = partial(_load, index, name) if distances is None else distances.get
     runs: list[list[tuple[Any, int]]] = [[]]
@@ -59,11 +63,9 @@ def _by_values(index: Index, matches: Matches, name: bytes, descending: bool, co
         if matches.deadline.passed():
             break
     last = ((None, doc) for doc in (reversed(without) if descending else without))
-    found = {}
-    for value, doc in islice(chain(merge(*runs, reverse=descending), last), count):
-        found[doc] = value
-        if len(found) % _LOADED_BATCH == 0:
-            yield
+    ranked = ((doc, value) for value, doc in chain(merge(*runs, reverse=descending), last))
+    found = yield from in_slices(islice(ranked, count), _LOADED_BATCH)
+    yield from release(*runs)
     return found
 
 

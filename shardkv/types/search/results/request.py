@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from shardkv.errors import ReplyError
 
-from ..arguments import Arguments, shown
+from ..arguments import Arguments, Steps, shown
 from ..fields.places import METERS_PER_UNIT
 from ..query import conditions, nodes
 from ..query.options import QueryOptions
@@ -29,7 +29,7 @@ _FLAGS: Final = {
 
 
 class SearchRequest:
-    """A parsed and checked ``FT.SEARCH index query ...``."""
+    """``FT.SEARCH index query ...``. The options are read at once, the query by ``parsed``."""
 
     def __init__(self, index: Index, words: Sequence[bytes], settings: SearchOptions, resp3: bool) -> None:
         self.schema = index.schema
@@ -43,14 +43,18 @@ class SearchRequest:
         self.markup = Markup()
         self._filters: list[nodes.Node] = []
         args = Arguments(words, 2)
-        query = args.required("No query string provided")
+        self._query = args.required("No query string provided")
         while args:
             if not self.options.take(args):
                 self._take(args)
         self.options.check_format(self.schema, resp3)
-        self.root = self._filtered(parse_query(query, self.schema, self.options))
         self.marks = bool(self.markup)
+
+    def parsed(self) -> Steps[SearchRequest]:
+        """This request, checked and with the ``root`` of its query."""
+        self.root = self._filtered((yield from parse_query(self._query, self.schema, self.options)))
         self._check()
+        return self
 
     @property
     def needs_scores(self) -> bool:

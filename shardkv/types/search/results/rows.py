@@ -1,18 +1,16 @@
-"""One result of FT.SEARCH: loading it, and its form in a reply."""
+"""Loads the results of FT.SEARCH, a page at a time."""
 
 from __future__ import annotations
 
-from itertools import chain
+from collections.abc import Sequence
+from itertools import repeat
 from math import log2
-from typing import TYPE_CHECKING, Any, NamedTuple
-
-from hiredis import pack_command
-
-from shardkv.resp.replies import Encoded, Reply, Simple
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
 from ..arguments import number_text
-from ..documents import MULTI_VALUE_DIALECT, Source
+from ..documents import MULTI_VALUE_DIALECT, Source, plain_hashes
 from ..query.nodes import Knn
+from . import loops
 from .highlighting import occurrences
 
 if TYPE_CHECKING:
@@ -21,19 +19,25 @@ if TYPE_CHECKING:
     from .request import SearchRequest
 
 
-_ID, _FIELDS, _VALUES = map(Simple, ("id", "extra_attributes", "values"))
-
-
 class Row(NamedTuple):
     """A result as plain data, which a shard can send."""
 
     key: bytes
     score: float
     sort_value: Any
-    distance: float  #: in a KNN query
+    distance: float | None  #: in a KNN query
     payload: bytes | None
     explanation: Any
     fields: dict[bytes, Any]
+
+
+#: Some results by column, in the order of the fields of Row.
+Page: TypeAlias = Sequence[Sequence[Any]]
+
+
+def page_of(rows: Sequence[Row]) -> Page:
+    """The columns of these rows."""
+    return list(zip(*rows, strict=True)) or [()] * len(Row._fields)
 
 
 class RowLoader:
@@ -51,9 +55,45 @@ class RowLoader:
         self._returned = {
             name: self._returned[name] for name in self._leading if name in self._returned
         } | self._returned
+        self._picks = self._plain_picks()
 
-    def row(self, doc: int, score: float, sort_value: Any) -> Row | None:
-        """None if the key has been deleted since the query started."""
+    def _plain_picks(self) -> list[tuple[bytes, Any, bool]] | None:
+        """The picks for ``pick_fields``, if that can serve the request."""
+        schema, distances = self._index.schema, self._matches.distances
+        hides_fields = (schema.language_field, schema.score_field, schema.payload_field) != (None, None, None)
+        if schema.on_json or self._request.marks or (hides_fields and not self._returned):
+            return None
+        picks: list[tuple[bytes, Any, bool]] = []
+        for name in self._returned or self._leading:
+            path = self._returned.get(name, name)
+            if path in distances:
+                picks.append((name, distances[path], True))
+            elif path == b"__key":
+                return None
+            elif (field := schema.fields.get(path)) is None:
+                picks.append((name, path, False))
+            else:
+                picks.append((name, field.path, field.kind == "NUMERIC"))
+        return picks
+
+    def page(self, docs: Sequence[int], scores: Sequence[float], sort_values: Sequence[Any]) -> Page:
+        """The results for these documents, without those whose keys have been deleted since the query started."""
+        index = self._index
+        keys, nothing = index.keys.values(docs), [None] * len(docs)
+        fields = None if None in keys or self._request.explain_score else self._plain_fields(docs, keys)
+        if fields is None:
+            return page_of(list(filter(None, map(self._row, docs, scores, sort_values))))
+        payloads = index.payloads.values(docs) if self._request.with_payloads else nothing
+        return keys, scores, sort_values, list(map(self._nearest.get, docs)), payloads, nothing, fields
+
+    def _plain_fields(self, docs: Sequence[int], keys: list[bytes]) -> list[dict[bytes, bytes]] | None:
+        if self._request.no_content:
+            return [{}] * len(docs)
+        if self._picks is None or (hashes := plain_hashes(map(self._index.keyspace.get, repeat(0), keys))) is None:
+            return None
+        return loops.pick_fields(docs, hashes, self._picks, not self._returned)
+
+    def _row(self, doc: int, score: float, sort_value: Any) -> Row | None:
         index, request = self._index, self._request
         key, fields = index.key_of(doc), {}
         if key is None:
@@ -65,7 +105,7 @@ class RowLoader:
             if request.marks:
                 self._mark(doc, source, fields)
         explanation = self._matches.scorer.explain(doc) if request.explain_score else None
-        return Row(key, score, sort_value, self._nearest.get(doc, 0.0), index.payloads.get(doc), explanation, fields)
+        return Row(key, score, sort_value, self._nearest.get(doc), index.payloads.get(doc), explanation, fields)
 
     def _all(self, doc: int, source: Source) -> dict[bytes, Any]:
         options = self._request.options
@@ -114,35 +154,3 @@ class RowLoader:
                 fields[name] = request.markup.apply(
                     name if name in request.markup.named() else field.name, value, matching
                 )
-
-
-def _lines(explanation: Any) -> Reply:
-    return Simple(explanation) if isinstance(explanation, str) else list(map(_lines, explanation))
-
-
-def _encoded(fields: dict[bytes, Any], resp3: bool) -> Reply:
-    """A map of strings is encoded by hiredis, which is faster than our encoder."""
-    if not fields or None in fields.values():
-        return fields
-    words: Any = tuple(chain.from_iterable(fields.items()))
-    flat = pack_command(words)
-    return Encoded(b"%%%d%b" % (len(fields), flat[flat.index(b"\r") :]) if resp3 else flat)
-
-
-def row_reply(request: SearchRequest, row: Row) -> dict[Simple, Reply]:
-    """A result as RESP3 has it; RESP2 has only the values."""
-    reply: dict[Simple, Reply] = {_ID: row.key}
-    if request.with_scores:
-        reply[Simple("score")] = [row.score, _lines(row.explanation)] if request.explain_score else row.score
-    if request.with_payloads:
-        reply[Simple("payload")] = row.payload
-    if request.with_sort_keys:
-        value = row.sort_value
-        reply[Simple("sortkey")] = (
-            None if value is None else (b"$%b" if isinstance(value, bytes) else b"#%.17g") % value
-        )
-    if not request.no_content:
-        reply[_FIELDS] = row.fields if request.options.expand else _encoded(row.fields, request.resp3)
-    if request.resp3:
-        reply[_VALUES] = []
-    return reply

@@ -2,28 +2,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from array import array
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import merge, nsmallest
 from itertools import chain, islice
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from msgpack import packb, unpackb
-from pyroaring import BitMap
 
 from shardkv.module import AskShards, Context, ReplyError
-from shardkv.resp.replies import Reply, Simple
+from shardkv.resp.encoder import encode
+from shardkv.resp.replies import EncodedParts, Reply
 
 from ..options import SearchOptions
-from ..query.hits import batches
 from ..query.nodes import Knn, Nothing
 from ..query.running import Matches, run_query
 from ..query.scoring import Statistics, merge_statistics
 from ..service import open_index
-from .ordering import first_sorted
+from ..slicing import finished, release
+from .ordering import Ranking, first_sorted
+from .prepared import is_short, prepare
 from .profile import Profile
+from .reply import ReplyWriter
 from .request import SearchRequest
-from .rows import Row, RowLoader, row_reply
+from .rows import Page, Row, RowLoader, page_of
 
 if TYPE_CHECKING:
     from ..arguments import Steps
@@ -36,7 +39,7 @@ class Part(NamedTuple):
     """What one shard found, with the rows in their final order."""
 
     total: int
-    rows: list[Row]
+    rows: Iterable[Row]
     warnings: list[str]
     divisor: float  #: see Matches
 
@@ -44,68 +47,73 @@ class Part(NamedTuple):
 def search(ctx: Context, words: Sequence[bytes], profile: Profile | None = None) -> Steps[Reply]:
     """The reply to FT.SEARCH."""
     index = open_index(ctx, words[1])
-    request = SearchRequest(index, words, ctx.options(SearchOptions), ctx.resp3)
+    settings, kept = ctx.options(SearchOptions), index.prepared
+    if (prepared := kept.take(words, settings, ctx.resp3)) is not None:
+        request = prepared.request
+    else:
+        request = SearchRequest(index, words, settings, ctx.resp3)
+        if is_short(words):
+            prepared = prepare(finished(request.parsed()), words)
+        else:
+            yield from request.parsed()
     if profile is not None:
         profile.parsed()
+    writer = ReplyWriter(request)
     if ctx.sharded:
         total, rows, warnings = _merged(request, (yield from _ask_shards(request, words, profile)))
+        for _ in islice(rows, request.offset):
+            yield
+        while some := list(islice(rows, _ROWS_PER_SLICE)):
+            writer.add(page_of(some))
+            yield
     else:
-        total, rows, warnings, _ = yield from _find(index, request, request.offset, request.count, profile)
-    return (yield from _reply(request, total, rows, warnings))
+        matches = yield from _find(index, request, request.offset, request.count, profile, writer.add)
+        total, warnings = len(matches.ids), matches.warnings
+    if prepared is not None:
+        kept.put(prepared)
+    return writer.reply(total, warnings)
 
 
-def _find(index: Index, request: SearchRequest, offset: int, count: int, profile: Profile | None) -> Steps[Part]:
+def _find(
+    index: Index, request: SearchRequest, offset: int, count: int, profile: Profile | None, emit: Callable[[Page], None]
+) -> Steps[Matches]:
     matches = yield from run_query(index, request.root, request.options)
     if profile is not None:
         profile.matches = matches
         profile.step("Index", len(matches.ids))
-    scores: dict[int, float] = {}
-    values: dict[int, Any] = {}
+    ranking: Ranking = []
     if count and request.sort_by is None:
-        scores = dict((yield from matches.best(offset + count)))
+        ranking = yield from matches.best(offset + count)
     elif count and request.sort_by is not None:
-        values = yield from first_sorted(index, matches, request.sort_by, request.descending, offset + count)
-        if request.with_scores:
-            scores = yield from _scores(matches, BitMap(values))
+        ranking = yield from first_sorted(index, matches, request.sort_by, request.descending, offset + count)
     if profile is not None:
         if request.needs_scores:
             profile.step("Scorer", len(matches.ids))
-        profile.step("Sorter" if count else "Counter", len(values or scores) if count else 1)
-    loader, rows = RowLoader(index, request, matches), []
-    for number, doc in enumerate(islice(values or scores, offset, None), 1):
-        if (row := loader.row(doc, scores.get(doc, 0.0), values.get(doc))) is not None:
-            rows.append(row)
-        if number % _ROWS_PER_SLICE == 0 or request.marks or request.explain_score:
+        profile.step("Sorter" if count else "Counter", len(ranking) if count else 1)
+    loader, loaded = RowLoader(index, request, matches), 0
+    size = 1 if request.marks or request.explain_score else _ROWS_PER_SLICE
+    for start in range(offset, len(ranking), size):
+        if start > offset:
             yield
+        docs, values = zip(*ranking[start : start + size], strict=True)
+        if request.sort_by is None:
+            page = loader.page(docs, values, [None] * len(docs))
+        else:
+            scores = (yield from _scores(matches, docs)) if request.with_scores else [0.0] * len(docs)
+            page = loader.page(docs, scores, values)
+        loaded += len(page[0])
+        emit(page)
+    if len(ranking) > _ROWS_PER_SLICE:
+        yield from release(ranking)
     if profile is not None and count and not request.no_content:
-        profile.step("Loader", len(rows))
-    return Part(len(matches.ids), rows, matches.warnings, matches.divisor)
+        profile.step("Loader", loaded)
+    return matches
 
 
-def _scores(matches: Matches, ids: BitMap) -> Steps[dict[int, float]]:
-    scores: dict[int, float] = {}
-    for batch in batches(ids, matches.root.batch_size(matches.scorer.cost)):
-        scores.update(zip(batch, matches.scores(batch), strict=True))
-        yield
-    return scores
-
-
-def _reply(request: SearchRequest, total: int, rows: Iterable[Row], warnings: list[str]) -> Steps[Reply]:
-    results: list[Reply] = []
-    for number, row in enumerate(rows, 1):
-        reply = row_reply(request, row)
-        results += [reply] if request.resp3 else reply.values()
-        if number % _ROWS_PER_SLICE == 0:
-            yield
-    if not request.resp3:
-        return [total, *results]
-    return {
-        Simple("attributes"): [],
-        Simple("total_results"): total,
-        Simple("format"): Simple("EXPAND" if request.options.expand else "STRING"),
-        Simple("results"): results,
-        Simple("warning"): list(map(Simple, warnings)),
-    }
+def _scores(matches: Matches, docs: Sequence[int]) -> Steps[list[float]]:
+    ids = array("I", sorted(docs))
+    scores = dict(zip(ids, (yield from matches.scores(ids)), strict=True))
+    return [scores[doc] for doc in docs]
 
 
 # ---- clusters
@@ -121,8 +129,8 @@ def _ask_shards(request: SearchRequest, words: Sequence[bytes], profile: Profile
     mode = b"ROWS" if profile is None else b"LIMITED" if profile.limited else b"PROFILE"
     parts = []
     for reply in (yield AskShards([b"_FT.SEARCH", mode, statistics, *arguments])):
-        (total, rows, warnings, divisor), report = unpackb(reply)
-        parts.append(Part(total, list(map(Row._make, rows)), warnings, divisor))
+        total, warnings, divisor, report = unpackb(reply[0])
+        parts.append(Part(total, map(Row._make, chain.from_iterable(map(unpackb, reply[1:]))), warnings, divisor))
         if profile is not None:
             profile.shards.append(report)
         yield
@@ -140,15 +148,21 @@ def answer_coordinator(ctx: Context, mode: bytes, statistics: bytes, arguments: 
     index = open_index(ctx, arguments[0])
     profile = Profile(index.keyspace, mode == b"LIMITED") if mode in (b"PROFILE", b"LIMITED") else None
     request = SearchRequest(index, [b"FT.SEARCH", *arguments], ctx.options(SearchOptions), resp3=True)
-    root = request.root
+    root = (yield from request.parsed()).root
     if mode == b"STATISTICS":
         scored = next(iter(root.children), Nothing()) if isinstance(root, Knn) else root
         return packb((yield from run_query(index, scored, request.options)).statistics())
     if statistics:
         request.options.statistics = unpacked_statistics(statistics)
     count = request.count and (min(root.k, 1 << 32) if isinstance(root, Knn) else request.offset + request.count)
-    part = yield from _find(index, request, 0, count, profile)
-    return packb([part, profile and profile.report()])
+    pages: list[bytes] = []
+
+    def pack(page: Page) -> None:
+        pages.append(encode(packb(list(zip(*page, strict=True))), ctx.resp3))
+
+    matches = yield from _find(index, request, 0, count, profile, pack)
+    summary = packb([len(matches.ids), matches.warnings, matches.divisor, profile and profile.report()])
+    return EncodedParts((b"*%d\r\n" % (1 + len(pages)), encode(summary, ctx.resp3), *pages))
 
 
 def unpacked_statistics(packed: bytes) -> Statistics:
@@ -160,11 +174,15 @@ def unpacked_statistics(packed: bytes) -> Statistics:
         raise ReplyError("ERR invalid statistics") from None
 
 
-def _merged(request: SearchRequest, parts: list[Part]) -> tuple[int, Iterable[Row], list[str]]:
+def _scaled(rows: Iterable[Row], factor: float) -> Iterator[Row]:
+    return (row._replace(score=row.score * factor) for row in rows)
+
+
+def _merged(request: SearchRequest, parts: list[Part]) -> tuple[int, Iterator[Row], list[str]]:
     total = sum(part.total for part in parts)
     runs = [part.rows for part in parts]
     if divisor := max(part.divisor for part in parts):
-        runs = [[row._replace(score=row.score * (part.divisor / divisor)) for row in part.rows] for part in parts]
+        runs = [_scaled(part.rows, part.divisor / divisor) for part in parts]
     descending = request.descending or request.sort_by is None
 
     def rank(row: Row) -> Any:
@@ -175,5 +193,5 @@ def _merged(request: SearchRequest, parts: list[Part]) -> tuple[int, Iterable[Ro
     if isinstance(request.root, Knn):
         total = min(total, request.root.k)
         runs = [sorted(nsmallest(total, chain(*runs), attrgetter("distance")), key=rank, reverse=descending)]
-    rows = islice(merge(*runs, key=rank, reverse=descending), request.offset, request.offset + request.count)
+    rows = islice(merge(*runs, key=rank, reverse=descending), request.offset + request.count)
     return total, rows, list(dict.fromkeys(warning for part in parts for warning in part.warnings))

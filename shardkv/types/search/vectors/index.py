@@ -28,6 +28,7 @@ class VectorIndex(FieldIndex):
         assert field.vector is not None
         self.spec = field.vector
         self._size = self.spec.size
+        self._default_tuning = read_attributes(self.spec, {}, ranged=False, filtered=False)
         self._store = VectorStore(self.spec)
         self._successor: VectorStore | None = None
 
@@ -90,7 +91,9 @@ class VectorIndex(FieldIndex):
     ) -> Steps[dict[int, float]]:
         """The distances of the ``k`` nearest documents among ``allowed`` (None: all)."""
         self._check_size(blob)
-        tuning = read_attributes(self.spec, attributes, ranged=False, filtered=allowed is not None)
+        tuning = self._default_tuning
+        if attributes:
+            tuning = read_attributes(self.spec, attributes, ranged=False, filtered=allowed is not None)
         return self._store.nearest(blob, k, allowed, tuning)
 
     def within(self, blob: bytes, radius: float, attributes: Mapping[bytes, bytes]) -> Steps[dict[int, float]]:

@@ -96,6 +96,8 @@ class VectorStore:
             return {}
         width = max(k, tuning.width) * len(self.owners) // len(candidates) if tuning.width else 0
         for found, _ in self._walks(blob, width, candidates):
+            if len(found) == k and self.graph is not None and self.graph.size == len(self.owners):
+                return found
             if len(found) >= k:
                 return (yield from self._scan(blob, self._unlinked(candidates), k, math.inf, found))
             yield
@@ -116,11 +118,14 @@ class VectorStore:
         graph = self.graph
         while graph is not None and 0 < width <= MAX_WIDTH and width * _WALK_COST < min(graph.size, len(candidates)):
             nodes = graph.search(blob, width)
-            if len(nodes) < width or sum(len(graph.copies.get(slot, ())) for _, slot in nodes) > MAX_WIDTH:
+            if len(nodes) < width:
                 return
-            copies = [(distance, copy) for distance, slot in nodes for copy in graph.copies.get(slot, ())]
-            found: dict[int, float] = {}
-            self._collect(found, [near for near in nodes + copies if self.owners[near[1]] in candidates])
+            if graph.copies:
+                if sum(len(graph.copies.get(slot, ())) for _, slot in nodes) > MAX_WIDTH:
+                    return
+                nodes = [(distance, each) for distance, slot in nodes for each in (slot, *graph.copies.get(slot, ()))]
+            # Farthest first, so that a document with several vectors keeps its smallest distance.
+            found = {doc: distance for distance, slot in reversed(nodes) if (doc := self.owners[slot]) in candidates}
             yield found, nodes[-1][0]
             width *= 4
 

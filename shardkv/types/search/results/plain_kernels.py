@@ -1,0 +1,38 @@
+"""The loops over the rows of a reply. ``kernels.pyx`` is the same, compiled."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from shardkv.resp.encoder import encode
+
+from ..arguments import number_text, to_number
+
+
+def pick_fields(
+    docs: Sequence[int], hashes: list[dict[bytes, bytes]], picks: list[tuple[bytes, Any, bool]], whole: bool
+) -> list[dict[bytes, bytes]]:
+    """The fields of each row: those of ``picks`` that have a value and, with ``whole``, all of its hash.
+
+    A pick is a name, where its value is (a field of the hash, or a dict by document), and whether that is a number.
+    """
+    rows = []
+    for doc, fields in zip(docs, hashes, strict=True):
+        row = {}
+        for name, place, numeric in picks:
+            value: Any = fields.get(place) if type(place) is bytes else place.get(doc)
+            if numeric and type(value) is bytes:
+                value = to_number(value)
+            if value is not None:
+                row[name] = number_text(value) if numeric else value
+        rows.append(row | fields if whole else row)
+    return rows
+
+
+def encode_rows(labels: list[bytes], columns: list[Sequence[Any]], end: bytes, resp3: bool) -> bytes:
+    """Row by row: each value in RESP after the label of its column, and then ``end``."""
+    return b"".join(
+        b"".join(label + encode(value, resp3) for label, value in zip(labels, row, strict=True)) + end
+        for row in zip(*columns, strict=True)
+    )
