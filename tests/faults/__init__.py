@@ -1,1 +1,1 @@
-"""Clusters of real processes under load, and what goes wrong with them: how long writes stand still, what is lost."""
+"""Fault tests on real clusters under load: how long writes stall, and what is lost."""

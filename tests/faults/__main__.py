@@ -1,4 +1,4 @@
-"""``make faults``: acknowledged writes that are lost, and how long writes stand still, beside real Redis Cluster.
+"""``make faults``: acknowledged writes that are lost, and how long writes stall, compared with real Redis Cluster.
 
 ``python -m tests.faults [--only TEXT] [--server shardkv|quorum|redis]``; each line is one run. ``quorum`` is shardkv
 with ``durability quorum``.
@@ -18,7 +18,7 @@ from .world import World
 
 
 def main() -> None:
-    """Runs the stories and prints a table."""
+    """Runs the scenarios and prints a table."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--only", default="", help="stories whose name has this in it")
     parser.add_argument("--server", choices=list(KINDS), help="only this one")

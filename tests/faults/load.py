@@ -1,6 +1,6 @@
 """Clients that write to every shard of a cluster without pause, and remember what was acknowledged when.
 
-A writer sets a new key each time and never the same twice, so what is missing afterwards was lost, whoever answers for
+A writer sets a new key each time and never the same twice, so what is missing afterwards was lost, whichever node owns
 the slot by then.
 """
 
@@ -27,7 +27,7 @@ READ_BACK = 500
 
 
 def connect(addresses: Sequence[tuple[str, int]]) -> RedisCluster:
-    """redis-py's cluster client, as it comes but for short timeouts: whoever hangs is given up soon."""
+    """redis-py's cluster client, with its defaults except for short timeouts."""
     last: Exception | None = None
     for host, port in addresses:
         try:
@@ -60,7 +60,7 @@ class Shard:
 
 
 class Load:
-    """A writer a shard, from ``with`` to its end; on a ``network`` one more for the first, on the left side."""
+    """One writer per shard during the ``with`` block; on a ``network`` one more for the first, on the left side."""
 
     def __init__(
         self, addresses: Sequence[tuple[str, int]], tags: Sequence[str], network: Network | None = None

@@ -1,4 +1,4 @@
-"""A node that dies while it saves: the file on disk is always a whole one, and never older than what was promised."""
+"""A node that dies while saving leaves a complete file, at least as new as the last acknowledged save."""
 
 from __future__ import annotations
 
@@ -143,8 +143,7 @@ class Writer(threading.Thread):
 
 
 def kill_at_random(times: int, seed: int, folder: Path, start_node: Start) -> None:
-    """Kills a node so many times while it writes and saves. What is on disk is a state that there was: no key without
-    all that were written before it."""
+    """Kills a node repeatedly while it writes and saves. The file must always hold a prefix of the writes."""
     rng = random.Random(seed)
     file = folder / "dump.rdb"
     for _ in range(times):
@@ -186,7 +185,7 @@ def test_a_full_disk_stops_writes_until_there_is_room_again(tmp_path: Path, star
         client.must("SAVE")
         old = file.read_bytes()
         fill(client, "more")
-        # A file may have no more bytes than this: to the node it is as a disk that is full.
+        # A file size limit acts like a full disk.
         resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (50_000, resource.RLIM_INFINITY))
         assert client("SAVE") == Refusal("ERR")
         client.must("BGSAVE")

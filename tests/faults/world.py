@@ -1,4 +1,4 @@
-"""A cluster of three primaries with a replica each, of shardkv nodes or of redis-server, and its verbs."""
+"""A cluster of three primaries with a replica each, of shardkv nodes or of redis-server, and operations on it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class World:
     """Six servers; a context manager that starts them, makes them a cluster, and ends them.
 
     On a ``network`` each lives on one of the ``sides``, by default the first of them, a primary, on the left and all
-    others on the right. Whoever asks them is on the right.
+    others on the right. Clients are on the right.
     """
 
     def __init__(
@@ -95,7 +95,7 @@ class World:
         self.cut_at = time.monotonic()
 
     def heal(self) -> None:
-        """End that."""
+        """End the partition."""
         assert self.network is not None
         self.healed_at = time.monotonic()
         self.network.heal()

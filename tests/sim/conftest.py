@@ -1,4 +1,4 @@
-"""Worlds for the simulation tests. ``SEED=n`` replays a run, ``NODES=n`` sizes the large world."""
+"""Clusters for the simulation tests. ``SEED=n`` replays a run, ``NODES=n`` sizes the large cluster."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def strangers(seed: int) -> Cluster:
 
 @pytest.fixture
 def shards(seed: int) -> Cluster:
-    """Three primaries ``n0 n1 n2``; ``n3`` and ``n6`` follow n0, ``n4 n7`` n1, ``n5 n8`` n2; data flow."""
+    """Three primaries ``n0 n1 n2``; ``n3`` and ``n6`` follow n0, ``n4 n7`` n1, ``n5 n8`` n2; replication is running."""
     world = Cluster(9, seed, node_timeout=NODE_TIMEOUT)
     world.form_shards(3, 2)
     return world
@@ -40,7 +40,7 @@ def shards(seed: int) -> Cluster:
 
 @pytest.fixture
 def pairs(seed: int) -> Cluster:
-    """Three primaries ``n0 n1 n2`` with one replica each, ``n3 n4 n5``; data flow."""
+    """Three primaries ``n0 n1 n2`` with one replica each, ``n3 n4 n5``; replication is running."""
     world = Cluster(6, seed, node_timeout=NODE_TIMEOUT)
     world.form_shards(3, 1)
     return world

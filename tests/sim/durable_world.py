@@ -1,8 +1,8 @@
-"""A simulated cluster with clients: registers in shards whose durability is by quorum, over links, disks and clocks
-that fail. What clients were told is kept as a history, for ``linearizability.py``.
+"""A simulated cluster with quorum durability, faulty links, disks and clocks, and clients that use keys as registers.
+Their replies are recorded as a history for ``linearizability.py``.
 
-Data are a log of writes by node, and the offset is its length. A replica that can go on from where it is does; else its
-data are replaced, which takes a while. A node that starts has what its disk had, and that may be old.
+Each node's data is a list of writes, whose length is the offset. A replica resyncs partially if it can; a full sync
+takes some time. A restarted node has its disk's data, which may be old.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ STEP = 0.02
 
 @dataclass(slots=True)
 class Reply:
-    """One that waits: after which offset and when (by the node's clock, and truly) it was made, and by which reign."""
+    """A held reply: its offset, when it was produced (by the node's clock and in true time), and under which ballot."""
 
     offset: int
     made: float
@@ -44,7 +44,7 @@ class Data:
     disk: list[tuple[int, int]] = field(default_factory=list)
     life: str = ""
     whole: bool = False
-    """As a replica: it has had all that its primary had, in this life."""
+    """As a replica: it has fully synced since its start."""
     linked: str = ""
     """The primary that it is linked to."""
     loaded_at: float = 0.0
@@ -54,7 +54,7 @@ class Data:
 
 
 class DurableWorld(Cluster):
-    """``Cluster`` with clients. Keys are numbers, and live in the slots of as many."""
+    """``Cluster`` with clients. Keys are numbers, and key n is in slot n."""
 
     def __init__(self, count: int, seed: int, *, syncs: bool, **settings: Any) -> None:
         """``syncs``: nodes log with appendfsync always, so that a restart finds all. Else it finds what was there at
@@ -62,7 +62,7 @@ class DurableWorld(Cluster):
         self.stores: dict[str, Data] = {}
         self.operations: list[Operation] = []
         self.latest: dict[int, tuple[float, tuple[int, str]]] = {}
-        """By key: of the last reply that left, when it was made and who led."""
+        """By key: when the last released reply was produced, and its leader."""
         self.overlaps: list[str] = []
         self.syncs = syncs
         super().__init__(count, seed, quorum=True, **settings)
@@ -79,7 +79,7 @@ class DurableWorld(Cluster):
         super()._boot(host)
 
     def _renew(self, store: Data) -> None:
-        """Its data are another copy from now on."""
+        """Give its data a new copy id."""
         store.life = f"{self.rng.getrandbits(160):040x}"
 
     def expendable(self, name: str) -> bool:
@@ -220,8 +220,8 @@ class DurableWorld(Cluster):
         return now < host.machine.leased_until and not store.answers.order.refusal and self.now >= store.frozen_until
 
     def ask(self, name: str, key: int, value: int | None = None, pause: float = 0.0) -> None:
-        """A client reads a key at a node, or writes ``value``. ``pause``: the process is stopped for so long between
-        the moment in which it finds that it may serve and that in which it does."""
+        """A client reads a key at a node, or writes ``value``. ``pause``: the process is stopped for this long between
+        checking that it may serve and serving."""
         host = self.hosts[name]
         if not self._serves(host, key) or (value is not None and self.now < host.paused_until):
             return

@@ -1,9 +1,9 @@
-"""Whether what clients were told of a register could be so: one order of all writes and reads that fits their times.
+"""Checks that a register's history is linearizable: some order of all reads and writes fits their times.
 
-Every value is written once, so reads say which write they saw, and a check needs no search (Gibbons and Korach, 1997):
-the operations on one value have to stand together. From the first end to the last begin among them the register held
-that value for certain, if the first end came before (a *forward* zone): two such may not overlap, and no value whose
-operations could all be at one moment (a *backward* zone) may have had to be within one.
+Each value is written once, so a read identifies its write and no search is needed (Gibbons and Korach, 1997): the
+operations on one value must be contiguous. If their earliest end precedes their latest start, the register certainly
+held the value in between (a *forward* zone). Otherwise they could all happen at one moment (a *backward* zone). Forward
+zones must not overlap, and no backward zone may lie inside one.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ class Operation:
 
 
 def contradiction(operations: Iterable[Operation]) -> str:
-    """Why the history of one key, empty (None) at first, cannot be; empty if it can."""
+    """Why the history of one key, initially None, is not linearizable; empty if it is."""
     clusters: dict[int | None, list[Operation]] = {None: [Operation(0, None, float("-inf"), float("-inf"))]}
     known = [operation for operation in operations if operation.ended < float("inf") or not operation.reads]
     for operation in known:
@@ -43,7 +43,7 @@ def contradiction(operations: Iterable[Operation]) -> str:
         begin = max(operation.began for operation in cluster)
         if end < begin:
             forward.append((end, begin, value))
-        elif len(cluster) > 1 or end < float("inf"):  # a write without an answer that nobody saw need not have been
+        elif len(cluster) > 1 or end < float("inf"):  # an unacknowledged, unread write may never have happened
             backward.append((begin, end, value))
     forward.sort(key=lambda zone: zone[:2])
     for first, second in pairwise(forward):

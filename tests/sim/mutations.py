@@ -1,4 +1,4 @@
-"""The rules of durability by quorum, each left out in turn: what ``test_durability.py`` must find out."""
+"""Mutations that each disable one rule of quorum durability. ``test_durability.py`` must detect them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from shardkv.state.replication.answers import Answers
 
 
 def answer_too_early(patch: pytest.MonkeyPatch) -> None:
-    """Nobody is waited for."""
+    """Replies wait for no replica."""
     patch.setattr(Answers, "safe", property(lambda answers: answers.written))
 
 
@@ -69,6 +69,6 @@ def trust_the_restarted(patch: pytest.MonkeyPatch) -> None:
 Mutation: TypeAlias = Callable[[pytest.MonkeyPatch], None]
 
 OBVIOUS: tuple[Mutation, ...] = (answer_too_early, change_the_set_alone, let_anybody_lead)
-"""Those that go wrong in one of the first few histories."""
+"""Detected within the first few histories."""
 SUBTLE: tuple[Mutation, ...] = (answer_without_a_lease, trust_the_restarted, admit_who_lags)
-"""Those that need a rare one."""
+"""Detected only by rare histories."""

@@ -1,7 +1,7 @@
 """An operator at a simulated cluster whose nodes hold keys: what CLUSTER commands, MIGRATE and ``redis-cli --cluster``
 do there, each with the checks that a node makes of it.
 
-Every step that changes something is one ``yield`` of a generator, so that a story can end anywhere in between.
+Every step that changes something is one ``yield`` of a generator, so that a scenario can end anywhere in between.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from shardkv.errors import ReplyError
 
 
 class Operator:
-    """Gives orders, and knows what redis-cli knows: what each node says of itself."""
+    """Sends commands. Like redis-cli, it knows only what each node reports about itself."""
 
     def __init__(self, world: Cluster) -> None:
         self.world = world
@@ -58,7 +58,7 @@ class Operator:
                 host.keys = {slot: set(keys) for slot, keys in primary.keys.items()}
 
     def primaries(self) -> list[str]:
-        """The running nodes that call themselves that."""
+        """The running nodes that report being primaries."""
         return [name for name in self.world.up() if self.world.view(name).me.is_primary]
 
     def owners(self, slot: int) -> list[str]:
@@ -68,7 +68,7 @@ class Operator:
     # Commands -------------------------------------------------------------------------------------------------------
 
     def order(self, name: str, order: Order) -> bool:
-        """Whether a node did as it was told."""
+        """Whether a node accepted a command."""
         return not isinstance(self.world.order(name, order), ReplyError)
 
     def set_node(self, name: str, slot: int, owner: str) -> bool:

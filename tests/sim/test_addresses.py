@@ -1,4 +1,4 @@
-"""All nodes of a cluster get new addresses at once. ``SEED=n MOVES=1`` replays one random story."""
+"""All nodes of a cluster get new addresses at once. ``SEED=n MOVES=1`` replays one random scenario."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def test_without_seeds_they_stay_apart(pairs: Cluster) -> None:
 
 
 def test_seeds_that_belong_to_another_cluster_by_now_merge_nothing(seed: int) -> None:
-    """Two clusters change places, and each asks at the other's nodes, too."""
+    """Two clusters swap addresses, so each probes the other's nodes."""
     world = Cluster(6, seed, node_timeout=NODE_TIMEOUT, seeds=seeds(*(f"n{number}" for number in range(6))))
     world.meddled = True  # each slot is there twice
     one, two = ["n0", "n1", "n2"], ["n3", "n4", "n5"]
@@ -113,7 +113,7 @@ def test_seeds_that_belong_to_another_cluster_by_now_merge_nothing(seed: int) ->
 
 
 def move_about(seed: int) -> Cluster:
-    """Everybody moves while the network is parted, and comes back in some order, at some time."""
+    """All nodes change address during a partition and restart in random order at random times."""
     dice = Random(f"{seed}/moves")
     names = [f"n{number}" for number in range(6)]
     world = pairs_with(seed, *dice.sample(names, dice.randrange(1, 7)))

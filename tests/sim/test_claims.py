@@ -97,7 +97,7 @@ def test_a_slot_moves_by_the_steps_of_a_reshard(cluster: Cluster) -> None:
 
 
 def test_replicas_know_at_once_which_slots_are_open(pairs: Cluster) -> None:
-    """Keys may be elsewhere the next moment, and whoever takes the place of a node that dies has to know it."""
+    """Keys may move at any moment, and a replica that takes over has to know that."""
     source, target = pairs.id("n0"), pairs.id("n1")
     assert pairs.order("n1", SetSlotImporting(0, source)) == OK
     assert pairs.order("n0", SetSlotMigrating(0, target)) == OK

@@ -1,9 +1,8 @@
 """Durability by quorum under random histories: nodes are killed, frozen, restarted with old disks, cut off in one
 direction or both; messages are lost and late; clocks drift; the operator orders failovers. Whatever happens, every
-write that a client was told of is there in the end, what clients saw of each key was one register, and no two nodes
-answered for it at a time.
+acknowledged write survives, each key's history is linearizable, and no two nodes answered for it at a time.
 
-``SEED=n HISTORIES=1`` replays one; the seed stands in every message.
+``SEED=n HISTORIES=1`` replays one; the seed appears in every message.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ KEYS = (0, 6000, 12000)
 
 
 def disturb(world: DurableWorld, dice: Random) -> None:
-    """One thing goes wrong, or right again."""
+    """Inject or heal one random fault."""
     names = list(world.hosts)
     running = world.up()
     what = dice.random()
@@ -50,7 +49,7 @@ def disturb(world: DurableWorld, dice: Random) -> None:
 
 
 def live_through(seed: int, replicas: int = 1, steps: int = STEPS) -> DurableWorld:
-    """A history, and the peace after it."""
+    """Run a random history, then let the cluster recover."""
     syncs = seed % 2 == 0
     world = DurableWorld(3 * (1 + replicas), seed, syncs=syncs, node_timeout=NODE_TIMEOUT, validity_factor=10)
     world.form_shards(3, replicas)
@@ -76,7 +75,7 @@ def live_through(seed: int, replicas: int = 1, steps: int = STEPS) -> DurableWor
 
 
 def faults(world: DurableWorld) -> list[str]:
-    """What does not hold."""
+    """The violated guarantees."""
     found = list(world.overlaps)
     for key in KEYS:
         history = [operation for operation in world.operations if operation.key == key]
@@ -128,7 +127,7 @@ def test_who_was_elected_without_the_last_writes_leaves_the_shard_to_a_disk_that
 
 
 def test_a_primary_without_slots_feeds_nobody_who_may_have_more(seed: int) -> None:
-    """Its replica may be the last to have every answered write, and not know yet whom to follow."""
+    """Its replica may be the last to have every acknowledged write, and not know its new primary yet."""
     world = DurableWorld(6, seed, syncs=True, node_timeout=NODE_TIMEOUT)
     world.form_shards(3, 1)
     assert not world.machine("n0").hesitates
@@ -140,13 +139,13 @@ def test_a_primary_without_slots_feeds_nobody_who_may_have_more(seed: int) -> No
 
 
 def go_wrong(mutation: Mutation, seed: int, most: int) -> bool:
-    """Whether one of so many histories has a fault if a rule is left out."""
+    """Whether any of the histories shows a violation with a rule disabled."""
     with pytest.MonkeyPatch.context() as patch:
         mutation(patch)
         for number in range(most):
             try:
                 found = faults(live_through(seed * 1000 + number))
-            except AssertionError:  # without the rule there may be no peace either
+            except AssertionError:  # without the rule the cluster may not recover
                 continue
             if found:
                 return True

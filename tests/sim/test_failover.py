@@ -1,4 +1,4 @@
-"""Who takes over when a primary dies, hangs, is cut off, or comes back with less than it had."""
+"""Failover when a primary dies, hangs, is partitioned, or restarts with less data."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def primaries(world: Cluster) -> list[str]:
 
 
 def failing(world: Cluster, name: str, other: str) -> bool:
-    """Whether a node holds another for dead."""
+    """Whether a node has marked another as failed."""
     return bool(world.view(name).nodes[world.id(other)].flags & FAIL)
 
 
@@ -55,7 +55,7 @@ def test_a_replica_takes_over_as_soon_as_a_majority_has_lost_its_primary(pairs: 
 
 
 def test_other_shards_serve_on_while_an_heir_takes_over_and_stop_when_there_is_none(pairs: Cluster) -> None:
-    """Where all slots are to be covered, the cluster is down without a primary; not in the moment of its succession."""
+    """With full coverage required, a missing primary takes the cluster down, but not during its failover."""
     pairs.crash("n0")
     until = pairs.now + 2 * NODE_TIMEOUT
     while pairs.now < until:
@@ -69,7 +69,7 @@ def test_other_shards_serve_on_while_an_heir_takes_over_and_stop_when_there_is_n
 
 
 def test_a_primary_that_hangs_is_replaced_as_fast_as_one_that_dies(pairs: Cluster) -> None:
-    """Its connections stay open: nobody would notice before the next ping. Its replica does, and alerts the others."""
+    """Its connections stay open: no node would notice before the next ping. Its replica does, and alerts the others."""
     pairs.partition(["n0"], ["n1", "n2", "n3", "n4", "n5"])
     assert takeover(pairs, "n3") <= NODE_TIMEOUT + 0.4
 
@@ -91,7 +91,7 @@ def test_nobody_takes_over_while_most_primaries_are_out_of_reach(pairs: Cluster)
 
 
 def test_replicas_that_cannot_be_elected_do_not_tell_of_a_failure_that_is_over(shards: Cluster) -> None:
-    """Each would make the others hold the primary for dead once more."""
+    """Each FAIL message would make the others mark the primary as failed again."""
     for name in ("n3", "n6"):
         shards.reconfigure(name, no_failover=True, validity_factor=0)
     shards.partition(["n0"], [name for name in shards.hosts if name != "n0"])
@@ -135,7 +135,7 @@ def test_the_second_best_takes_over_when_the_best_is_dead_too(shards: Cluster) -
 
 
 def test_a_stale_replica_does_not_stand_unless_it_is_allowed_to(seed: int) -> None:
-    """It was cut off from its primary for eight seconds of writes: what it has is not worth the shard."""
+    """It missed eight seconds of writes, so it is too stale to take over."""
     for factor in (1, 10):
         world = Cluster(6, seed, node_timeout=NODE_TIMEOUT, validity_factor=factor)
         world.form_shards(3, 1)
@@ -158,7 +158,7 @@ def test_an_idle_primary_does_not_make_its_replica_stale(pairs: Cluster) -> None
 
 @pytest.mark.parametrize("factor", [0, 10])
 def test_a_replica_that_never_had_a_whole_copy_does_not_stand(seed: int, factor: int) -> None:
-    """Not even where any age of the copy is good enough (0)."""
+    """Not even with a validity factor of 0."""
     world = Cluster(6, seed, node_timeout=NODE_TIMEOUT, validity_factor=factor)
     world.form_shards(3, 1)
     world.crash("n3")
@@ -198,7 +198,7 @@ def test_a_healthy_cluster_never_loses_its_lease(shards: Cluster) -> None:
 
 
 def test_a_primary_that_restarts_empty_steps_aside_for_its_replica(pairs: Cluster) -> None:
-    """It is back before anybody has missed it. Redis's replica would copy the emptiness."""
+    """It restarts before its failure is detected. In Redis, the replica would sync the empty dataset."""
     written = write(pairs, "n0", 2)
     pairs.wait(0.3)
     pairs.crash("n0")
@@ -309,7 +309,7 @@ def test_no_replica_goes_when_the_operator_forbids_it(seed: int) -> None:
 
 
 def test_no_replica_goes_that_its_own_primary_must_keep(seed: int) -> None:
-    """cluster-migration-barrier: a primary keeps so many working replicas."""
+    """cluster-migration-barrier: a primary keeps this many working replicas."""
     world = Cluster(9, seed, node_timeout=NODE_TIMEOUT, migration_barrier=2)
     world.form_shards(3, 2)
     world.crash("n4", "n7")

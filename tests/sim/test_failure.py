@@ -47,7 +47,7 @@ def test_a_minority_stops_serving_and_never_marks_the_others_failed(cluster: Clu
     healed = cluster.now
     cluster.heal()
     cluster.until(lambda: cluster.view("n0").state == "ok", 20, "n0 serves again")
-    # It waits before it does: somebody may have taken its slots meanwhile.
+    # It waits before serving, since its slots may have been taken meanwhile.
     assert cluster.now - healed >= NODE_TIMEOUT
     cluster.until(cluster.agreed, 20, "all agree")
     cluster.check()

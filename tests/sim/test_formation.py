@@ -1,4 +1,4 @@
-"""How strangers become a cluster, and how one leaves it."""
+"""How nodes form a cluster, and how one leaves it."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def test_a_forgotten_node_does_not_come_back_by_gossip_for_a_minute(cluster: Clu
     cluster.crash("n4")
     assert cluster.order("n0", ForgetNode(gone)) == OK
     cluster.wait(5)
-    # The word spreads: a FORGET at one node is one everywhere.
+    # A FORGET on one node spreads to all.
     assert all(gone not in cluster.view(name).nodes for name in cluster.up())
     cluster.wait(50)
     assert all(gone not in cluster.view(name).nodes for name in cluster.up())
@@ -94,7 +94,7 @@ def test_a_reset_node_stands_alone_and_may_join_again(cluster: Cluster) -> None:
 
 
 def test_a_node_that_crashed_while_it_was_met_is_met_all_the_same(strangers: Cluster) -> None:
-    """n1 dies between its answer to the MEET and its own handshake with n0: n0 knows n1, n1 knows nobody."""
+    """n1 dies between its answer to the MEET and its own handshake with n0: n0 knows n1, n1 has no peers."""
     strangers.meet("n0", "n1")
     while strangers.id("n1") not in strangers.view("n0").nodes:
         strangers.wait(0.0005)

@@ -1,11 +1,11 @@
 """Random histories: nodes crash, restart, are cut off in one direction or both; messages are lost and late; clocks
 drift; the operator orders failovers. Whatever happens:
 
-- no slot has two primaries in one epoch, and no node votes twice in an epoch (asserted by the world at every step);
-- once the faults end the cluster becomes ok and everybody agrees;
+- no slot has two primaries in one epoch, and no node votes twice in an epoch (asserted by the simulator at every step);
+- once the faults end the cluster becomes ok and all nodes agree;
 - what was agreed on survives: the owner of a slot is the one with the greatest epoch that ever owned it.
 
-``SEED=n HISTORIES=1`` replays one; the seed stands in every message.
+``SEED=n HISTORIES=1`` replays one; the seed appears in every message.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ STEPS = 25
 
 
 def disturb(world: Cluster, dice: Random) -> None:
-    """One thing goes wrong, or right again."""
+    """Inject or heal one random fault."""
     names = list(world.hosts)
     running = world.up()
     what = dice.random()
@@ -46,7 +46,7 @@ def disturb(world: Cluster, dice: Random) -> None:
 
 
 def live_through(seed: int) -> Cluster:
-    """A history, and the peace after it."""
+    """Run a random history, then let the cluster recover."""
     world = Cluster(7, seed, node_timeout=NODE_TIMEOUT, validity_factor=10)
     world.form_shards(3, 1)
     dice = Random(f"{seed}/history")

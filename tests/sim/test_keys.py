@@ -1,9 +1,8 @@
-"""Whoever owns a slot by whatever order: no key goes before another node has it.
+"""However slots are assigned, no key is deleted before another node has it.
 
-Random stories of CLUSTER commands, reshards and fixes, typed in any order at any node, ended anywhere, with nodes that
-are killed in between. After every step all keys are somewhere; and once somebody runs ``--cluster fix`` until it has
-nothing to do, they are where their slots are. ``SEED=n`` replays a run; the seed of a story stands in what it
-complains of.
+Random sequences of CLUSTER commands, reshards and fixes on any node, with interruptions and crashes. After every step
+each key exists on some node. After running ``--cluster fix`` until it has nothing to do, each is on its slot's owner.
+``SEED=n`` replays a run; failures print their scenario's seed.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ PRIMARIES = ("n0", "n1", "n2")
 
 
 class Story:
-    """Three primaries with a replica each, keys in four slots, and an operator who slips."""
+    """Three primaries with a replica each, keys in four slots, and an operator who makes mistakes."""
 
     def __init__(self, seed: int) -> None:
         self.told = f"seed {seed}"
@@ -61,7 +60,7 @@ class Story:
             assert there == KEYS, f"slot {slot} has lost {sorted(KEYS - there)} after: {after} ({self.told})"
 
     def slip(self) -> None:
-        """One command, typed anywhere."""
+        """A random command on a random node."""
         dice, operator, world = self.dice, self.operator, self.world
         name, other = dice.sample(world.up(), 2)
         slot = dice.choice(SLOTS)
@@ -83,7 +82,7 @@ class Story:
         self.check(f"{word} of {slot} at {name}, with {other}: {done}")
 
     def reset(self, name: str) -> None:
-        """RESET SOFT, and back into the cluster. The last copy of keys is no replica's to throw away."""
+        """RESET SOFT and rejoin, unless the node is a replica with the last copy of a key."""
         if self.world.view(name).me.is_replica and self.only_here(name):
             return
         if self.operator.reset(name):
@@ -97,7 +96,7 @@ class Story:
         return any(KEYS - set().union(*(self.operator.held(other, slot) for other in others)) for slot in SLOTS)
 
     def kill(self) -> None:
-        """Kill a primary, for longer or not so long that a replica takes its place."""
+        """Kill a primary, for a time that may or may not trigger a failover."""
         self.wait(0.2)  # what was moved has reached the replicas
         name = self.dice.choice(self.operator.primaries())
         self.world.crash(name)
@@ -113,13 +112,13 @@ class Story:
         return self.operator.move(slot, owners[0], self.dice.choice(others)) if owners and others else iter(())
 
     def begin(self, work: Iterator[str]) -> None:
-        """Work that may end anywhere."""
+        """Run an operation and interrupt it at a random step."""
         for step in islice(work, self.dice.choice([1, 2, 3, 4, 5, 6, 100])):
             self.check(step)
             self.wait(self.dice.choice([0.0, 0.0005, 0.3]))
 
     def live(self) -> None:
-        """Whatever happens to a cluster."""
+        """Run the random scenario."""
         for _ in range(self.dice.randrange(3, 9)):
             happens = self.dice.random()
             if happens < 0.5:
@@ -133,7 +132,7 @@ class Story:
             self.wait(self.dice.choice([0.0, 0.001, 0.05, 1.5]))
 
     def mend(self) -> None:
-        """Somebody has the cluster fixed, and again, until all is where it belongs."""
+        """Run fix until all keys are on their owners."""
         self.wait(15)
         for _ in range(6):
             for slot in SLOTS:

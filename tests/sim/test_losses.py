@@ -1,4 +1,4 @@
-"""What becomes of keys, and of a node, when others take its slots: by failover, by a move as a whole, by a slip."""
+"""What becomes of keys, and of a node, when others take its slots: by failover, by atomic migration, or by mistake."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""Slots that move by SETSLOT and MIGRATE while nodes are killed: the owner of whom the operator was told stays the
-owner, a slot has an owner on some disk at every moment, and no key is lost.
+"""Slots that move by SETSLOT and MIGRATE while nodes are killed: the owner reported to the operator stays the owner, a
+slot has an owner on some disk at every moment, and no key is lost.
 
-Each story is one move, killed once after one of its steps and resumed by the operator as ``redis-cli --cluster fix``
-and ``shardkv-admin`` do it. ``SEED=n`` replays a run; the seed of a story stands in what it complains of.
+Each scenario is one move, killed once after one of its steps and resumed by the operator as ``redis-cli --cluster fix``
+and ``shardkv-admin`` do it. ``SEED=n`` replays a run; failures print their scenario's seed.
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ def test_a_target_that_forgot_its_mark_wins_all_the_same(trio_of_primaries: Clus
 
 
 class Move:
-    """One slot on its way from ``n0`` to ``n1``, with three keys in it."""
+    """One slot migrating from ``n0`` to ``n1``, with three keys in it."""
 
     def __init__(self, seed: int, unheard: bool) -> None:
         self.dice = Random(f"{seed}/move")
@@ -121,7 +121,7 @@ class Move:
         self.world.wait(0.01)
 
     def steps(self) -> Iterator[str]:
-        """The operator's work, from wherever it is to be resumed; says what it has done."""
+        """The operator's remaining steps. Yields the name of each completed one."""
         world, source, target = self.world, self.world.id(SOURCE), self.world.id(TARGET)
         if world.view(TARGET).owners[SLOT] != target or world.view(SOURCE).owners[SLOT] == source:
             world.order(TARGET, SetSlotImporting(SLOT, source))
@@ -152,7 +152,7 @@ class Move:
             host.dropped.clear()
 
     def check(self) -> None:
-        """What holds at every moment."""
+        """Check the invariants."""
         self.drop()
         assert self.keys[SOURCE] | self.keys[TARGET] == KEYS, f"keys are lost ({self.told})"
         claims = [name for name, host in self.world.hosts.items() if host.disk.me.slots >> SLOT & 1]
@@ -174,7 +174,7 @@ class Move:
                 self.world.order(name, order)
 
     def wait(self, seconds: float) -> None:
-        """Time passes, and all that must hold does."""
+        """Advance time while checking the invariants."""
         end = self.world.now + seconds
         while self.world.now < end:
             self.world.wait(min(0.001, end - self.world.now) if seconds < 0.1 else 0.05)

@@ -1,4 +1,4 @@
-"""The same seed tells the same story, whatever the process and its hash order."""
+"""The same seed gives the same trace, regardless of process and hash order."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 def story(seed: int) -> int:
-    """A story with every kind of trouble in it; returns the trace."""
+    """Run a scenario with every kind of fault and return its trace."""
     world = Cluster(12, seed, node_timeout=2.0)
     world.form()
     world.loss, world.delay = 0.1, 0.05

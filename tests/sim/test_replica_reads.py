@@ -1,4 +1,4 @@
-"""What replicas tell is never older than ``cluster-replica-max-lag``, whatever crashes, freezes or is cut off."""
+"""Replica reads are never older than ``cluster-replica-max-lag``, whatever crashes, freezes or is cut off."""
 
 from __future__ import annotations
 

@@ -96,7 +96,7 @@ def test_a_backlog_that_is_too_small_makes_the_synchronisation_full() -> None:
         _write(primary, number)
     world.settle()
     assert digest(primary) == digest(replica)
-    # The first request was refused as well: a node that was a primary offers to go on with its own history.
+    # The first request was refused as well: a node that was a primary requests a partial resync of its own history.
     assert (primary.replication.syncs.full, primary.replication.syncs.refused) == (2, 2)
 
 
@@ -176,7 +176,7 @@ def test_replicas_of_a_node_that_tries_another_primary_stay_until_it_has_other_d
 
 
 def test_a_promoted_replica_takes_its_siblings_along() -> None:
-    """The first of three goes; the second is promoted; the third, further or not as far, goes on with it."""
+    """The primary of three nodes dies and the second is promoted. The third, ahead or behind, then replicates it."""
     world = SimWorld()
     first, second, third = (world.node() for _ in range(3))
     for node in (second, third):
@@ -196,7 +196,7 @@ def test_a_promoted_replica_takes_its_siblings_along() -> None:
     assert (second.replication.syncs.full, second.replication.syncs.partial) == (0, 1)
     assert second.replication.history.id2 == old
     assert third.replication.history.id2 == old
-    # The old primary was written to meanwhile, so it has something that nobody else has: it begins anew.
+    # The old primary has diverged, so it needs a full sync.
     first("SET", "lost", "write")
     world.nodes.append(first)
     first("REPLICAOF", second.name, 1)

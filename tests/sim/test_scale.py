@@ -1,4 +1,4 @@
-"""What a large cluster costs: a thousand nodes form, elect and agree; what a node sends and works as the cluster grows.
+"""Cost at scale: a thousand nodes form, elect and agree; a node's traffic and CPU time as the cluster grows.
 
 The figures are printed. Simulated seconds say how long people would wait; processor seconds are those of the whole
 simulation, the virtual network included.
@@ -25,8 +25,7 @@ ENTRY_BYTES = 110
 
 @pytest.fixture(autouse=True)
 def _without_collector() -> Iterator[None]:
-    """A thousand tables of a thousand nodes are no garbage, and to look through them for some takes longer than all
-    else."""
+    """Disable garbage collection: scanning a thousand tables of a thousand nodes would dominate the run time."""
     gc.disable()
     yield
     gc.enable()
@@ -38,7 +37,7 @@ def weight(message: Message) -> int:
 
 
 class Meter:
-    """What a world does over a stretch of its time, by node."""
+    """Measures a cluster's activity per node over a period."""
 
     def __init__(self, world: Cluster) -> None:
         self._world = world
@@ -52,7 +51,7 @@ class Meter:
         )
 
     def measured(self) -> tuple[float, float, float, float]:
-        """Seconds of the world, and messages, bytes and processor seconds by node and second."""
+        """Simulated seconds, and messages, bytes and CPU seconds per node and second."""
         now, messages, sent, work = self._from
         world = self._world
         seconds = world.now - now
@@ -62,8 +61,8 @@ class Meter:
 
 
 def test_a_node_has_no_more_to_do_than_in_redis_however_many_there_are(seed: int) -> None:
-    """Redis asks each node once in half a node timeout, and tells about a tenth of all in every packet. So do we at
-    most, and a question of which the answer is all that matters has no gossip with it."""
+    """Redis pings each node once per half node timeout, with gossip about a tenth of the nodes. We send at most that,
+    and pure liveness pings carry no gossip."""
     print()
     for count in (20, 40, 80):
         world = Cluster(count, seed, node_timeout=TIMEOUT)
@@ -94,7 +93,7 @@ def test_a_packet_tells_about_a_tenth_of_the_nodes(seed: int) -> None:
     assert 0 < max(told) <= 6
     world.crash("n1", "n2")
     world.until(lambda: world.failed("n1", "n0") and world.failed("n2", "n0"), 2 * TIMEOUT, "both are found out")
-    assert max(told) <= 6 + 2  # and about all who are under suspicion
+    assert max(told) <= 6 + 2  # plus all suspected nodes
 
 
 @pytest.mark.long

@@ -1,4 +1,4 @@
-"""``shardkv.simulate``: the simulated cluster for everybody."""
+"""``shardkv.simulate``, the public simulator."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_a_replica_takes_over_in_order_and_a_slot_moves() -> None:
 
 @pytest.mark.parametrize("moment", [0.05, 0.1, 0.2, 0.3, 0.5, 1.0])
 def test_a_node_that_was_dead_a_moment_ago_keeps_the_place_that_it_is_given(moment: float) -> None:
-    """Those who still had it for failed elected another at once."""
+    """Nodes that still had it marked FAIL must not trigger another failover."""
     cluster = shardkv.simulate(seed=5)
     once = cluster.primary_of("a")
     assert once is not None

@@ -1,4 +1,4 @@
-"""Addresses as people type and copy them: read, or refused with the true cause."""
+"""Address parsing: accepted forms, and precise errors for the rest."""
 
 from __future__ import annotations
 

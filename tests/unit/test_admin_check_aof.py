@@ -1,4 +1,4 @@
-"""``shardkv-admin check-aof``: says where and why, and repairs only when told to."""
+"""``shardkv-admin check-aof`` reports where and why a file is damaged, and repairs only on request."""
 
 from __future__ import annotations
 

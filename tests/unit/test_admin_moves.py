@@ -112,7 +112,7 @@ def test_what_an_interrupted_move_leaves_is_found_and_mended_the_right_way() -> 
     found = repairs(Survey(nodes[0].address, nodes))
     assert [(repair.how, repair.slot, repair.source, repair.target) for repair in found] == [
         ("finish", 5, nodes[0], nodes[1]),
-        ("return", 5, nodes[1], nodes[2]),  # who began to import it first has keys, too
+        ("return", 5, nodes[1], nodes[2]),  # the first importer has keys too
         ("close", 6, nodes[0], None),
         ("return", 7, nodes[0], nodes[1]),
         ("return", 7, nodes[0], nodes[2]),

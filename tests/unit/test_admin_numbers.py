@@ -1,4 +1,4 @@
-"""Numbers that people type for options of shardkv-admin."""
+"""Numeric options of shardkv-admin."""
 
 from __future__ import annotations
 

@@ -87,7 +87,7 @@ def test_steps_are_commands_that_a_person_can_read_and_send() -> None:
         "10.0.0.1:7003> CLUSTER ADDSLOTSRANGE 12288 16383",
         "10.0.0.1:7000> CLUSTER SET-CONFIG-EPOCH 1",
     ]
-    # The bus of the first node is not where it would be looked for, so it must be said.
+    # The first node has a non-default bus port, so MEET must name it.
     assert str(made.meetings()[0]) == "10.0.0.1:7001> CLUSTER MEET 10.0.0.1 7000 27000"
 
 

@@ -1,4 +1,4 @@
-"""The tools that look into RDB files: what they say of sound ones, and of others."""
+"""The RDB inspection tools, on valid and damaged files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What ``top`` makes of two looks at a cluster, and how much of it a window of any size has."""
+"""How ``top`` computes rates from two polls and fits them into any window size."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What nodes say, read; and what a check finds in it. No sockets here."""
+"""Parsing node reports, and the findings of check. No sockets."""
 
 from __future__ import annotations
 

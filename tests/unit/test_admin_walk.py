@@ -1,4 +1,4 @@
-"""How keys are walked: at the pace that was asked for, and with the highest of them in the end."""
+"""Key scans keep to the requested rate and find the top keys."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ NODE = Address("127.0.0.1", 7000)
 
 
 class Keys:
-    """A node with so many keys, of which it tells ``count`` at a time."""
+    """A fake node that returns its keys ``count`` at a time."""
 
     address = NODE
 

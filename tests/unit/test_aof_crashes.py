@@ -1,5 +1,4 @@
-"""The log on a faulty disk: whatever step the node ends at, and whatever the disk refuses, nothing is lost that was
-promised."""
+"""The AOF on a faulty disk: no guaranteed write is lost, at any crash point or disk error."""
 
 from __future__ import annotations
 
@@ -25,7 +24,7 @@ from tests.support.faulty_disk import Crash, FaultyDisk
 
 
 class NoFork:
-    """A saving child that has done its work at once, as the data set stood, and tells of it when asked to."""
+    """A fake saving child that works synchronously and reports its outcome on request."""
 
     def __init__(self) -> None:
         self.running: Any = None
@@ -40,11 +39,11 @@ class NoFork:
         return self.running
 
     def end(self) -> None:
-        """It is told to end."""
+        """Abort the child."""
         self.finish(ok=False, aborted=True)
 
     def finish(self, *, ok: bool = True, aborted: bool = False) -> None:
-        """It has ended."""
+        """Report the child's outcome."""
         self.running = None
         if self._done is not None:
             done, self._done = self._done, None
@@ -59,7 +58,7 @@ class _Running:
 
 class _Silent:
     def __call__(self, keys: int) -> None:
-        """Nobody listens."""
+        """Ignore progress reports."""
 
 
 def _pid() -> int:
@@ -67,7 +66,7 @@ def _pid() -> int:
 
 
 class Logged:
-    """An engine with a log in a folder, on a disk of the test's choice."""
+    """An engine with an AOF in a folder, on a disk of the test's choice."""
 
     def __init__(self, folder: Path, disk: Disk, policy: str = "always", preamble: bool = True) -> None:
         config = Config()
@@ -104,7 +103,7 @@ class Logged:
         return reply
 
     def digest(self) -> bytes:
-        """Of all data."""
+        """The digest of all data."""
         return self.kv.raw("DEBUG", "DIGEST")
 
 
@@ -117,7 +116,7 @@ class Story:
 
     def __init__(self, folder: Path, disk: FaultyDisk, policy: str, preamble: bool) -> None:
         self.history: list[bytes] = []  #: digests, one after each write; the first is that of no data
-        self.promised = 0  #: the first of these that may be met after a crash
+        self.promised = 0  #: the index of the oldest state allowed after a crash
         self._number = 0
         self._power = policy != "always" and disk.power
         kv = EngineClient()
@@ -125,7 +124,7 @@ class Story:
         self._place = (folder, disk, policy, preamble)
 
     def play(self) -> None:
-        """All of it."""
+        """Run the whole scenario."""
         logged = Logged(*self._place)
         self._write(logged, 3)
         logged.log.rewrite()

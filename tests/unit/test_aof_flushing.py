@@ -1,4 +1,4 @@
-"""When the log is written, brought to disk and written anew."""
+"""When the AOF is written, fsynced and rewritten."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def test_a_write_that_fails_is_complained_of_now_and_then_and_tried_once_a_secon
     assert flushing.complains(42.0)
 
 
-# ---- writing anew
+# ---- rewriting
 
 
 def _enabled(**fields: int) -> AofState:

@@ -1,4 +1,4 @@
-"""What the latency monitor hears of the log of writes on a slow disk, each event by its name in Redis."""
+"""AOF latency events on a slow disk, under Redis's names."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def disk(monkeypatch: pytest.MonkeyPatch) -> SlowDisk:
 
 
 def latest(logged: Logged) -> dict[str, int]:
-    """Milliseconds of the last moment of each event."""
+    """Each event's latest latency in milliseconds."""
     events: list[Any] = logged.kv("LATENCY", "LATEST")
     return {event[0]: event[2] for event in events}
 

@@ -1,4 +1,4 @@
-"""Loading the log into an engine: what is carried out, what is cut, and what is refused."""
+"""Loading the AOF: what is executed, truncated or refused."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ EXEC = encode([[b"EXEC"]])
 
 
 class Log:
-    """A log on disk, made of the contents of its files: a base, then increments."""
+    """An AOF on disk, made of the contents of its files: a base, then increments."""
 
     compiled = False  #: loaded by the compiled data plane, if there is one
 
@@ -58,7 +58,7 @@ class Log:
 
 @pytest.fixture(autouse=True, params=["plain", "compiled"])
 def data_plane(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Every test is played with both."""
+    """Run every test on both data planes."""
     monkeypatch.setattr(Log, "compiled", request.param == "compiled")
 
 
@@ -100,8 +100,8 @@ def test_commands_of_older_servers_that_wait_do_not(tmp_path: Path) -> None:
 
 
 def test_scripts_of_older_servers_write_where_the_log_stands_whatever_this_node_may_write(tmp_path: Path) -> None:
-    """Before Redis 7 a log held the scripts themselves. A replica loads its own, too few replicas are no reason either,
-    and the script that loads it (DEBUG LOADAOF) stands in a database of its own."""
+    """Before Redis 7, an AOF held the scripts themselves. They must replay on a replica, despite min-replicas-to-write,
+    and in the AOF's database rather than that of a script that calls DEBUG LOADAOF."""
     script = [b"EVAL", b"return redis.call('INCRBY', KEYS[1], 7)", b"1", b"k"]
     flagged = [b"EVAL", b"#!lua\nreturn redis.call('INCR', KEYS[1])", b"1", b"k"]
     log = Log(tmp_path, encode([[b"SELECT", b"9"], script, script, flagged, [b"MULTI"], script, [b"EXEC"]]))
@@ -227,6 +227,6 @@ def test_a_flipped_bit_is_refused_or_leaves_every_command_there(tmp_path: Path, 
         except LoadFault:
             pass  # refused, which loses nothing
         else:
-            # Every command was carried out; a name or a value may be another, for nothing in the log tells.
+            # Every command was executed. A key or value may differ, since the AOF has no checksum.
             assert kv("DBSIZE") >= 30 or "refused" in " ".join(log.told)
         (log.folder / f"{NAME}.1.incr.aof").write_bytes(whole)

@@ -1,4 +1,4 @@
-"""The list of the log's files."""
+"""The AOF manifest."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What stands in the log, and how it is read back."""
+"""Encoding and parsing AOF records."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the log holds back is counted, and written later."""
+"""Postponed AOF data is counted and written later."""
 
 from __future__ import annotations
 

@@ -35,7 +35,7 @@ def header(sender: str) -> Header:
 
 
 class Peer:
-    """A bus whose machine only writes its diary."""
+    """A bus that only records its events."""
 
     def __init__(self, name: str, secret: bytes = b"", limits: BusLimits | None = None) -> None:
         self.name = name
@@ -73,7 +73,7 @@ async def until(condition: Callable[[], object]) -> None:
 
 
 def listen() -> trio.SocketListener:
-    """A bare listener on a free port, for a peer that is no bus."""
+    """A bare listener on a free port, for a peer that is not a bus."""
     return trio.SocketListener(trio.socket.from_stdlib_socket(listen_tcp([HOST], 0, 16)[0]))
 
 
@@ -126,7 +126,7 @@ def test_a_node_with_another_secret_gets_no_link_and_both_logs_say_why(
                 await until(lambda: len(a.events) == link)  # noqa: B023 - awaited before the next turn
             assert a.events == [LinkLost(1), LinkLost(2)]
             await until(lambda: b.bus.statistics().links_refused == 2)
-            assert (len(a.lines), len(b.lines)) == (1, 1)  # the second time says nothing new
+            assert (len(a.lines), len(b.lines)) == (1, 1)  # the repeat is not logged
             assert told in a.lines[0]
             assert tells in b.lines[0]
             assert LinkUp(1) not in a.events
@@ -193,7 +193,7 @@ def test_two_hundred_connections_with_garbage_harm_nobody(secret: bytes) -> None
         stream = await trio.open_tcp_stream(HOST, port)
         async with stream:
             try:
-                if seed % 3 == 0:  # what is garbage only after the set-up
+                if seed % 3 == 0:  # garbage after a valid handshake
                     await stream.send_all(Handshake(Role.DIALER, bytes(32)).start())
                 await stream.send_all(Random(seed).randbytes(3000))
                 await stream.receive_some(5000)
@@ -269,7 +269,7 @@ def test_a_peer_that_does_not_read_costs_its_link_and_no_more() -> None:
                 assert a.bus.statistics().sendbuf_exceeded == 1
                 assert len(a.lines) == 1
                 a.bus.send(1, Publish(header("a"), b"c", bytes(FRAME_LIMIT)))
-                assert a.bus.statistics().oversized == 0  # nobody to send it to
+                assert a.bus.statistics().oversized == 0  # there is no recipient
 
     trio.run(main)
 
@@ -338,7 +338,7 @@ VIEW = ClusterView.alone(Node("a" * 40))
 
 
 class Script:
-    """A machine that answers each event with the effects it was told to."""
+    """A machine that returns scripted effects."""
 
     def __init__(self, answers: Callable[[Event], list[Effect]], deadline: float = float("inf")) -> None:
         self.answers = answers
@@ -351,7 +351,7 @@ class Script:
 
 
 class Diary:
-    """A bus and a world that write down what they are asked for."""
+    """A fake bus and node that record their calls."""
 
     def __init__(self, *, at_once: bool = True) -> None:
         self.lines: list[str] = []
@@ -456,7 +456,7 @@ def test_nothing_that_binds_the_node_is_told_before_it_is_on_disk_and_events_go_
 
 
 def test_that_a_slot_is_open_binds_the_node_from_the_first_key_on() -> None:
-    """Until then nobody waits for the disk, and a crash may make it a move that has not begun."""
+    """Until then the write is not awaited, and a crash may undo the migrating state."""
     diary = Diary(at_once=False)
     driver = diary.driver(Script(lambda event: [Persist(VIEW, awaited=False, opens=True)]))
     driver.submit(Tick())

@@ -1,4 +1,4 @@
-"""Bus frames and link set-up: what is read, what is ignored, what is refused and why."""
+"""Bus frames and the handshake: what is read, what is ignored, what is refused and why."""
 
 from __future__ import annotations
 
@@ -223,7 +223,7 @@ def test_a_stranger_that_dials_gets_a_hello_and_nothing_else() -> None:
 
 def test_a_changed_hello_spoils_the_proof() -> None:
     dialer, acceptor = pair(b"s" * 32, b"s" * 32, capabilities={"zip": 2})
-    weakened, _ = pair(b"s" * 32, b"s" * 32)  # somebody on the path took the capability out
+    weakened, _ = pair(b"s" * 32, b"s" * 32)  # an on-path attacker removed the capability
     acceptor.feed(proof := dialer.feed(acceptor.feed(weakened.start())))
     assert proof
     assert acceptor.fault == "the peer has a different cluster-auth-secret"

@@ -1,4 +1,4 @@
-"""What clients may take, decided on sessions alone."""
+"""Client limits, tested on sessions without sockets."""
 
 from __future__ import annotations
 

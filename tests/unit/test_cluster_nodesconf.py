@@ -1,4 +1,4 @@
-"""nodes.conf: written, read back, read from others, and refused when it was cut."""
+"""nodes.conf: written, read back, read from others, and refused when it is truncated."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ A, B, C = "a" * 40, "b" * 40, "c" * 40
 
 
 def a_view() -> ClusterView:
-    """Two primaries, a replica, slots on the move, a stranger."""
+    """Two primaries, a replica, open slots, and a node in handshake."""
     me = Node(A, "127.0.0.1", 7000, 17000, hostname="host.a", shard_id=A, config_epoch=3, zone="eu-1a")
     view = ClusterView.alone(me).with_nodes(
         [
@@ -31,7 +31,7 @@ def a_view() -> ClusterView:
 
 
 def test_strays_are_remembered_in_a_var_of_our_own() -> None:
-    """One that is this node's slot after all is none."""
+    """A slot that this node owns is not a stray."""
     view = replace(a_view(), strays=bitmap_of_range(200, 210) | 1 << 300 | 1)
     text = dump(view)
     assert text.endswith("vars currentEpoch 9 lastVoteEpoch 4 straySlots 0-0,200-210,300-300\n")
@@ -43,7 +43,7 @@ def test_strays_are_remembered_in_a_var_of_our_own() -> None:
 
 
 def test_what_was_taken_by_order_is_remembered_as_well() -> None:
-    """Of slots that are this node's, from nodes that are in the table."""
+    """Only for slots that this node owns, taken from known nodes."""
     view = replace(a_view(), taken={B: bitmap_of_range(7, 9) | 1 << 5000, C: 1 << 20})
     text = dump(view)
     assert text.endswith(f" lastVoteEpoch 4 takenSlots {B}:7-9,5000-5000;{C}:20-20\n")
@@ -60,7 +60,7 @@ def test_what_was_taken_by_order_is_remembered_as_well() -> None:
 
 
 def test_an_offer_is_remembered_and_is_over_once_the_slots_are_the_others() -> None:
-    """Keys that are found of them then are left from before."""
+    """Keys found in those slots later are leftovers."""
     view = a_view().offer(B, bitmap_of_range(7, 9))
     text = dump(view)
     assert text.endswith(f" lastVoteEpoch 4 offeredSlots {B}:7-9\n")
@@ -74,7 +74,7 @@ def test_an_offer_is_remembered_and_is_over_once_the_slots_are_the_others() -> N
 
 
 def test_a_cluster_is_newborn_only_once() -> None:
-    """Who makes all nodes at a time may say so; the node that has read it is none from then on."""
+    """A tool that creates all nodes at once may set the mark. A node clears it after reading it."""
     text = dump(replace(a_view(), newborn=True))
     assert text.endswith(" lastVoteEpoch 4 newborn 1\n")
     again = load(text)

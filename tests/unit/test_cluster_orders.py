@@ -155,7 +155,7 @@ def test_a_failure_report_count_needs_a_known_node() -> None:
 
 @pytest.mark.parametrize(("delay", "wins"), [(0.1, True), (20.0, False)])
 def test_votes_that_come_to_a_replica_that_was_held_up_are_void(delay: float, wins: bool) -> None:
-    """Whatever they were given for, the primary may have been writing again for a long time."""
+    """The primary may have resumed writes long ago."""
     heads = [Node(name * 40, "127.0.0.1", 7000, 17000, slots=1 << n) for n, name in enumerate("bde")]
     view = ClusterView.alone(Node(A, "127.0.0.1", 7000, 17000, flags=SLAVE, primary=B)).with_nodes(heads)
     machine = ClusterMachine(view, Settings(), Random(1), 100.0)

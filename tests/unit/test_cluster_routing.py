@@ -66,7 +66,7 @@ def test_the_first_key_decides_and_the_others_must_share_its_slot(slots: list[in
 
 
 def test_what_is_imported_is_served_to_who_asks() -> None:
-    """Whatever the view, slot by slot: the table says what the rules say of a single key that is not there."""
+    """For every view and slot, the table agrees with the rules for a single missing key."""
     view = a_view()
     open_ = dict.fromkeys((MINE, THEIRS, NOBODYS, LEAVING, COMING), B)
     views = [
@@ -86,7 +86,7 @@ def test_what_is_imported_is_served_to_who_asks() -> None:
 
 
 def test_what_is_exported_is_served_to_migrate() -> None:
-    """Two keys that are not there: any other command would be sent away."""
+    """Two keys that are not there: any other command would be redirected."""
     view = a_view()
     for seen in (view, replace(view, state="fail"), view.follow(A, B), replace(view.follow(A, B), migrating={12: B})):
         for slot in range(20):
@@ -167,7 +167,7 @@ def test_the_table_of_a_replica_never_shows_what_route_would_not() -> None:
 
 @dataclass
 class Port:
-    """As much of a cluster as routing asks."""
+    """The part of the cluster interface that routing needs."""
 
     view: ClusterView
     machine: Any
@@ -177,7 +177,7 @@ class Port:
 
 
 def test_a_slot_that_is_taken_over_is_the_old_owners_until_that_is_on_disk() -> None:
-    """A replica that is becoming a primary is read-only until then: a client may not be told so."""
+    """A promoted replica stays read-only until then, and clients must not get READONLY."""
     told = replace(ClusterView.alone(Node(A, "1.1.1.1", 7000, 17000, flags=SLAVE, primary=B)), state="ok")
     told = told.with_nodes([Node(B, "2.2.2.2", 7001, 17001)]).assign(B, ALL_SLOTS)
     decided = told.amend(A, flags=0, primary=None).assign(A, ALL_SLOTS)

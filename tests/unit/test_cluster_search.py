@@ -1,4 +1,4 @@
-"""Whom a node asks that does not reach all it knows; the stories with whole clusters are in ``tests/sim``."""
+"""Which addresses a node probes for missing peers. Whole-cluster scenarios are in ``tests/sim``."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ ME, OTHER, STRANGER = "a" * 40, "b" * 40, "c" * 40
 
 
 class Lone:
-    """A node that knows one other, which is not where it was."""
+    """A node whose only peer has changed its address."""
 
     def __init__(self, mine: str = "10.0.0.1", theirs: str = "10.0.0.2", seeds: tuple[str, ...] = ("kv",)) -> None:
         nodes = [
@@ -78,7 +78,7 @@ def test_a_node_that_it_knows_is_found_and_a_stranger_left_alone() -> None:
     for link in links.values():
         (greeting,) = node.machine.handle(LinkUp(link), node.now)
         assert isinstance(greeting, Send)
-        assert isinstance(greeting.message, Ping)  # a MEET would ask a stranger to join
+        assert isinstance(greeting.message, Ping)  # a MEET would ask an unknown node to join
     effects = node.machine.handle(Received(links["10.0.0.8"], pong(STRANGER), "10.0.0.8", "10.0.0.1"), node.now)
     assert Disconnect(links["10.0.0.8"]) in effects
     assert ["Ignoring unknown node" in effect.text for effect in effects if isinstance(effect, Log)] == [True]
@@ -87,7 +87,7 @@ def test_a_node_that_it_knows_is_found_and_a_stranger_left_alone() -> None:
     assert {known.id: known.ip for known in node.machine.view.nodes.values()} == {ME: "10.0.0.1", OTHER: "10.0.0.9"}
     assert node.machine.liveness()[OTHER].connected
     node.live(1.1)
-    assert node.dials("10.0.0.8", "10.0.0.9") == []  # nobody is missing any more
+    assert node.dials("10.0.0.8", "10.0.0.9") == []  # no node is missing now
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""``cluster-seeds``: what is taken, and what is refused with which words."""
+"""``cluster-seeds``: accepted values and error messages."""
 
 from __future__ import annotations
 

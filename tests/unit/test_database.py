@@ -161,7 +161,7 @@ def test_clearing_leaves_alone_what_is_empty_but_for_tables_that_have_grown() ->
 
 
 def test_walks_pass_by_hidden_slots() -> None:
-    """Keys of a slot that is another node's, or not yet this one's, are there for those who ask by name alone."""
+    """Keys of slots that this node does not own are only accessible by name."""
     database = new_database()
     for name in (b"{f}1", b"{f}2", b"b"):
         database.put(name, b"v")

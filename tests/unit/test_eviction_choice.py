@@ -1,4 +1,4 @@
-"""Which keys are chosen to be given up, how their use is kept, and what their tables take."""
+"""Eviction candidates, access tracking, and its memory cost."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def choosing(name: str) -> Eviction:
 
 
 def chosen(eviction: Eviction, databases: list[Database], count: int, samples: int = 5) -> list[bytes]:
-    """So many keys are given up, one after the other, and returned in that order."""
+    """Evict a number of keys and return them in order."""
     gone: list[bytes] = []
     for _ in range(100 * count):
         for database, keys in eviction.choose(databases, samples, 8):
@@ -74,7 +74,7 @@ def test_the_longest_unused_goes_first_among_keys_that_are_spread() -> None:
         clock.now += 100
     gone = chosen(choosing("allkeys-lru"), [database], 500, samples=10)
     assert len(gone) == 500
-    assert sum(int(key[4:]) for key in gone) / 500 < 400  # at random it were 1000
+    assert sum(int(key[4:]) for key in gone) / 500 < 400  # random choice would give 1000
 
 
 def test_the_longest_unused_goes_first_in_one_large_slot() -> None:
@@ -130,7 +130,7 @@ def test_a_use_after_the_draw_is_seen() -> None:
         put(database, b"key:%d" % number, NOW + 1_000_000)
         clock.now += 1000
     policy = choosing("volatile-lru")
-    policy.choose([database], 5, 1)  # more than the one is kept in mind
+    policy.choose([database], 5, 1)  # the pool keeps further candidates
     for number in range(100):
         usage.used(key_slot(b"key:%d" % number), b"key:%d" % number)
     gone = chosen(policy, [database], 50, samples=10)
@@ -177,7 +177,7 @@ def test_the_walk_comes_by_every_key_once_a_round() -> None:
     assert set(met) == set(database)
 
 
-# ---- giving up
+# ---- eviction
 
 
 @pytest.mark.parametrize("tag", [b"", b"{tag}"])
@@ -215,7 +215,7 @@ def test_a_large_value_that_is_given_up_is_freed_in_the_background() -> None:
     assert accounting.used == 0
 
 
-# ---- uses
+# ---- access tracking
 
 
 def test_keys_of_a_room_that_is_divided_stay_known() -> None:

@@ -1,4 +1,4 @@
-"""The active expire cycle: finds what has passed, touches nothing else, stops when its time is over."""
+"""The active expire cycle removes only expired keys and keeps to its time budget."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ def filled(times: dict[bytes, int | None]) -> Database:
 
 
 def remove(database: Database, name: bytes) -> None:
-    """What the engine does, less its consequences."""
+    """Remove a key as the engine does, without side effects."""
     assert database.remove(name) is not None
 
 
 def budget(looks: int) -> Callable[[], bool]:
-    """A budget that is spent after so many looks at the clock."""
+    """A budget that is spent after a number of checks."""
     left = [looks]
 
     def spent() -> bool:
@@ -40,7 +40,7 @@ def budget(looks: int) -> Callable[[], bool]:
 
 
 def never() -> bool:
-    """All the time of the world."""
+    """An unlimited budget."""
     return False
 
 

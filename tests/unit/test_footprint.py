@@ -1,4 +1,4 @@
-"""What a node takes of the memory, and what it learns from how its process grows."""
+"""A node's memory estimate, and its calibration from process growth."""
 
 from __future__ import annotations
 
@@ -23,8 +23,7 @@ def limited() -> EngineClient:
 
 
 def looked(kv: EngineClient, grown: int, times: int = 1) -> float:
-    """What is used for each byte in the accounting after so many looks at a process that has grown so far, and a bit
-    more each time."""
+    """Used bytes per accounted byte, after repeated measurements of a process that keeps growing slightly."""
     memory, facts = kv.engine.keys.memory, kv.world.known
     for more in range(times):
         facts["rss"] = facts["rss_startup"] + grown + more

@@ -35,7 +35,7 @@ from shardkv.values.globs import COMPILED_MAX, glob, is_glob
         (b"[]", [], [b"", b"]"]),
         (b"[^]", [b"a"], [b""]),
         (b"[a\\", [b"a", b"\\"], [b"b"]),
-        # Bytes of a range are signed, so that 0x80 stands before 0x00.
+        # Bytes of a range are signed, so that 0x80 sorts before 0x00.
         (b"[\x80-\x01]", [b"\x90", b"\xff", b"\x00", b"\x01"], [b"\x02", b"\x7f"]),
         (b"a.c", [b"a.c"], [b"abc"]),
         (b"(a|b)", [b"(a|b)"], [b"a"]),

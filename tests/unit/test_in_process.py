@@ -179,7 +179,7 @@ def test_every_connection_is_led_here_while_it_lasts() -> None:
 
 
 def test_whoever_polls_the_descriptor_hears_of_a_reply() -> None:
-    """kombu's loop waits so for BRPOP."""
+    """This is how kombu's loop waits for BRPOP."""
     server: Any = shardkv.InProcess()
     connection = server.client().connection_pool.get_connection()
     connection.send_command("BRPOP", "jobs", 0.2)

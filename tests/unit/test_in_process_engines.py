@@ -1,4 +1,4 @@
-"""What makes a new engine cheap must not show."""
+"""Engine reuse must be invisible to clients."""
 
 from __future__ import annotations
 

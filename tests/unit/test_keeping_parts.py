@@ -1,4 +1,4 @@
-"""What a keeper makes of what the nodes say, and what it tells. No node is asked here."""
+"""How a keeper interprets node reports, and what it logs. No real nodes."""
 
 from __future__ import annotations
 
@@ -102,7 +102,8 @@ def test_what_is_wanted_is_what_the_cluster_has_unless_somebody_says_more() -> N
 
 
 def kept(monkeypatch: pytest.MonkeyPatch, *looks: Survey) -> tuple[list[str], list[set[Address]]]:
-    """What a keeper says, and which nodes it expects at each look. Its turn is the second; what it does then fails."""
+    """A keeper's log, and the nodes that it expects at each check. It becomes active at the second, and its step
+    fails."""
     left, scope = list(looks), trio.CancelScope()
     said: list[str] = []
     expected: list[set[Address]] = []

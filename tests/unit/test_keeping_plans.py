@@ -36,18 +36,18 @@ def cluster(rng: Random) -> Picture:
 
 
 def costs(rng: Random) -> dict[int, Cost]:
-    """Of a cluster that is idle and empty, of one where every slot has something, or a few have much."""
+    """Slot costs: idle and empty, spread over all slots, or concentrated in a few."""
     slots = rng.choice([[], range(SLOTS), rng.sample(range(SLOTS), rng.randint(1, 40))])
     return {slot: (rng.expovariate(200), rng.expovariate(1e-6)) for slot in slots}
 
 
 def wants_of(rng: Random) -> Wants:
-    """Also what the cluster is far from."""
+    """A random goal, possibly far from the current state."""
     return Wants(rng.randint(1, 7), rng.randint(0, 2), rng.choice([0.1, 0.2, 0.5]), rng.choice([8, 100]))
 
 
 def made(picture: Picture, step: Step, wants: Wants) -> Picture:
-    """The picture after a step, which has harmed nothing."""
+    """Apply a step and check that it did no harm."""
     after = step.after(picture)
     assert sorted(slot for member in after.members for slot in member.slots) == list(range(SLOTS))
     assert all(member.primary is None and not member.gone for member in after.owners)
@@ -92,7 +92,7 @@ def test_every_cluster_settles_and_stays_so(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(60))
 def test_it_settles_while_nodes_fail_and_come_back(seed: int) -> None:
-    """Whoever fails is followed by a replica of its own, as in any cluster; the last copy is never given up."""
+    """A failed primary is replaced by its replica, and the last copy is never dropped."""
     rng = Random(seed)
     picture, wants = cluster(rng), wants_of(rng)
     for _ in range(40):

@@ -1,4 +1,4 @@
-"""Small collections that stay as they were read until somebody asks for an element."""
+"""Small collections stay packed until first access."""
 
 from __future__ import annotations
 
@@ -206,7 +206,7 @@ def stream(kv: EngineClient) -> StreamValue:
 
 
 def two_of_a_stream(seed: int) -> tuple[EngineClient, EngineClient]:
-    """Two clients with the same stream of several nodes, some entries deleted: kept by one, read by the other."""
+    """Two clients with the same stream of several nodes, some entries deleted: packed in one, decoded in the other."""
     rng = random.Random(seed)
     made = EngineClient()
     made.engine.config.stream_node_max_entries = 7
@@ -228,7 +228,7 @@ def two_of_a_stream(seed: int) -> tuple[EngineClient, EngineClient]:
     return kept, read
 
 
-#: Each asks or changes a stream in a way of its own.
+#: Each reads or changes a stream differently.
 ON_STREAMS: list[tuple[Word, ...]] = [
     ("XLEN", "s"),
     ("XRANGE", "s", "-", "+"),

@@ -1,4 +1,4 @@
-"""The checker of the durability simulation: what one register can have answered, and what not."""
+"""The linearizability checker, on valid and invalid histories."""
 
 from __future__ import annotations
 
@@ -37,9 +37,9 @@ def test_it_accepts_what_can_be(history: list[Operation]) -> None:
     [
         [write(1, 0, 1), read(None, 2, 3)],  # lost
         [write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)],  # stale
-        [write(1, 0, 1), write(2, 2), read(2, 3, 4), read(1, 5, 6)],  # back again
-        [read(1, 0, 1), write(1, 2, 3)],  # foreseen
-        [read(1, 0, 1)],  # made up
+        [write(1, 0, 1), write(2, 2), read(2, 3, 4), read(1, 5, 6)],  # an old value returns
+        [read(1, 0, 1), write(1, 2, 3)],  # read before it was written
+        [read(1, 0, 1)],  # never written
     ],
 )
 def test_it_refuses_what_cannot(history: list[Operation]) -> None:

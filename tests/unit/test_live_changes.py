@@ -1,4 +1,4 @@
-"""The stream of a primary as changes: where each ends, whose keys it is about, and which way it goes."""
+"""Splitting a replication stream into changes: their offsets, keys and handling."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def stream(*lines: str) -> bytes:
 
 
 def told(changes: list[Change]) -> list[tuple[list[str], list[tuple[int, str]], Way]]:
-    """Changes without their places."""
+    """Changes without their positions."""
     return [
         (
             [b" ".join(words).decode() for _, words in change.steps],
@@ -57,7 +57,7 @@ def test_what_treats_its_keys_one_by_one_becomes_as_many_changes() -> None:
 
 
 def test_the_place_is_never_inside_a_transaction() -> None:
-    """There another run could not go on."""
+    """Another run could not resume there."""
     cutter = Cutter(100)
     before = stream("PING", "SELECT 1", "SET a 1")
     cutter.feed(before + stream("SELECT 2", "MULTI", "SET b 1"))

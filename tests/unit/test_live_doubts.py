@@ -1,4 +1,4 @@
-"""Keys in doubt: which come first, and since when anything is."""
+"""Keys in doubt: their order and earliest position."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The position of a live import: where it is kept, and what is none."""
+"""A live import's position file: its location, and invalid contents."""
 
 from __future__ import annotations
 

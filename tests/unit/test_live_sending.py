@@ -19,7 +19,7 @@ from shardkv.resp.request_bytes import pack_request
         ("SET a 1 XX", [None], False),
         ("PEXPIREAT a 99", [5, 1], True),
         ("PEXPIREAT a 99", [-2, 0], False),
-        ("PEXPIREAT a 99", [-1, 1], False),  # it was made anew after its time had passed there
+        ("PEXPIREAT a 99", [-1, 1], False),  # it was recreated after expiring on the target
         ("HPEXPIREAT h 99 FIELDS 2 f g", [[1, 1]], True),
         ("HPEXPIREAT h 99 FIELDS 2 f g", [[1, -2]], False),
         ("RENAME a b", [ReplyError("ERR no such key")], False),

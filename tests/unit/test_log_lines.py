@@ -20,8 +20,7 @@ def record(text: str, role: str = "primary", stamp: str = "25 Nov 2026 22:47:34.
 
 
 def parsed(line: str) -> dict[str, str]:
-    """What a reader of logfmt makes of a line: bare words, and values in quotes with backslashes before what is meant
-    literally."""
+    """Parse a logfmt line: bare words, and quoted values with backslash escapes."""
     found: dict[str, str] = {}
     rest = line.removesuffix("\n")
     while rest:

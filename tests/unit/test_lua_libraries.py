@@ -57,7 +57,7 @@ def test_a_bomb_ends_with_an_error_and_the_interpreter_goes_on(world: LuaWorld, 
     with pytest.raises(LuaMemoryError):
         world.run(code)
     world.runtime.gccollect()
-    world.runtime.execute(b"debug.sethook()")  # as whoever runs scripts does before each
+    world.runtime.execute(b"debug.sethook()")  # as the script runner does before each script
     assert world.runtime.get_memory_used() < MEBIBYTE
     assert world.run(b"return cjson.encode({1, 2})") == b"[1,2]"
 

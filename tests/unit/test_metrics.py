@@ -1,4 +1,4 @@
-"""The metrics of an engine, and who is given them."""
+"""An engine's metrics and their access control."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from shardkv_node.metrics.server import MetricsServer
 from shardkv.commands import TABLE
 from tests.support.engine_client import EngineClient
 
-#: A step of a scrape holds clients up for as long as it takes; processor time, for the machine may be busy.
+#: A scrape step blocks clients while it runs. Measure CPU time, since the machine may be busy.
 
 
 def test_a_scrape_of_a_busy_node_goes_in_short_steps() -> None:
-    """Between which clients are served: each is a few samples, however much there is to tell."""
+    """Clients are served between steps, and each has only a few samples however many there are."""
     kv = EngineClient()
     for name in TABLE:
         stats = kv.engine.statistics.stats.by_command[name]

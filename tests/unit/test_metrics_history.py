@@ -30,7 +30,7 @@ def test_a_sample_tells_what_has_happened_since_the_last(kv: EngineClient) -> No
     for number in range(10):
         kv("SET", number, "x")
     kv.engine.statistics.stats.commands += 40
-    durations.reset()  # the engine has measured its own, which took as long as they did
+    durations.reset()  # discard the engine's own, nondeterministic timings
     history.sample(kv.engine, 101.0)
     durations.add(10, 98)
     durations.add(3_000, 2)
@@ -68,7 +68,7 @@ def test_whoever_asks_again_is_told_only_what_is_new(kv: EngineClient) -> None:
     assert len(rows(history)) == len(rows(history, 3)) == KEPT  # what came before is forgotten
     assert len(rows(history, history.next - 2)) == 2
     assert rows(history, history.next) == []
-    assert len(rows(history, history.next + 1)) == KEPT  # a number of another life of the node
+    assert len(rows(history, history.next + 1)) == KEPT  # a sample number from before a restart
 
 
 def test_a_pause_is_no_slow_time(kv: EngineClient) -> None:

@@ -1,4 +1,4 @@
-"""Host names to addresses, while nobody waits."""
+"""Non-blocking hostname resolution."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Story: TypeAlias = Callable[[NameServers, trio.MemoryReceiveChannel[Any]], Await
 
 
 def play(monkeypatch: pytest.MonkeyPatch, answer: Callable[[str], list[str]], story: Story) -> None:
-    """A story with a resolver of the test's; what is told and logged comes by a channel."""
+    """Run a scenario with a fake resolver. Results and log lines arrive on a channel."""
 
     def resolve(name: str, port: int, **_: object) -> list[Any]:
         return [(2, 1, 6, "", (ip, port)) for ip in answer(name)]
@@ -35,7 +35,7 @@ def play(monkeypatch: pytest.MonkeyPatch, answer: Callable[[str], list[str]], st
 
 
 def test_a_name_that_takes_its_time_holds_nobody_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    """One name server never answers; the other name is told of meanwhile, and the end comes all the same."""
+    """One lookup never returns. The other is still reported, and shutdown does not hang."""
     never = Event()
     questions: list[str] = []
 
@@ -52,7 +52,7 @@ def test_a_name_that_takes_its_time_holds_nobody_up(monkeypatch: pytest.MonkeyPa
 
     play(monkeypatch, answer, story)
     never.set()
-    assert questions.count("slow") == 1  # as long as it is being asked for
+    assert questions.count("slow") == 1  # not repeated while it is pending
 
 
 def test_a_name_that_nobody_knows_is_complained_of_once(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -70,7 +70,7 @@ def test_a_name_that_nobody_knows_is_complained_of_once(monkeypatch: pytest.Monk
         while faults:
             servers.ask((("kv", 1),))
             await trio.testing.wait_all_tasks_blocked(0.01)
-            servers.ask((("other", 2),))  # its answer comes behind that of the first
+            servers.ask((("other", 2),))  # its result follows the first one's
             while (news := await told.receive()) != (("10.0.0.1", 2),):
                 heard.append(news if isinstance(news, tuple) else news.rpartition(": ")[2])
         why = "Name or service not known"

@@ -1,4 +1,4 @@
-"""nodes.conf on its way to the disk: what is waited for goes at once, the rest soon, each view whole."""
+"""Writing nodes.conf: urgent views at once, others soon, and each atomically."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from shardkv.cluster.view import ClusterView
 
 
 class Attending:
-    """As much of a reactor as calls when there is something to be read."""
+    """A minimal reactor that calls back when a descriptor is readable."""
 
     def __init__(self) -> None:
         self.fd = -1
@@ -42,7 +42,7 @@ class Attending:
 
 
 def view_of(epoch: int) -> ClusterView:
-    """One that can be told from others."""
+    """A distinguishable view."""
     return ClusterView.alone(Node("a" * 40, "127.0.0.1", 7000, 17000)).in_epoch(epoch)
 
 
@@ -54,12 +54,12 @@ def written(path: Path) -> int:
 
 
 def refuse(level: str, text: str) -> None:
-    """Nothing is to be said."""
+    """Fail on any log line."""
     raise AssertionError(text)
 
 
 def scenario(path: Path, story: Callable[[NodesFile, list[int]], Any]) -> NodesFile:
-    """Run a story beside the file; it is given what was on disk whenever it was told that something is."""
+    """Run a scenario against the file. It receives what was on disk at each write notification."""
     reactor, told = Attending(), list[int]()
     file = NodesFile(path, refuse, lambda: told.append(file.written), reactor)  # type: ignore[arg-type]  # enough of one
 
@@ -87,7 +87,7 @@ def test_what_is_waited_for_goes_at_once_and_what_comes_meanwhile_goes_in_one(tm
     async def story(file: NodesFile, told: list[int]) -> None:
         for epoch in range(1, 51):
             assert file.write(view_of(epoch), urgent=True) == epoch
-        assert file.written == 0  # nobody has waited
+        assert file.written == 0  # the call did not block
         await until(lambda: file.written == 50)
         assert told == [1, 50]
         assert written(path) == 50
@@ -98,7 +98,7 @@ def test_what_is_waited_for_goes_at_once_and_what_comes_meanwhile_goes_in_one(tm
 
 
 def test_what_nobody_waits_for_is_written_soon(tmp_path: Path) -> None:
-    """Alone, beside what is waited for, and after it."""
+    """Alone, together with an urgent write, and after one."""
     path = tmp_path / "nodes.conf"
 
     async def story(file: NodesFile, told: list[int]) -> None:

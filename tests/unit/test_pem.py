@@ -1,4 +1,4 @@
-"""Certificates and keys that cannot be loaded: the cause is told, by name of the file."""
+"""Errors for unusable certificates and keys name the file and the cause."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.support.certificates import Authority
 
 @pytest.fixture(scope="module")
 def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Good ones (node, locked, other), and what people make of them."""
+    """Valid files (node, locked, other) and commonly damaged variants."""
     folder = tmp_path_factory.mktemp("pem")
     authority = Authority(folder)
     certificate, _ = authority.issue("node")

@@ -15,7 +15,7 @@ AWAY = ("192.0.2.1", "10.0.0.1", "2001:db8::1", "::ffff:192.0.2.1", "128.0.0.1")
 
 
 class Door:
-    """A reactor that is told where its visitors come from, which all come from here."""
+    """A reactor with faked peer addresses for local connections."""
 
     def __init__(self) -> None:
         self.kv = EngineClient()
@@ -23,7 +23,7 @@ class Door:
         self._listener = socket.create_server(("127.0.0.1", 0))
 
     def answer(self, host: str) -> bytes:
-        """What a visitor from there reads at once; nothing if it is let in."""
+        """What a client from that address receives on connecting; nothing if it is accepted."""
         with socket.create_connection(self._listener.getsockname()) as visitor:
             taken, _ = self._listener.accept()
             before = self.reactor.clients
@@ -40,7 +40,7 @@ class Door:
 
 @pytest.fixture
 def door() -> Iterator[Door]:
-    """A door, in protected mode and without a password."""
+    """A reactor in protected mode and without a password."""
     made = Door()
     yield made
     made.close()

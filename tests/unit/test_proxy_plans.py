@@ -1,4 +1,4 @@
-"""What a proxying node asks of whom, and what it makes of the answers: the plans alone, with answers made up here."""
+"""The proxy's plans with scripted replies: which requests go where, and how replies are merged."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def text_of(remote: RemoteRequest) -> str:
 
 
 def answers(*replies: bytes) -> Callable[[RemoteRequest], bytes]:
-    """These, one after the other."""
+    """Return these replies in order."""
     left = iter(replies)
     return lambda remote: next(left)
 
@@ -234,7 +234,7 @@ def test_the_first_key_that_has_something_is_taken_from() -> None:
     timeout = Timeout("blpop", [b"BLPOP", b"a", b"b", b"1"], lambda: 0.0)
     told = answers(b":0\r\n", b":0\r\n", b":1\r\n", b":1\r\n", b"$-1\r\n", b"$1\r\nx\r\n")
     reply, steps = carry_out(first_of(b"LPOP", [b"a", b"b"], timeout, b"*-1\r\n"), told)
-    assert reply == array(b"b", b"x")  # somebody else was faster at a
+    assert reply == array(b"b", b"x")  # another client popped a first
     assert [step[0] for step in steps] == ["a: EXISTS a", "pause 0.02", "a: EXISTS a", "a: LPOP a", "b: LPOP b"]
 
 

@@ -1,4 +1,4 @@
-"""Keyspace events: every one that the source speaks of has a class."""
+"""Every keyspace event in the source code has a class."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import ast
 from shardkv.pubsub.notify import ALL, CLASS_OF, event_channel, key_channel, wanted
 from tests.house.sources import modules
 
-#: Where the event stands in the calls that speak of one.
+#: The position of the event argument in each call that emits one.
 PLACES = {"touch": 1, "delete": 1, "notice": 2, "attend": 2, "have_gone": 3}
 
 
@@ -20,7 +20,7 @@ def _called(call: ast.Call) -> str:
 
 
 def _events_named() -> dict[str, str]:
-    """The literal events in the calls that speak of one, with a place where each stands."""
+    """The literal event names in those calls, each with a source location."""
     found = {}
     for path, tree in modules("shardkv"):
         if "types" in path.parts:

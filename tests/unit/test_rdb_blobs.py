@@ -1,4 +1,4 @@
-"""Listpacks, ziplists, sets of integers and zipmaps: one string each that holds many elements."""
+"""Listpacks, ziplists, intsets and zipmaps: one string each that holds many elements."""
 
 from __future__ import annotations
 

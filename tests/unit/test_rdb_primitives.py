@@ -1,4 +1,4 @@
-"""Lengths, strings, compression and the check sum of RDB."""
+"""Lengths, strings, compression and the checksum of RDB."""
 
 from __future__ import annotations
 

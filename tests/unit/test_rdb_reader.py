@@ -1,4 +1,4 @@
-"""RDB files in chunks: what they say, old forms of values, and what is refused."""
+"""Parsing RDB in chunks: events, legacy encodings and errors."""
 
 from __future__ import annotations
 

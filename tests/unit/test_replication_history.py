@@ -1,4 +1,4 @@
-"""Who may go on from where: ids, offsets and the backlog."""
+"""When a partial resync is possible: ids, offsets and the backlog."""
 
 from __future__ import annotations
 

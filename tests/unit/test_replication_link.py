@@ -1,4 +1,4 @@
-"""The replica's link as a machine: what it says, what it believes, and what it does not."""
+"""The replica's link state machine: what it sends, accepts and rejects."""
 
 from __future__ import annotations
 
@@ -192,7 +192,7 @@ def test_a_link_that_was_whole_is_dialled_again_at_once() -> None:
 
 
 def test_a_primary_whose_data_are_of_no_use_is_asked_ever_more_rarely() -> None:
-    """For each time it makes a snapshot of all it has."""
+    """Each attempt costs the primary a full snapshot."""
     made = link()
     now = 0.0
     pauses = []

@@ -1,4 +1,4 @@
-"""A primary's view of its replicas: when signs of life are due."""
+"""A primary's view of its replicas: when keepalives are due."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def test_the_first_ping_comes_a_period_after_the_first_replica() -> None:
 
 
 def test_the_wait_for_more_replicas_ends_when_all_that_are_known_are_there() -> None:
-    """One that goes on from the backlog is there as well; a client that fetches a snapshot is no replica."""
+    """A replica that resyncs partially counts; a client that only fetches a snapshot does not."""
     primary, rules = Primary(), replace(RULES, followers=3)
 
     def begins(now: int, rules: Rules = rules) -> int:

@@ -1,4 +1,4 @@
-"""The saving child: what it may do, what it tells, and how it ends."""
+"""The saving child: what it may do, what it reports, and how it ends."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ Work = Callable[[Report], None]
 
 
 class Told:
-    """What children came to, and what was logged."""
+    """The children's outcomes and the log lines."""
 
     def __init__(self) -> None:
         self.outcomes: list[Outcome] = []

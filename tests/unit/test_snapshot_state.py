@@ -1,4 +1,4 @@
-"""When a snapshot is wanted, and what is known of those before it."""
+"""When a snapshot is due, and the state of earlier ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a supervisor and the system's log are told."""
+"""Notifications to supervisors, and syslog."""
 
 from __future__ import annotations
 

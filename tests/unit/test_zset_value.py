@@ -24,7 +24,7 @@ class AgainstADict(RuleBasedStateMachine):
         self.value = ZSetValue.of(dict(self.model), CONFIG)
 
     def order(self) -> list[tuple[float, bytes]]:
-        """The entries as they should stand."""
+        """The entries in their expected order."""
         return sorted((score, member) for member, score in self.model.items())
 
     @rule(member=MEMBERS, score=SCORES)

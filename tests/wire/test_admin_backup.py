@@ -1,4 +1,4 @@
-"""A backup is whole or was never made, and a restore that cannot be done writes nothing."""
+"""A backup is atomic, and an impossible restore writes nothing."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_a_full_disk_gives_one_line_and_leaves_the_earlier_backup(cluster: Node,
 
 
 def test_a_backup_replaces_the_one_before_it_and_nothing_else(cluster: Node, tmp_path: Path) -> None:
-    """After a failover the primaries are others: a snapshot of the old one would bring deleted keys back."""
+    """After a failover, a leftover snapshot of the old primary would bring deleted keys back."""
     gone = {"name": "a" * 40, "host": "10.0.0.9", "port": 7000}
     (tmp_path / "nodes.json").write_text(json.dumps([gone]))
     for name in (f"redis-node-10.0.0.9-7000-{'a' * 40}.rdb", "mine.rdb"):

@@ -1,4 +1,4 @@
-"""The largest and the most used keys, of a cluster and of servers of all makes."""
+"""bigkeys and hotkeys, on a cluster and on each kind of server."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def told(*words: str | int, code: int = 0) -> dict[str, Any]:
 
 
 def fill(client: Client) -> None:
-    """Keys of which some are large, one with a name that a terminal must not obey."""
+    """Keys of mixed sizes, one with terminal escapes in its name."""
     for number in range(300):
         client.must("SET", f"small:{number}", "x")
     client.must("SET", b"evil\x1b[31m\xff", "x" * 50_000)
@@ -55,7 +55,7 @@ def test_the_largest_keys_of_other_servers_are_told(valkey: Valkey, node: Node) 
 
 
 def largest_are_told(server: Server) -> None:
-    """Whoever made it."""
+    """Check bigkeys on any kind of server."""
     with server.client() as client:
         fill(client)
     address = f"127.0.0.1:{server.port}"
@@ -84,7 +84,7 @@ def test_the_most_used_keys_of_other_servers_are_told(valkey: Valkey, node: Node
 
 
 def most_used_are_told(server: Server) -> None:
-    """Once the server counts that."""
+    """Check hotkeys, which needs an LFU policy."""
     address = f"127.0.0.1:{server.port}"
     refused = admin("hotkeys", address, code=1)
     assert "its maxmemory-policy is noeviction." in refused.stderr

@@ -25,7 +25,7 @@ pytestmark = [
     pytest.mark.skipif(shutil.which("redis-server") is None, reason="needs redis-server"),
 ]
 
-# redis-server knows no cluster secret: this leaves the private file out and becomes it.
+# redis-server has no cluster secret, so this wrapper drops the private file and execs it.
 NODE = """\
 import os, sys
 os.execvp("redis-server", ["redis-server", *sys.argv[2:], "--save", "", "--cluster-node-timeout", "2000"])
@@ -102,7 +102,7 @@ def test_nodes_are_started_watched_repaired_and_stopped(tmp_path: Path, launch: 
 
 
 def test_the_nodes_outlive_what_the_launcher_writes_to(tmp_path: Path, launch: Launch) -> None:
-    """Nobody reads its output any more, and the disk takes neither its record nor the output of a node."""
+    """Its output is closed, and neither its record nor a node's output can be written."""
     base = free_run_of_ports(2)
     launcher = launch(base)
     lines_until(launcher, "All 2 node(s) answer.")

@@ -1,4 +1,4 @@
-"""shardkv-admin against real redis-server processes: what it makes there, redis-cli would call a cluster."""
+"""shardkv-admin against real redis-server processes: redis-cli must accept the clusters that it creates."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Start = Callable[..., list[int]]
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports of 127.0.0.1 that nobody listens on, all held at once so that they differ."""
+    """Free ports of 127.0.0.1, all held at once so that they differ."""
     held = [socket.socket() for _ in range(count)]
     try:
         for one in held:
@@ -72,7 +72,7 @@ def wait_for(port: int) -> None:
 
 
 def admin(*words: str | int, **environment: str) -> subprocess.CompletedProcess[str]:
-    """Runs shardkv-admin to its end, with nobody at the keyboard."""
+    """Runs shardkv-admin to completion, without input."""
     return subprocess.run(
         [sys.executable, "-m", "shardkv_cli.admin", *map(str, words)],
         capture_output=True,

@@ -1,4 +1,4 @@
-"""shardkv-admin keeps its word about replicas: a cluster that stands has copies, and one without them is not well."""
+"""shardkv-admin and replicas: a new cluster's replicas are in sync, and check reports those that are not."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def problems(node: Node) -> dict[str, str]:
 
 
 def test_a_cluster_that_stands_has_its_copies_and_one_that_lost_them_is_not_well(cluster_nodes: Start) -> None:
-    """Nobody waits out ``repl-diskless-sync-delay``: a primary knows when all its replicas are there."""
+    """``repl-diskless-sync-delay`` ends early, because a primary knows when all its replicas have connected."""
     nodes = cluster_nodes(6, requirepass="pw", repl_diskless_sync_delay=600)
     refused = admin("create-cluster", *addresses(nodes), "--yes", "--replicas", 1)
     assert refused.returncode == 1

@@ -21,7 +21,7 @@ Cluster = Callable[..., list[Node]]
 
 
 def top(node: Node, columns: int = 80, lines: int = 24) -> OnTerminal:
-    """The verb on a terminal."""
+    """Run ``top`` on a terminal."""
     words = ("shardkv_cli.admin", "top", f"127.0.0.1:{node.port}", "--interval", "0.2")
     return OnTerminal(*words, columns=columns, lines=lines)
 
@@ -72,7 +72,7 @@ def test_the_window_may_have_any_size(node: Node) -> None:
             terminal.resize(columns, lines)
             terminal.process.send_signal(signal.SIGWINCH)
             wait_for(partial(fits, terminal, columns, lines))
-        terminal.press("mok")  # orders
+        terminal.press("mok")  # sort orders
         terminal.press("\x03")  # Ctrl-C
         assert terminal.ended() == 0
         assert left_as_it_was(terminal)

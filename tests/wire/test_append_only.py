@@ -1,4 +1,4 @@
-"""The log of writes of a real node: on disk, across restarts, and exchanged with a redis-server."""
+"""The AOF of a real node: on disk, across restarts, and exchanged with a redis-server."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def rewritten(client: Client) -> None:
 
 
 def log_files(server: Server) -> dict[str, bytes]:
-    """The files of the log by name."""
+    """The AOF's files by name."""
     return {path.name: path.read_bytes() for path in sorted((server.directory / FOLDER).iterdir())}
 
 
@@ -125,7 +125,7 @@ def test_the_base_without_a_snapshot_is_what_redis_writes(start_node: StartNode)
         for server in (ours, theirs):
             with server.client() as client:
                 client.must("SELECT", 2)
-                client.must("RPUSH", "list", *range(150))  # one key, since the order of keys is nobody's
+                client.must("RPUSH", "list", *range(150))  # one key, since key order is unspecified
                 client.must("PEXPIREAT", "list", 4_000_000_000_000)
                 client.must("BGREWRITEAOF")
                 rewritten(client)
@@ -363,7 +363,7 @@ def test_a_replica_logs_what_it_was_given_and_what_comes_after(start_node: Start
         primary.must("SET", "later", 1)
         digest = primary.must("DEBUG", "DIGEST")
         wait_for(lambda: client("DEBUG", "DIGEST") == digest)
-        client.must("CONFIG", "SET", "appendfsync", "always")  # which also brings what there is to disk
+        client.must("CONFIG", "SET", "appendfsync", "always")  # this also fsyncs pending data
     replica.kill()
     replica.start()
     with replica.client() as client:

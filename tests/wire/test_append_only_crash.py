@@ -1,4 +1,4 @@
-"""A node that logs is killed under load and comes back with all that it promised."""
+"""A node with an AOF is killed under load and restarts with all the writes that it guaranteed."""
 
 from __future__ import annotations
 

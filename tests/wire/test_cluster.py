@@ -48,7 +48,7 @@ def text(reply: object) -> str:
 
 
 def state_of(node: Node) -> str:
-    """cluster_state as this node says it."""
+    """This node's cluster_state."""
     with node.client() as client:
         match = re.search(r"cluster_state:(\w+)", text(client("CLUSTER", "INFO")))
     assert match is not None
@@ -56,7 +56,7 @@ def state_of(node: Node) -> str:
 
 
 def line_about(witness: Node, subject: str) -> str:
-    """The line of CLUSTER NODES in which one node tells of another, by id."""
+    """One node's CLUSTER NODES line for another, by id."""
     with witness.client() as client:
         lines = text(client("CLUSTER", "NODES")).split("\n")
     return next(line for line in lines if line.startswith(subject))
@@ -77,7 +77,7 @@ def id_of(node: Node) -> str:
 
 @pytest.mark.parametrize(("count", "replicas"), [(3, 0), (6, 1)])
 def test_redis_cli_creates_and_checks_a_cluster(cluster_nodes: Start, count: int, replicas: int) -> None:
-    """The tool of the field works unchanged."""
+    """The standard tool works unchanged."""
     nodes = cluster_nodes(count, cluster_node_timeout=NODE_TIMEOUT_MS)
     out = redis_cli("--cluster", "create", *addresses(nodes), "--cluster-replicas", replicas, "--cluster-yes")
     assert "[OK] All 16384 slots covered." in out
@@ -89,7 +89,7 @@ def test_redis_cli_creates_and_checks_a_cluster(cluster_nodes: Start, count: int
 
 
 def test_a_node_timeout_of_a_millisecond_is_no_more_than_hasty(cluster_nodes: Start) -> None:
-    """Redis looks at its peers ten times a second, so that its own clusters hold at this."""
+    """Redis checks its peers ten times a second, so its clusters stay up with this timeout."""
     nodes = cluster_nodes(3, cluster_node_timeout=1)
     redis_cli("--cluster", "create", *addresses(nodes), "--cluster-yes")
     wait_for(lambda: all(state_of(node) == "ok" for node in nodes), 20)
@@ -120,7 +120,7 @@ def test_redis_cli_follows_redirections(cluster_nodes: Start) -> None:
 
 
 def test_redis_py_writes_and_reads_100000_keys(cluster_nodes: Start) -> None:
-    """RedisCluster of redis-py, as it comes: RESP3 and its own view of the slots."""
+    """RedisCluster of redis-py, with its defaults: RESP3 and its own view of the slots."""
     nodes = cluster_nodes(3, cluster_node_timeout=NODE_TIMEOUT_MS)
     admin("create-cluster", *addresses(nodes), "--yes", "--replicas", 0)
     with RedisCluster(host="127.0.0.1", port=nodes[0].port) as cluster:
@@ -161,7 +161,7 @@ def test_a_killed_node_is_failed_by_the_majority_and_comes_back_with_its_slots(c
 
 
 def test_a_node_without_the_secret_neither_joins_nor_reads(cluster_nodes: Start) -> None:
-    """Three nodes share a secret; a fourth with another one and a fifth with none stay strangers."""
+    """Three nodes share a secret; a fourth with another one and a fifth with none cannot join."""
     nodes = cluster_nodes(3, cluster_node_timeout=NODE_TIMEOUT_MS, cluster_auth_secret="open-sesame")
     admin("create-cluster", *addresses(nodes), "--yes", "--replicas", 0)
     strangers = [*cluster_nodes(1, cluster_auth_secret="guess"), *cluster_nodes(1)]

@@ -50,7 +50,7 @@ def cluster_of(nodes: Sequence[Node]) -> Iterator[None]:
 
 
 def whole(nodes: Sequence[Node]) -> bool:
-    """Whether all say ok and know where all are, and each replica has its primary's data."""
+    """Whether all nodes report ok with the right addresses, and each replica has its primary's data."""
     places = {f"{node.host}:{node.port}" for node in nodes}
     for node in nodes:
         with node.client(timeout=5.0) as client:
@@ -64,7 +64,7 @@ def whole(nodes: Sequence[Node]) -> bool:
 
 
 def start_anew(nodes: Sequence[Node]) -> None:
-    """Start nodes that have all ended, and see that they find each other in time, with all keys."""
+    """Restart all nodes and check that they find each other in time, with all keys."""
     for node in nodes:
         node.start()
     began = time.monotonic()

@@ -1,4 +1,4 @@
-"""Failover of real processes under the load of redis-py's cluster client (``tests.faults`` has the stories)."""
+"""Failover of real processes under the load of redis-py's cluster client (``tests.faults`` has the scenarios)."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ def test_writes_go_on_soon_after_a_primary_was_killed_and_none_is_lost() -> None
         load, began, ended = tell(world, kill_a_primary)
         assert load.lost() == dict.fromkeys(load.lost(), 0)
         assert load.shards[0].longest_pause(began, ended) < RESUMED
-        # And by order of the operator nothing is lost either, in next to no time.
+        # A manual failover also loses nothing, and is nearly instant.
         load, began, ended = tell(world, order_a_failover)
         assert sum(load.lost().values()) == 0
         assert load.shards[0].longest_pause(began, ended) < NODE_TIMEOUT_MS / 1000
-        # Nor when a primary is back at once and has nothing any more: its replica has it all.
+        # Nor is anything lost if a primary restarts empty at once: its replica has the data.
         load, began, ended = tell(world, restart_empty)
         assert sum(load.lost().values()) == 0
 
@@ -68,7 +68,7 @@ def test_after_a_power_cut_nothing_is_missing_and_the_topology_stands() -> None:
         before = [world.shard_of(tag) for tag in TAGS]
         load, began, ended = tell(world, cut_the_power)
         assert sum(load.lost().values()) == 0
-        # A replica is shown as soon as it has told how far it is.
+        # A replica is listed once it has reported its offset.
         wait_for(lambda: [world.shard_of(tag) for tag in TAGS] == before, 20)
         # Six processes start one after the other, and a primary that has just started listens for a while.
         assert load.shards[0].longest_pause(began, ended) < NODE_TIMEOUT_MS / 1000 + 10
@@ -86,8 +86,8 @@ def test_a_rolling_restart_loses_nothing_and_no_read_fails_that_is_tried_again()
 
 @contextmanager
 def reading(world: World, load: Load) -> Iterator[list[float]]:
-    """A client reads at random what was acknowledged; the seconds that each read took. None may fail for longer than
-    its client's patience, and none may give another value."""
+    """Read acknowledged keys at random and record each read's duration. No read may fail beyond the retry period or
+    return a wrong value."""
     done = threading.Event()
     took: list[float] = []
     wrong: list[tuple[str, object]] = []

@@ -25,7 +25,7 @@ pytestmark = pytest.mark.wire
 KEYS = 30
 #: One slot of each of three nodes.
 SLOTS = (100, 6000, 12000)
-#: ``redis-cli --cluster fix`` asks before it gives a slot that nobody has to a node, whatever its flags.
+#: ``redis-cli --cluster fix`` asks before it assigns an uncovered slot, whatever its flags.
 YES = b"yes\n" * 10
 
 
@@ -43,7 +43,7 @@ def names_in(slot: int) -> set[bytes]:
 
 
 def held(node: Node, slot: int) -> set[bytes]:
-    """The keys of a slot that a node tells of."""
+    """The keys that a node lists for a slot."""
     with node.client() as client:
         reply = client("CLUSTER", "GETKEYSINSLOT", slot, 1000)
         assert isinstance(reply, list)
@@ -83,7 +83,7 @@ def mended(nodes: list[Node]) -> None:
 
 
 def owner_of(nodes: list[Node], slot: int) -> Node:
-    """The node that the first one holds for a slot's owner, or that one."""
+    """A slot's owner according to the first node, or else that node."""
     with nodes[0].client() as client:
         told: Any = client("CLUSTER", "SLOTS")
     ports = [owner[1] for start, end, owner, *_ in told if start <= slot <= end]
@@ -91,7 +91,7 @@ def owner_of(nodes: list[Node], slot: int) -> Node:
 
 
 def test_a_slot_that_another_claims_keeps_its_keys(cluster_nodes: Start) -> None:
-    """ADDSLOTS at a node that has received nothing: the keys stay where they are, count, are told of, and can be
+    """ADDSLOTS at a node that has received nothing: the keys stay where they are, are counted and reported, and can be
     moved."""
     nodes = cluster_nodes(3, **OPTIONS)
     make(nodes)
@@ -109,7 +109,7 @@ def test_a_slot_that_another_claims_keeps_its_keys(cluster_nodes: Start) -> None
         assert client("DBSIZE") == KEYS
         keys: Any = client("KEYS", "*")
         assert set(keys) == names_in(100)
-        # A move as a whole would begin by making room for what comes.
+        # An atomic migration would start by emptying the slot on the target.
         assert other("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 100, 100, "NODE", id_of(loser)) == "OK"
         wait_for(lambda: job(other)["state"] == "failed", 10)
         assert held(loser, 100) == names_in(100)
@@ -121,7 +121,7 @@ def test_a_slot_that_another_claims_keeps_its_keys(cluster_nodes: Start) -> None
 
 
 def test_a_node_that_lost_all_slots_but_has_keys_follows_nobody(cluster_nodes: Start) -> None:
-    """Redis would make it a replica of the winner, and copy the winner's nothing over its keys."""
+    """Redis would make it a replica of the empty winner, which would erase its keys."""
     nodes = cluster_nodes(3, **OPTIONS)
     make(nodes)
     filled(nodes)
@@ -137,14 +137,14 @@ def test_a_node_that_lost_all_slots_but_has_keys_follows_nobody(cluster_nodes: S
         assert client("MIGRATE", "127.0.0.1", winner.port, "", 0, 1000, "KEYS", *names) == "OK"
         assert "role:master" in text(client("INFO", "replication"))
         assert client("CLUSTER", "SETSLOT", 100, "STABLE") == "OK"
-    # Now that it has nothing left it does as with Redis.
+    # Once it is empty it becomes a replica, as in Redis.
     wait_for(lambda: "role:slave" in redis_cli("-p", loser.port, "INFO", "replication"), 20)
     with RedisCluster(host="127.0.0.1", port=winner.port) as cluster:
         assert cluster.mget(names) == names
 
 
 def slip(nodes: list[Node], dice: Random) -> str:
-    """One command of the operator, at any node; what it was."""
+    """Send a random operator command to a random node and return its description."""
     node, other = dice.sample(nodes, 2)
     slot = dice.choice(SLOTS)
     words: tuple[str | int, ...] = dice.choice(
@@ -170,7 +170,7 @@ def slip(nodes: list[Node], dice: Random) -> str:
 
 
 def interrupted(nodes: list[Node], dice: Random) -> str:
-    """A reshard or a fix that is killed, or a node meanwhile; what it was."""
+    """Kill a reshard or fix, or a node during one, and return a description."""
     place = addresses(nodes)[0]
     source, target = dice.sample(nodes, 2)
     ends = ["--cluster-from", id_of(source), "--cluster-to", id_of(target), "--cluster-slots", "200"]
@@ -186,7 +186,7 @@ def interrupted(nodes: list[Node], dice: Random) -> str:
     else:
         victim.kill()
         victim.start()
-    work.wait(600)  # a third of all slots to give to somebody, one by one
+    work.wait(600)  # a third of all slots may have to be assigned one by one
     return f"{words[0]}, with {victim and victim.port} killed"
 
 

@@ -1,4 +1,4 @@
-"""The options of the cluster at work: what nodes announce, how clients are sent on, who never takes over."""
+"""Cluster options: announced addresses, redirects, and replicas that never fail over."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def configure(node: Node, **options: object) -> None:
 
 
 def moved(node: Node) -> str:
-    """How a node sends a client on to the other."""
+    """A node's redirect to the other node."""
     with node.client() as client:
         refusal = client("GET", THEIRS)
     assert isinstance(refusal, Refusal)
@@ -128,7 +128,7 @@ def test_a_forgotten_node_may_come_back_when_the_option_says(pair: list[Node]) -
     with one.client() as client:
         client.must("CLUSTER", "FORGET", two_id)
         assert two_id.encode() not in client.must("CLUSTER", "NODES")
-        # The word has gone to the other one, too, for the same second; then an operator introduces them anew.
+        # The ban has spread to the other node for the same second. After that they can meet again.
         wait_for(lambda: client("CLUSTER", "MEET", two.host, two.port) == "OK" and _known(one) == 2, 30)
 
 

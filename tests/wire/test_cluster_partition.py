@@ -11,7 +11,7 @@ from tests.support.processes import Node
 
 pytestmark = [pytest.mark.wire, pytest.mark.skipif(bool(why_not()), reason=why_not())]
 
-#: Replication is asynchronous: what was acknowledged so shortly before the cut may not have left (seconds).
+#: Replication is asynchronous: writes acknowledged this many seconds before the cut may be lost.
 ON_THE_WAY = 0.1
 
 
@@ -23,7 +23,7 @@ def test_a_primary_that_is_cut_off_stops_in_time_and_the_others_go_on() -> None:
         # The client on the other side has found the new primary before the cut ended.
         right = load.shards[0]
         assert any(world.cut_at + timeout < when < world.healed_at for _, when in right.acknowledged)
-        # What is missing is what was written on the side that lost, after the cut.
+        # The missing writes were made on the minority side after the cut.
         missing = load.missing()
         print(f"\n{len(missing)} acknowledged writes lost, all on the side that was cut off")
         for shard, when in missing:

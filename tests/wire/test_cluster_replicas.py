@@ -85,7 +85,7 @@ def _check_reads(client: Client, primary: Node) -> None:
     assert client("GET", "{foo}1") == b"1"
     assert client("SET", "{foo}1", 2) == moved
     assert isinstance(client("GET", "bar"), Refusal)
-    # A script says itself which of both it is.
+    # A script's flags declare whether it writes.
     assert client("EVAL", "#!lua flags=no-writes\nreturn redis.call('GET', KEYS[1])", 1, "{foo}1") == b"1"
     assert client("EVAL", "#!lua\nreturn redis.call('SET', KEYS[1], 2)", 1, "{foo}1") == moved
 

@@ -1,4 +1,4 @@
-"""The dashboard: what a node tells whom, and what a person sees of it in a browser."""
+"""The dashboard: access control, its documents, and the page in a browser."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def basic(text: str) -> dict[str, str]:
     return {"Authorization": f"Basic {b64encode(text.encode()).decode()}"}
 
 
-# ---- what is answered
+# ---- HTTP responses
 
 
 def test_the_documents_tell_of_node_cluster_and_slow_commands(cluster_nodes: Cluster) -> None:
@@ -96,7 +96,7 @@ def test_each_user_sees_what_they_may_ask_for(start_node: Start) -> None:
 
 
 def test_without_a_password_no_other_name_leads_here(start_node: Start) -> None:
-    """A page that somebody visits could have its name mean this machine, and read what is shown."""
+    """This prevents DNS rebinding."""
     port = free_port()
     node = start_node(metrics_port=port)
     for name, status in (
@@ -122,7 +122,7 @@ def test_the_page_is_whole_and_puts_no_text_in_as_markup() -> None:
         assert not re.search(r"innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\b|srcdoc", source), path
 
 
-# ---- what is seen
+# ---- in a browser
 
 
 @pytest.fixture(scope="module")
@@ -135,7 +135,7 @@ def _browser() -> Iterator[Browser]:
 
 @pytest.fixture
 def browser(_browser: Browser) -> Iterator[Browser]:
-    """A browser, with which nothing may have gone wrong in the end."""
+    """A browser that must have logged no errors by the end."""
     _browser.look(1280, 900)
     yield _browser
     complaints, _browser.complaints = _browser.complaints, []
@@ -179,7 +179,7 @@ def test_a_page_that_nobody_sees_asks_for_nothing(browser: Browser, start_node: 
     hide(True)
     browser.wait_for(lambda page: not page.run("asking"))
     before = asked()
-    # As long as it takes the node to have news twice.
+    # Wait for two more samples.
     last = document(port, "/node.json")["next"]
     wait_for(lambda: document(port, "/node.json")["next"] >= last + 2, 10 * STEP_SECONDS)
     assert asked() == before
@@ -266,7 +266,7 @@ def test_sixty_nodes_fit_on_every_screen_in_light_and_dark(browser: Browser) -> 
             assert browser.run(FAINT) == [], (width, dark)
 
 
-#: The texts whose colour is too near to that behind them (WCAG AA wants 4.5 to 1).
+#: The texts with too little contrast (WCAG AA requires 4.5 to 1).
 FAINT = """(() => {
   const numbers = (colour) => colour.match(/[\\d.]+/g).map(Number);
   const light = (colour) => numbers(colour).slice(0, 3).map((part) => part / 255)
@@ -303,7 +303,7 @@ def test_the_keyboard_reaches_everything(browser: Browser) -> None:
         browser.run("document.querySelector('figure').focus()")
         press("ArrowLeft", 37)
         times = browser.run("[...document.querySelectorAll('figcaption .soft')].map((time) => time.textContent)")
-        assert len(times) == 4  # all charts tell of one moment
+        assert len(times) == 4  # all charts show the same moment
         assert len(set(times)) == 1
         press("Escape", 27)
         assert browser.run("document.querySelectorAll('figcaption .soft').length") == 0

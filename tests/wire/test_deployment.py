@@ -38,7 +38,7 @@ def test_the_configuration_to_start_from_is_read() -> None:
 
 
 def started(tmp_path: Path, *words: str) -> list[str]:
-    """What the image would run for these words: its programs only say how they were called."""
+    """What the image would run for these arguments. Its programs are stubs that print their command line."""
     for name in ("shardkv-node", "redis-cli"):
         program = tmp_path / name
         program.write_text(f'#!/bin/sh\nprintf "%s\\n" {name} "$@"\n')

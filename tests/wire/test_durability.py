@@ -1,5 +1,4 @@
-"""``durability quorum`` in a cluster of real nodes: nothing that was answered is lost, and what works without it
-works."""
+"""``durability quorum`` on real nodes: no acknowledged write is lost, and other features still work."""
 
 from __future__ import annotations
 
@@ -116,7 +115,7 @@ def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: 
     primaries, replicas = zip(*(world.shard_of(tag) for tag in ("a", "b", "c")), strict=True)
 
     def answer(*words: str) -> object:
-        """What a new client is told, None if it has waited in vain."""
+        """A new client's reply; None on timeout."""
         try:
             with primaries[1].client() as client:
                 return client(*words)
@@ -137,7 +136,7 @@ def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: 
 
 
 def is_refused(reply: object) -> bool:
-    """Whether it says that there is no agreement."""
+    """Whether it refuses for lack of a quorum."""
     return isinstance(reply, Refusal) and reply.code == "NOREPLICAS"
 
 

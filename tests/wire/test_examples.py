@@ -1,4 +1,4 @@
-"""Every example runs, and says what it promises."""
+"""Every example runs and prints its expected output."""
 
 from __future__ import annotations
 

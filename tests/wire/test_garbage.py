@@ -1,4 +1,4 @@
-"""Whatever comes in on its ports, a node goes on serving, and says one line a connection at most."""
+"""A node survives any input on its ports, and logs at most one line per connection."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ garbage = st.one_of(
 
 @pytest.fixture(scope="module")
 def target() -> Iterator[Node]:
-    """A cluster node that nobody else uses."""
+    """A dedicated cluster node."""
     with Node(cluster_enabled="yes", save="", appendonly="no") as node:
         yield node
 
@@ -45,7 +45,7 @@ def throw(port: int, data: bytes) -> None:
 
 
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
-@example(data=b"*1\r\n\xae\r\n")  # the fault tells the byte back, which is no text
+@example(data=b"*1\r\n\xae\r\n")  # the error echoes the byte, which is not valid UTF-8
 @given(data=garbage)
 def test_random_bytes_on_the_client_port_harm_nobody(target: Node, data: bytes) -> None:
     """An error or silence, then the end of that connection; never of the node."""
@@ -63,7 +63,7 @@ def test_random_bytes_on_the_bus_port_harm_nobody(target: Node, data: bytes) -> 
 
 @pytest.mark.parametrize("offset", [0, BUS_OFFSET], ids=["client port", "bus port"])
 def test_a_thousand_connections_of_garbage_at_once_are_survived(start_node: Callable[..., Node], offset: int) -> None:
-    """They stand open together; a client in the middle of them is served, and the log stays short."""
+    """They are all open at once; a client in the middle of them is served, and the log stays short."""
     node = start_node(cluster_enabled="yes")
     lines_before = node.log().count("\n")
     socks = []
@@ -102,7 +102,7 @@ def test_a_client_that_stops_reading_is_bounded_and_harms_nobody(start_node: Cal
 
 
 def test_a_pipeline_of_large_replies_is_not_held_in_memory_as_a_whole(start_node: Callable[..., Node]) -> None:
-    """Thousands of reads in one packet: the output limit counts while they are carried out, not behind them."""
+    """Thousands of reads in one packet: the output limit applies during execution, not just afterwards."""
     node = start_node(client_output_buffer_limit=("normal", "10mb", "0", "0"))
     with node.client() as other, node.client() as greedy:
         assert other("SET", "b", "x" * 100_000) == "OK"

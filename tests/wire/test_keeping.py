@@ -1,4 +1,4 @@
-"""shardkv-admin up with real nodes: it makes a cluster, replaces what is lost, and cools what is hot."""
+"""shardkv-admin up with real nodes: it creates a cluster, replaces lost nodes and rebalances load."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ pytestmark = pytest.mark.wire
 
 ADMIN = [sys.executable, "-m", "shardkv_cli.admin"]
 COMMAND = [sys.executable, "-m", "shardkv_cli.keeping.up"]
-#: Else each node compiles every module anew.
+#: Otherwise each node recompiles every module.
 ENVIRONMENT = os.environ | {"PYTHONDONTWRITEBYTECODE": ""}
 PATIENCE = 120
 
@@ -42,7 +42,7 @@ Up = Callable[..., "Told"]
 
 
 class Told:
-    """A running ``up --json``, and what it has told so far."""
+    """A running ``up --json`` and its output so far."""
 
     def __init__(self, *words: object) -> None:
         self.process = subprocess.Popen(
@@ -66,12 +66,12 @@ class Told:
         return [event for event in self.events if event.get("step") == step and event["state"] == "done"]
 
     def is_well(self) -> bool:
-        """Whether the last word on the cluster is that nothing is to be done."""
+        """Whether the latest report is that nothing needs doing."""
         reasons = [event["why"] for event in self.events if "why" in event]
         return reasons[-1:] == [""]
 
     def wait(self, condition: Callable[[], object]) -> None:
-        """Until something holds, with what was told if it never does."""
+        """Wait for a condition; on timeout, fail with the output."""
         try:
             wait_for(condition, PATIENCE)
         except AssertionError as failure:

@@ -1,4 +1,4 @@
-"""Memory of a node that is asked very often: what a request takes is given back, whichever path it goes."""
+"""No request path leaks memory."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.support.wire import Client, request
 
 pytestmark = [pytest.mark.wire, pytest.mark.long]
 
-#: How many requests of each kind, and how many before memory is looked at first.
+#: Requests of each kind, and warm-up requests before the first measurement.
 OPERATIONS = 1_000_000
 WARM = 200_000
 BATCH = 2_000

@@ -1,4 +1,4 @@
-"""``shardkv-admin import redis://...``: whoever writes meanwhile, and whatever breaks, nothing is missing."""
+"""``shardkv-admin import redis://...`` loses nothing under concurrent writes and failures."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ SETTINGS: dict[str, OptionValue] = {
 }
 CLUSTER: dict[str, OptionValue] = SETTINGS | {"cluster_enabled": "yes", "cluster_node_timeout": 2000, "databases": 1}
 HOLD = 120
-#: Of each key of each database the digest, and when it expires.
+#: The digest and expiry of each key in each database.
 Contents = dict[tuple[int, bytes], tuple[object, int]]
 
 
@@ -70,7 +70,7 @@ def contents(servers: Sequence[Server]) -> Contents:
 
 
 def lasting(found: Contents, now: int) -> Contents:
-    """Without what expires while both sides are looked at."""
+    """Without the keys that may expire during the comparison."""
     return {name: value for name, value in found.items() if not 0 <= value[1] < now + 20_000}
 
 
@@ -85,7 +85,7 @@ def assert_same(old: Sequence[Server], new: Sequence[Server]) -> None:
 
 
 def fill(client: Client) -> None:
-    """Something of every kind that is there before."""
+    """Initial data of every type."""
     client.pipeline([("SET", f"before:{number}", number) for number in range(2000)])
     client.must("SET", "late", 1, "EX", 10_000)
     client.must("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 'here' end)")
@@ -181,12 +181,12 @@ def test_a_source_that_has_begun_anew_does_not_go_over_what_clients_may_use(tmp_
         _, told = running.communicate(timeout=60)
         assert running.returncode == 1
         assert "run the import again with --replace" in told
-        assert json.loads(position.read_bytes())["parts"] == []  # a place of the old history means nothing in the new
+        assert json.loads(position.read_bytes())["parts"] == []  # an old stream position is invalid in the new stream
         assert keys_of([new]) == 2001
 
 
 def begin(old: Server, new: Server, position: Path) -> subprocess.Popen[str]:
-    """An import that follows until it is told to end."""
+    """An import that runs until it is stopped."""
     words = ["import", f"redis://{place(old)}", "--to", place(new), "--yes", "--position", str(position)]
     command = [sys.executable, "-m", "shardkv_cli.admin", *words]
     return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
@@ -236,7 +236,7 @@ def test_what_a_dead_node_of_the_target_had_confirmed_is_brought_again(tmp_path:
         wait_for(lambda: sum(map(is_primary, new[1:])) == 3, 60, "a successor")
         new[0].start()
         wait_for(lambda: admin("check", place(new[1])).returncode == 0, 60, "a sound cluster")
-        assert stop(running) in (0, 1)  # perhaps it is not in step again yet
+        assert stop(running) in (0, 1)  # perhaps it is not in sync again yet
         done = bring(old, new[1], tmp_path / "position", "--hold", str(HOLD))
         assert done.returncode == 0, done.stderr
         assert_same([old], [node for node in new if is_primary(node)])

@@ -1,4 +1,4 @@
-"""What a live import asks for, what it refuses, and that nothing has changed then."""
+"""A live import's requirements and refusals. A refusal changes nothing."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ def test_without_a_yes_and_with_dry_run_nothing_is_copied(old: Server, new: Serv
 def test_who_ends_a_hold_too_early_has_not_changed_over(
     old: Server, new: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A program must not turn the clients over then, and they write on at once."""
+    """A script must not switch the clients then, and their writes resume at once."""
     put(old, "a")
 
     async def never(carrier: Carrier, offset: int) -> bool:
@@ -207,7 +207,7 @@ def test_a_wrong_command_line_gets_one_clear_sentence(words: list[str], told: st
 
 @pytest.mark.parametrize(("kind", "target"), [(Redis, Node), (Valkey, Node), (Node, Redis), (RedisOfWheel, Redis)])
 def test_other_versions_are_understood(kind: type[Server], target: type[Server], tmp_path: Path) -> None:
-    """What a newer server packs in a way of its own is packed anew for an older one."""
+    """A newer server's encodings are converted for an older one."""
     with kind(save="", repl_diskless_sync_delay=0) as old, target(save="") as new:
         with old.client() as client:
             client.must("HSET", "h", *[word for number in range(9) for word in (f"f{number}", number)])

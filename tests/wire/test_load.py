@@ -1,7 +1,7 @@
-"""Clients that take all they can get: limits act, and others are served as if nothing were.
+"""Greedy clients: limits apply, and other clients are unaffected.
 
-Every test prints what it has measured (``-rA`` shows it). What a client waits for is counted by the clock where all
-else on the machine can be told to wait (``tests.support.latency``), and in CPU time of the node where it cannot.
+Every test prints its measurements (``-rA`` shows them). Latency is wall time where the test can get scheduling priority
+(``tests.support.latency``), and otherwise the node's CPU time.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.wire, pytest.mark.long]
 
 Start = Callable[..., Node]
 
-#: What others may have to wait, in milliseconds, 99 times of 100.
+#: The p99 latency limit for other clients, in milliseconds.
 P99_MAX = 5.0
 IDLE = 10_000
 #: What the node holds for a client that does not read, in MiB: 64, and the replies of the requests that came last.
@@ -36,14 +36,14 @@ IDLE_BYTES_MAX = 8192
 
 
 def holds(latency: Latency, what: str) -> None:
-    """Say what was measured, and hold it to the limit."""
+    """Print a measurement and check it against its limit."""
     print(f"{what}: {latency}")
     assert (latency.waited if latency.undisturbed else latency.worked)["p99"] < P99_MAX
 
 
 @pytest.fixture
 def node(start_node: Start) -> Node:
-    """A node of the test's own, which has been asked for something."""
+    """A dedicated node that has already served a request."""
     made = start_node(maxclients=20_000)
     with made.client() as client:
         client.must("SET", "small", "value")
@@ -69,7 +69,7 @@ def resident(node: Node) -> int:
 
 
 def connected(node: Node, count: int, stack: ExitStack) -> list[socket.socket]:
-    """So many connections that have been served once."""
+    """Open connections that have each been served once."""
     socks = [stack.enter_context(socket.create_connection(("127.0.0.1", node.port), 60)) for _ in range(count)]
     for sock in socks:
         sock.sendall(b"PING\r\n")

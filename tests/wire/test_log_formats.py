@@ -1,4 +1,4 @@
-"""The log of a running node in its forms: all lines of one, whatever is logged."""
+"""Every log line of a running node follows the configured format."""
 
 from __future__ import annotations
 

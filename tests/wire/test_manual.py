@@ -1,4 +1,4 @@
-"""Whatever the README and the manual tell people to type does what it says; and their links lead somewhere."""
+"""The code blocks of the README and the manual run, and their links resolve."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ pytestmark = pytest.mark.wire
 ROOT = Path(__file__).parents[2]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in (ROOT / "docs").glob("*.md"))]
 BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-#: What the pages call their ports by: as many as a page uses at once.
+#: The placeholder ports used in the pages.
 PORTS = re.compile(r"\b700(\d)\b")
 
 

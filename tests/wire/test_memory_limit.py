@@ -1,4 +1,4 @@
-"""A node whose memory is limited: it keeps the limit by itself, and its replicas and its log have the same keys."""
+"""A node enforces maxmemory, and its replicas and AOF keep the same keys."""
 
 from __future__ import annotations
 

@@ -184,7 +184,7 @@ def test_the_port_follows_the_option(start_node: Start) -> None:
         assert families(second)
         with pytest.raises(ConnectionRefusedError):
             ask(first)
-        # Of two ports the second cannot be had: neither is changed.
+        # The second of two ports is unavailable, so neither is changed.
         other = free_port()
         refused = client("CONFIG", "SET", "port", other, "metrics-port", other)
         assert isinstance(refused, Refusal)
@@ -236,7 +236,7 @@ def test_a_password_is_asked_for_where_one_is_set(start_node: Start) -> None:
         (b"GET /nothing HTTP/1.0\r\n\r\n", b"404"),
         (b"GET /metrics\xff HTTP/1.0\r\n\r\n", b"400"),
         (b"\0" * 1000, b"400"),
-        (b"GET /metrics HTTP/1.1\r\nHost: a\r\n", b""),  # not ended: nobody is there to answer
+        (b"GET /metrics HTTP/1.1\r\nHost: a\r\n", b""),  # incomplete, and the client is gone
     ],
 )
 def test_a_bad_request_is_told_so_and_changes_nothing(

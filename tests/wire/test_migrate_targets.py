@@ -22,7 +22,7 @@ def node() -> Iterator[Client]:
 
 
 class Target:
-    """A server that the test speaks for."""
+    """A server scripted by the test."""
 
     def __init__(self) -> None:
         self.listener = socket.create_server(("127.0.0.1", 0))
@@ -31,7 +31,7 @@ class Target:
         self.connection = socket.socket()
 
     def accept(self) -> None:
-        """The next connection is here."""
+        """Accept the next connection."""
         self.connection.close()
         self.connection, _ = self.listener.accept()
         self.connection.settimeout(20)
@@ -46,7 +46,7 @@ class Target:
         assert heard.count(b"RESTORE\r\n") == 1
 
     def answer(self, *pieces: bytes) -> None:
-        """Say this."""
+        """Send this reply."""
         self.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         for piece in pieces:
             self.connection.sendall(piece)
@@ -59,7 +59,7 @@ class Target:
 
 @pytest.fixture
 def target() -> Iterator[Target]:
-    """One that listens."""
+    """A listening target."""
     target = Target()
     yield target
     target.close()
@@ -72,7 +72,7 @@ def send_off(node: Client, target: Target, key: str, timeout_ms: int = 20_000) -
 
 
 def carry_out(node: Client, target: Target, key: str) -> None:
-    """The target hears of a key and takes it, and the client is told."""
+    """The target receives and accepts a key, and the client gets its reply."""
     target.hear(key)
     target.answer(b"+OK\r\n")
     assert node.read() == "OK"
@@ -100,7 +100,7 @@ def test_what_a_kept_connection_does_not_answer_goes_by_a_new_one(node: Client, 
     target.connection.close()
     target.accept()
     carry_out(node, target, "second")
-    # Closed while nobody asked anything; garbage instead of an answer.
+    # Closed while idle; then garbage instead of a reply.
     target.connection.close()
     for key, broken in (("third", b"?what\r\n"), ("fourth", b"")):
         send_off(node, target, key)

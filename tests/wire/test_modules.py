@@ -1,4 +1,4 @@
-"""Modules on real nodes: files, replicas, the log, and a cluster."""
+"""Modules on real nodes: files, replicas, the AOF, and a cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Clients as people have them, unchanged: redis-cli, redis-py, and coredis under trio; one node and a cluster."""
+"""Unmodified clients: redis-cli, redis-py, and coredis under trio; one node and a cluster."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ trio.run(talk)
 
 
 def run_script(text: str, port: int) -> None:
-    """Runs a program against a node; it must end well."""
+    """Runs a program against a node; it must succeed."""
     command = [sys.executable, "-c", text, str(port)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 0, done.stderr
@@ -75,7 +75,7 @@ def test_redis_cli_in_all_its_modes(node: Node) -> None:
     assert "resp=3" in cli(port, "-3", "CLIENT", "INFO")
     assert cli(port, "-r", 3, "INCR", "counted").split() == ["1", "2", "3"]
     assert '"proto" => (integer) 3' in cli(port, "--no-raw", "HELLO", 3)
-    assert len(cli(port, "--latency").split()) == 4  # least, most, mean, samples; of one second
+    assert len(cli(port, "--latency").split()) == 4  # min, max, mean and samples over one second
 
 
 def test_redis_py_works_as_it_comes(node: Node) -> None:

@@ -1,4 +1,4 @@
-"""CONFIG on a running node: what is changed has its effect, and what cannot be had is refused whole."""
+"""CONFIG on a running node: changes take effect, and a failed CONFIG SET changes nothing."""
 
 from __future__ import annotations
 

@@ -325,7 +325,7 @@ def test_systemd_hears_when_clients_are_served(
         listening.bind(str(tmp_path / "notify"))
         listening.settimeout(20)
         monkeypatch.setenv("NOTIFY_SOCKET", str(tmp_path / "notify"))
-        node = start_node(supervised="auto", daemonize="yes")  # who is supervised stays in the foreground
+        node = start_node(supervised="auto", daemonize="yes")  # a supervised node stays in the foreground
         told = [listening.recv(1000) for _ in range(3)]
         assert told[-1] == b"READY=1\n"
         with node.client() as client:

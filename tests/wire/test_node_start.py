@@ -1,4 +1,4 @@
-"""How a node starts, complains, logs and ends: the real process, by its command line and its signals."""
+"""A real node's startup, errors, logging and shutdown, through its command line and signals."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def run(folder: Path, *words: object, stdin: str = "") -> subprocess.CompletedPr
 
 
 class Refused:
-    """What a node says that cannot start. In this process, which costs a tenth of a process of its own."""
+    """The output of a node that cannot start. Runs in this process, at a tenth of the cost."""
 
     def __init__(self, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
         self.capsys = capsys

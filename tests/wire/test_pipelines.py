@@ -1,4 +1,4 @@
-"""Pipelines that come in pieces are answered as if they had come whole."""
+"""Fragmented pipelines get the same replies as unfragmented ones."""
 
 from __future__ import annotations
 

@@ -84,7 +84,7 @@ def test_so_does_a_node_of_a_cluster(cluster_nodes: Cluster) -> None:
     with first.client() as client, second.client() as other:
         client.must("CONFIG", "SET", "bind-source-addr", "127.0.0.3")
         client.must("CLUSTER", "MEET", "127.0.0.1", second.port)
-        # The other one learns the address of a node that it has not met by looking where it calls from.
+        # The other node takes an unknown node's address from the connection's source.
         wait_for(lambda: b"127.0.0.3:" in other.raw("CLUSTER", "NODES"))
 
 
@@ -115,7 +115,7 @@ def test_a_locale_that_is_not_there_is_refused(start_node: Start) -> None:
 
 
 def score(pid: int) -> int:
-    """How willingly the kernel kills a process."""
+    """A process's OOM score adjustment."""
     return int(Path(f"/proc/{pid}/oom_score_adj").read_text())
 
 
@@ -136,7 +136,7 @@ def test_the_kernel_is_told_whom_to_kill_first(start_node: Start) -> None:
         assert score(node.pid) == 300
         client.must("CONFIG", "SET", "oom-score-adj", "no", "rdb-key-save-delay", 0)
         assert score(node.pid) == first
-        # What somebody else gave it meanwhile is what counts from then on.
+        # A score set externally becomes the new base.
         Path(f"/proc/{node.pid}/oom_score_adj").write_text(str(first + 22))
         client.must("CONFIG", "SET", "oom-score-adj", "yes", "oom-score-adj-values", "9 9 9")
         assert score(node.pid) == first + 31
@@ -153,7 +153,7 @@ def test_a_node_runs_where_it_is_told_to(start_node: Start) -> None:
     assert "server-cpulist '0-' cannot be applied" in other.log()
 
 
-#: Stands for the C library's way to the system's log, which a test has no right to.
+#: Replaces the C library's syslog, which a test may not use.
 LISTENING = """
 import syslog
 def said(*words):

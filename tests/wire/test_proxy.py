@@ -1,4 +1,4 @@
-"""A client that knows one node of a cluster, and takes it for a whole Redis (``cluster-proxy``)."""
+"""A client without cluster support uses one node as if it were a standalone Redis (``cluster-proxy``)."""
 
 from __future__ import annotations
 
@@ -215,7 +215,7 @@ def test_one_node_answers_as_one_redis_does(cluster: Cluster, single: Redis, num
 
 
 def compare(node: ClusterServer, single: Redis, script: str, resp3: bool) -> list[str]:
-    """What a node of the cluster answers otherwise than one redis-server, as readable lines."""
+    """The differences between a cluster node's and a standalone redis-server's replies, as text."""
     found = []
     with Client(node.host, node.port, resp3) as ours, single.client(resp3) as theirs:
         for client in (ours, theirs):
@@ -380,7 +380,7 @@ def address(node: ClusterServer) -> tuple[str, int]:
 
 
 def test_a_client_is_served_in_the_order_in_which_it_waits(cluster: Cluster, client: Client) -> None:
-    """What it sends while it waits comes behind what it waits for."""
+    """Requests sent while it is blocked are answered after the blocking one."""
     elsewhere = next(key for key in (A, B, C) if cluster.primary_of(key) is not cluster.nodes[0])
     with Client(cluster.nodes[0].host, cluster.nodes[0].port) as waiting:
         waiting.send("BLPOP", elsewhere, 0)

@@ -1,4 +1,4 @@
-"""Who may what through a node that speaks for its clients, and how it comes to the others."""
+"""``cluster-proxy``: ACL checks, and how the node connects to its peers."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ def cluster() -> Iterator[Cluster]:
 
 
 def known(cluster: Cluster, *login: str) -> Client:
-    """A client of the first node that has said who it is."""
+    """An authenticated client of the first node."""
     client = Client(cluster.nodes[0].host, cluster.nodes[0].port)
     client.must("AUTH", *login)
     return client
 
 
 def code_of(reply: object) -> str:
-    """That of an error."""
+    """An error's code."""
     assert isinstance(reply, Refusal), reply
     return reply.code
 
@@ -55,7 +55,7 @@ def test_a_user_has_the_rights_of_the_node_it_talks_to(cluster: Cluster) -> None
         assert reader("MGET", *KEYS) == [b"1"] * 3
         assert {code_of(reader("SET", key, 2)) for key in KEYS} == {"NOPERM"}
         assert code_of(reader("MGET", "a", "secret")) == "NOPERM"
-        # A script there could do more than this user may: whoever has one is sent where it runs.
+        # A forwarded script could exceed this user's permissions, so the client is redirected instead.
         told = [reader("EVAL", "return redis.call('get', KEYS[1])", 1, key) for key in KEYS]
         assert sorted(code_of(reply) if isinstance(reply, Refusal) else "" for reply in told) == ["", "MOVED", "MOVED"]
         for key in KEYS:

@@ -77,7 +77,7 @@ class Contest:
         try:
             got = self._answers(self.ours, requests)
         except redis.ConnectionError:
-            # What became of it nobody can say: both begin anew with these keys.
+            # The outcome is unknown, so reset these keys on both.
             self.unknown += 1
             self.ours.delete(*KEYS)
             self.theirs.delete(*KEYS)
@@ -93,7 +93,7 @@ class Contest:
         return pipeline.execute(raise_on_error=False)
 
     def last(self, happens: Callable[[], None], least: int) -> None:
-        """Go on for as long as something happens, and for so many requests."""
+        """Continue while an operation is running, and for a minimum number of requests."""
         until = self.asked + least
         with_it = threading.Thread(target=happens)
         with_it.start()
@@ -102,7 +102,7 @@ class Contest:
         with_it.join()
 
     def close(self) -> None:
-        """Let both go."""
+        """Close both connections."""
         self.ours.close()
         self.theirs.close()
 
@@ -152,4 +152,4 @@ def test_answers_are_those_of_one_server_while_slots_move_and_a_primary_dies(clu
     finally:
         contest.close()
     assert not faults, faults
-    assert contest.unknown <= 2  # that which was on its way, and its connection
+    assert contest.unknown <= 2  # the request in flight, and its connection

@@ -23,7 +23,7 @@ def cluster() -> Iterator[Cluster]:
         yield cluster
 
 
-# Each does its rounds in a process of its own, one for each line that it is sent, and tells of each.
+# Each package runs in its own process, doing and reporting one round per input line.
 
 CELERY = """
 import celery
@@ -102,8 +102,8 @@ def work(name):
 do(work)
 """
 
-# A server that dies takes its connections with it, and here the client's own ends as well if a write was on its way:
-# what became of that nobody knows. So each begins its round again then, as it would have to with one Redis.
+# If a node dies with a write in flight, the outcome is unknown and the client is disconnected. Each worker then
+# restarts its round, as it would with a single Redis.
 
 ROUNDS = """
 import sys, redis

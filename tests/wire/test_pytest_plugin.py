@@ -14,7 +14,7 @@ pytestmark = pytest.mark.wire
 
 
 def run(folder: Path, tests: str, *words: str, ini: str = "") -> str:
-    """What pytest says of these tests."""
+    """pytest's output for these tests."""
     (folder / "test_it.py").write_text(tests)
     (folder / "pytest.ini").write_text(f"[pytest]\n{ini}")
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *words]

@@ -63,7 +63,7 @@ def contents(client: Client) -> dict[bytes, Any]:
     found: dict[bytes, Any] = {}
     for key in client.must("KEYS", "*"):
         found[key] = [client("DEBUG", "DIGEST-VALUE", key), client("PEXPIRETIME", key)]
-        if key.startswith(b"timed"):  # Valkey's digest is another
+        if key.startswith(b"timed"):  # Valkey's digest differs
             found[key] = [client("HMGET", key, "a", "b"), client("HPEXPIRETIME", key, "FIELDS", 2, "a", "b")]
         elif key.startswith(b"jobs"):
             found[key] += [client("XINFO", "STREAM", key)[14:22], client("XPENDING", key, "g", "-", "2-1", 9)]

@@ -1,4 +1,4 @@
-"""Every verb of ``redis-cli --cluster``, the unmodified one of Redis 7.0, against real nodes."""
+"""Every subcommand of ``redis-cli --cluster``, the unmodified one of Redis 7.0, against real nodes."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def _grow_and_shrink(nodes: list[Node], places: list[str]) -> None:
     replica = ["--cluster-slave", "--cluster-master-id", id_of(nodes[1])]
     redis_cli("--cluster", "add-node", new[4], places[0], *replica)
     wait_for(lambda: id_of(nodes[1]) in line_about(nodes[0], id_of(fifth)), 20)
-    # Gossip takes its seconds to every node, and del-node asks each of them to forget, which is an error before.
+    # Gossip needs a few seconds to reach every node, and del-node's FORGET fails on one that it has not reached.
     wait_for(lambda: all(_knows(node, fifth) for node in three), 20)
     wait_for(lambda: "1 additional replica(s)" in redis_cli("--cluster", "check", places[0]), 20)
     assert agree(places[0])
@@ -106,7 +106,7 @@ def _grow_and_shrink(nodes: list[Node], places: list[str]) -> None:
     redis_cli(*balance, "--cluster-weight", f"{id_of(fourth)}=0")
     assert sorted(shares(nodes[:4])) == [0, 5461, 5461, 5462]
     wait_for(lambda: agree(places[0]), 20)
-    wait_for(lambda: is_linked(fourth), 20)  # it follows who took its last slot
+    wait_for(lambda: is_linked(fourth), 20)  # it replicates the node that took its last slot
     redis_cli("--cluster", "del-node", places[0], id_of(fourth))
     redis_cli("--cluster", "del-node", places[0], id_of(fifth))
     for gone in (fourth, fifth):
@@ -129,7 +129,7 @@ def _call_and_set(nodes: list[Node], places: list[str]) -> None:
 
 
 def _save(nodes: list[Node], places: list[str], folder: Path) -> None:
-    """backup: a snapshot that redis-check-rdb likes for each node, and who they are."""
+    """backup: a snapshot per node that redis-check-rdb accepts, and the layout."""
     redis_cli("--cluster", "backup", places[0], folder)
     told = json.loads((folder / "nodes.json").read_text())
     assert sorted((node["port"], node["slots_count"], node["flags"]) for node in told) == sorted(
@@ -166,7 +166,7 @@ def _bring_in(outside: Server, nodes: list[Node], place: str) -> None:
 
 
 def test_fix_mends_a_reshard_that_was_killed_half_way(cluster_nodes: Start) -> None:
-    """kill -9 of redis-cli, of the source and of the target while the keys of a slot are on their way."""
+    """kill -9 of redis-cli, of the source and of the target while the keys of a slot are being migrated."""
     # A key that is on both sides is compared with DEBUG DIGEST-VALUE, which Redis does not allow by default either.
     options = {"appendonly": "yes", "appendfsync": "always", "enable_debug_command": "local"}
     nodes = cluster_nodes(3, **OPTIONS, **options)

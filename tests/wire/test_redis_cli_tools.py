@@ -52,7 +52,7 @@ def cli(server: Server, *words: object, stdin: bytes = b"", code: int = 0) -> st
 
 
 def watched(server: Server, *words: str, until: str, times: int) -> list[tuple[str, ...]]:
-    """What redis-cli shows on a terminal, until the pattern has come so often; it would go on for ever."""
+    """redis-cli's terminal output up to the given number of matches. It never exits by itself."""
     ours, theirs = os.openpty()
     process = subprocess.Popen(
         ["redis-cli", "-p", str(server.port), *words], stdout=theirs, stderr=theirs, stdin=theirs

@@ -27,7 +27,7 @@ def cluster() -> Iterator[Cluster]:
 
 
 def reader(replica: ClusterServer) -> Client:
-    """A client that has said READONLY."""
+    """A client that has sent READONLY."""
     client = Client("127.0.0.1", replica.port)
     assert client("READONLY") == "OK"
     return client
@@ -44,7 +44,7 @@ def test_readers_are_sent_to_the_primary_while_the_copy_is_older(cluster: Cluste
     with cluster.client(load_balancing_strategy=LoadBalancingStrategy.ROUND_ROBIN) as smart, reader(replica) as client:
         smart.set("k", "old")
         wait_for_answer(client, "k", b"old")
-        for _ in range(20):  # an idle primary's copy stays new
+        for _ in range(20):  # a replica of an idle primary stays fresh
             assert client("GET", "k") == b"old"
             time.sleep(0.03)
 

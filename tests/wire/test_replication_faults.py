@@ -1,5 +1,5 @@
-"""What goes wrong between primary and replica: garbage, broken snapshots, wrong passwords. One line, another try, and
-the old data are there."""
+"""Replication failures: garbage, broken snapshots, wrong passwords. Each is logged once and retried, and the old data
+stays."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ def _snapshot() -> bytes:
 
 
 SNAPSHOT = _snapshot()
-#: One byte in the middle of a value is another one.
+#: One byte inside a value is flipped.
 FLIPPED = SNAPSHOT[:3000] + bytes((SNAPSHOT[3000] ^ 1,)) + SNAPSHOT[3001:]
 
 
 def sized(data: bytes) -> bytes:
-    """A snapshot whose size is told."""
+    """A snapshot with a length prefix."""
     return b"$%d\r\n" % len(data) + data
 
 
@@ -116,7 +116,7 @@ def test_a_primary_that_lies_costs_nothing_but_a_line(fault: str, load: str) -> 
 def test_a_replica_that_does_not_understand_its_primary_says_so_and_asks_for_everything_anew(
     unknown: list[str],
 ) -> None:
-    """What a newer version writes may be lost on an older one: then the copy is none, and the link is not up."""
+    """An older replica may not understand a newer primary's commands. Its copy is then invalid and the link is down."""
     asked: list[bytes] = []
     again = threading.Event()
     requests = [[word] for word in unknown] if unknown[0] == "MULTI" else [unknown]
@@ -201,7 +201,7 @@ def test_a_host_without_a_name_is_a_line_in_the_log() -> None:
 
 
 def test_a_slow_replica_is_dropped_and_stalls_nobody() -> None:
-    """It never reads its stream: the primary lets go of it at the output limit, and comes to terms with it later."""
+    """It never reads its stream. The primary drops it at the output limit, and it resyncs later."""
     limits = ("replica", "1mb", 0, 0)
     with (
         Node(**OPTIONS, repl_backlog_size="64kb", client_output_buffer_limit=limits) as primary,
@@ -235,7 +235,7 @@ def test_a_restarted_replica_and_a_restarted_primary_go_on_from_their_snapshots(
             wait_for(lambda: link_is_up(two), 20)
             two.must("SELECT", 7)
             wait_for(lambda: two("GET", "k2") == b"v2", 5)
-            assert two("DBSIZE") == 3  # its primary says what has expired
+            assert two("DBSIZE") == 3  # only its primary expires keys
             stats = replication(one, "stats")
             assert (stats["sync_full"], stats["sync_partial_ok"]) == ("1", "1")
             one.must("WAIT", 1, 5000)
@@ -248,7 +248,7 @@ def test_a_restarted_replica_and_a_restarted_primary_go_on_from_their_snapshots(
             wait_for(lambda: two("GET", "after") == b"restart", 5)
             stats = replication(one, "stats")
             assert (stats["sync_full"], stats["sync_partial_ok"]) == ("0", "1")
-            # The keys that had expired when the primary came back were told of, like any other deletion.
+            # The keys that had expired when the primary came back were replicated like any other deletion.
             assert replication(one, "persistence")["rdb_last_load_keys_expired"] == "2"
             one.must("SELECT", 7)
             two.must("SELECT", 7)

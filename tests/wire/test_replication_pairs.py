@@ -151,7 +151,7 @@ def test_a_chain_of_replicas_has_one_history(middle: type[Server]) -> None:
     "kinds", [(Valkey, Node), (Node, Valkey), (Node, Node)], ids=["valkey-node", "node-valkey", "nodes"]
 )
 def test_hashes_whose_fields_have_times_go_from_and_to_valkey(kinds: tuple[type[Server], ...], diskless: str) -> None:
-    """Valkey sends them only to who says that he speaks its version, and reads them in no form but its own."""
+    """Valkey sends them only to replicas that announce its version, and reads only its own format."""
     options = OPTIONS | {"repl_diskless_sync": diskless}
     primary, replica = (kind(**options) for kind in kinds)
     with primary, replica, primary.client() as one, replica.client() as two:

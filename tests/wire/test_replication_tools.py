@@ -1,4 +1,4 @@
-"""The tools of the field on our replication: ``redis-cli --rdb``, ``--functions-rdb`` and ``--replica``."""
+"""Standard tools against our replication: ``redis-cli --rdb``, ``--functions-rdb`` and ``--replica``."""
 
 from __future__ import annotations
 

@@ -53,7 +53,7 @@ def agree(one: Client, two: Client, *, valkey: bool) -> bool:
 
 
 def nearest(client: Client, key: str) -> dict[Word, Word]:
-    """All elements of a vector set with their likeness to a vector; equal ones have no order."""
+    """All elements of a vector set with their similarity to a vector; equal ones have no order."""
     reply = client.must("VSIM", key, "VALUES", 3, 3, 4, 1, "WITHSCORES", "TRUTH", "COUNT", 100)
     return dict(zip(reply[::2], reply[1::2], strict=True))
 

@@ -1,4 +1,4 @@
-"""A node that rests between requests, and one that a browser sends HTTP to."""
+"""An idle node, and one that a browser sends HTTP to."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Scripts that mean no good: the node goes on answering, its memory has an end, the next script sees nothing."""
+"""Malicious scripts: the node stays responsive, its memory is bounded, and later scripts are unaffected."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.wire
 
 LIMIT_SECONDS = 0.05
 MEMORY_LIMIT = 48 * 1024 * 1024
-#: What the node may hold beside Lua's memory, twice: replies on their way, and what the allocator keeps.
+#: What the node may hold beside Lua's memory, twice: replies in flight, and what the allocator keeps.
 RESIDENT_MAX = 600 * 1024 * 1024
 
 
@@ -30,7 +30,7 @@ def node() -> Iterator[Node]:
 
 @pytest.fixture(scope="module")
 def before(node: Node) -> object:
-    """What the world of scripts looks like before any attack."""
+    """The script environment before any attack."""
     with node.client() as client:
         for at in range(0, 200_000, 10_000):
             client.must("RPUSH", "attacks:list", *range(at, at + 10_000))
@@ -39,7 +39,7 @@ def before(node: Node) -> object:
 
 
 def answers_in_time(client: Client) -> None:
-    """Somebody else is answered: PONG, or that the node is busy."""
+    """Another client gets PONG or BUSY."""
     asked = time.monotonic()
     reply = client("PING")
     took = time.monotonic() - asked

@@ -1,4 +1,4 @@
-"""Scripts on a real node: one that runs too long, those of a cluster, functions that last."""
+"""Scripts on a real node: timeouts, cluster mode and persistent functions."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def test_a_long_script_lets_others_in_and_is_ended_by_one_of_them() -> None:
         killed = runner.reply()
         assert isinstance(killed, Refusal)
         assert killed.text.startswith("ERR Script killed by user with SCRIPT KILL... script: ")
-        assert runner.reply() == "OK"  # what stood behind it goes on
+        assert runner.reply() == "OK"  # the next pipelined request runs
         assert other.must("GET", "after") == b"it"
         assert "Slow script detected: still in execution after" in node.log()
 
@@ -116,7 +116,7 @@ def test_only_scripts_of_old_may_wander_between_slots(half_a_cluster: Node) -> N
         assert error_of(client, "#!lua\nreturn redis.call('set', '{x}y', 1)", 1, "{a}x") == scattered
 
 
-# ---- functions that last
+# ---- persistent functions
 
 LIBRARY = """#!lua name=lasting
 redis.register_function{

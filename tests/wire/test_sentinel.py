@@ -1,4 +1,5 @@
-"""Redis Sentinel watches nodes: it finds replicas, promotes one when their primary dies, and takes that back later."""
+"""Redis Sentinel watches nodes: it finds replicas, promotes one when their primary dies, and later reattaches the old
+primary."""
 
 from __future__ import annotations
 
@@ -35,7 +36,7 @@ class Sentinel(Server):
 
     @property
     def command_line(self) -> list[str]:
-        """The words the process is started with; all else is in its file, which it writes anew."""
+        """The process's arguments. Everything else is in its configuration file, which it rewrites."""
         return ["redis-server", str(self.path), "--sentinel"]
 
 

@@ -1,4 +1,4 @@
-"""``shardkv.Server`` and ``shardkv.Cluster``: real nodes that start in no time, and faults as verbs."""
+"""``shardkv.Server`` and ``shardkv.Cluster``: real nodes that start quickly, with fault injection."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Slots that change hands while clients go on: by redis-cli, by shardkv-admin, and atomically."""
+"""Slot migration under client load: by redis-cli, by shardkv-admin, and atomically."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ from tests.wire.test_cluster import Start, addresses, admin, id_of, redis_cli, s
 
 pytestmark = pytest.mark.wire
 
-# A node timeout that a busy machine keeps.
+# A node timeout that is long enough for a busy machine.
 OPTIONS: dict[str, Any] = {"cluster_node_timeout": 10_000, "repl_diskless_sync_delay": 0}
 
 
 @contextmanager
 def beside(work: Callable[[threading.Event, list[Any]], None]) -> Iterator[None]:
-    """Does ``work(done, wrong)`` in a thread until this ends, when nothing may have gone wrong."""
+    """Runs ``work(done, wrong)`` in a thread during the block, and asserts that it reported no errors."""
     done = threading.Event()
     wrong: list[Any] = []
     thread = threading.Thread(target=work, args=(done, wrong))
@@ -48,7 +48,7 @@ def beside(work: Callable[[threading.Event, list[Any]], None]) -> Iterator[None]
 
 @contextmanager
 def counting(node: Node, tag: str) -> Iterator[dict[int, int]]:
-    """A client increments fifty counters of one slot without pause; what it was told. No error may reach it."""
+    """A client increments fifty counters of one slot without pause and records the replies. No error may reach it."""
     told: dict[int, int] = {}
 
     def count(done: threading.Event, wrong: list[Any]) -> None:
@@ -74,7 +74,7 @@ def make(nodes: list[Node], *words: object) -> list[str]:
 
 
 def fill(node: Server, count: int) -> None:
-    """Keys of all slots, with what they are called as their values."""
+    """Keys in all slots, each with its name as its value."""
     with RedisCluster(host=node.host, port=node.port) as client:
         client.mset_nonatomic({f"key:{number}": f"key:{number}" for number in range(count)})
 
@@ -114,7 +114,7 @@ def test_redis_cli_moves_slots_and_nodes_while_clients_write(cluster_nodes: Star
         wait_for(lambda: slots_of(nodes[2], four) == 20, 20)
         redis_cli("--cluster", "reshard", places[0], "--cluster-from", four, "--cluster-to", one, *options[4:])
         wait_for(lambda: "[OK] All nodes agree" in redis_cli("--cluster", "check", places[0]), 30)
-        wait_for(lambda: is_linked(nodes[3]), 20)  # it follows who took its last slot
+        wait_for(lambda: is_linked(nodes[3]), 20)  # it replicates the node that took its last slot
         redis_cli("--cluster", "del-node", places[0], four)
     assert "keys | " in redis_cli("--cluster", "info", places[0])
     assert redis_cli("--cluster", "call", places[0], "PING").count("PONG") == 3
@@ -190,7 +190,7 @@ def test_an_atomic_migration_that_ends_half_way_leaves_the_slot_whole(cluster_no
                 assert job(source)["state"] == "cancelled"
                 continue
             wait_for(lambda: target("CLUSTER", "COUNTKEYSINSLOT", 3300) != 0, 10)
-            # What is on its way is not the target's yet.
+            # Keys being imported are not visible on the target yet.
             assert (target("DBSIZE"), target("KEYS", "*"), target("RANDOMKEY")) == (0, [], None)
             assert target("SCAN", 0, "COUNT", 10) == [b"0", []]
             assert b"db0" not in text(target("INFO", "keyspace")).encode()
@@ -211,7 +211,7 @@ def test_an_atomic_migration_that_ends_half_way_leaves_the_slot_whole(cluster_no
 
 
 def test_an_atomic_migration_may_follow_a_cancelled_one_at_once(cluster_nodes: Start) -> None:
-    """The target has not noticed the end of the first by then; as with Valkey, nobody has to wait for that."""
+    """The target has not noticed the end of the first by then; as with Valkey, there is no need to wait for that."""
     nodes = cluster_nodes(3, **OPTIONS)
     make(nodes)
     move = ("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 3300, 3300, "NODE", id_of(nodes[1]))
@@ -232,7 +232,7 @@ def test_an_atomic_migration_may_follow_a_cancelled_one_at_once(cluster_nodes: S
 
 
 def job(client: Any) -> dict[str, str]:
-    """The latest migration that a node tells of."""
+    """A node's latest migration."""
     first = client("CLUSTER", "GETSLOTMIGRATIONS")[0]
     return {text(name): text(value) if isinstance(value, bytes) else str(value) for name, value in pairs(first)}
 
@@ -287,9 +287,9 @@ def reshard_killed(nodes: list[Node], dice: Random, victim: Node | None) -> None
     command = [sys.executable, "-m", "shardkv_cli.admin", "reshard", places[2], "--from", places[0], "--to", places[1]]
     moving = subprocess.Popen([*command, "--slots", "200", "--yes"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     before = slots_of(nodes[2], id_of(nodes[0]))
-    with contextlib.suppress(AssertionError):  # it may be refused, or over before anybody looks
+    with contextlib.suppress(AssertionError):  # it may be refused, or finish before the check
         wait_for(lambda: slots_of(nodes[2], id_of(nodes[0])) < before or job_goes_on(nodes[0]), 5)
-    dice_until = time.monotonic() + dice.random() * 0.05  # as long as the slots are on their way
+    dice_until = time.monotonic() + dice.random() * 0.05  # about the duration of the migration
     wait_for(lambda: time.monotonic() >= dice_until, 2)
     if victim is None:
         moving.kill()
@@ -301,7 +301,7 @@ def reshard_killed(nodes: list[Node], dice: Random, victim: Node | None) -> None
 
 
 def job_goes_on(node: Node) -> bool:
-    """Whether slots are on their way from a node."""
+    """Whether a node is migrating slots."""
     with node.client() as client:
         reply: Any = client("CLUSTER", "GETSLOTMIGRATIONS")
         return bool(reply) and job(client)["state"] not in ("success", "failed", "cancelled")
@@ -330,7 +330,7 @@ def test_a_reshard_by_shardkv_admin_may_be_killed_at_any_moment(cluster_nodes: S
 
 
 def test_slots_move_as_a_whole_to_a_node_that_was_loading(cluster_nodes: Start) -> None:
-    """It is waited for. What it answers meanwhile says nothing of how it can take slots."""
+    """The tool waits for it. LOADING must not be mistaken for missing support for atomic migration."""
     nodes = cluster_nodes(3, **OPTIONS)
     places = make(nodes)
     fill(nodes[0], 2000)
@@ -352,7 +352,7 @@ def test_slots_move_as_a_whole_to_a_node_that_was_loading(cluster_nodes: Start) 
 
 def test_after_a_long_load_only_what_others_have_is_deleted(cluster_nodes: Start) -> None:
     """Slot 1 was given to another node while this one was away, without its keys; slot 2 is known as a stray. Both have
-    keys in the snapshot, which takes longer to load than the news takes to come."""
+    keys in the snapshot, which takes longer to load than the cluster update takes to arrive."""
     nodes = cluster_nodes(3, **OPTIONS)
     make(nodes)
     source, target = nodes[:2]
@@ -395,8 +395,8 @@ def keys_held(node: Node) -> int:
 
 @contextmanager
 def pushing(node: Node, tags: list[str]) -> Iterator[dict[str, list[bytes]]]:
-    """A client appends numbers to a list of each tag in turn, and reads one back now and then; what it was told. No
-    error may reach it, and no value that is not the last."""
+    """A client appends numbers to a list of each tag in turn, and reads one back now and then, recording the replies.
+    No error may reach it, and no value that is not the last."""
     told: dict[str, list[bytes]] = {tag: [] for tag in tags}
 
     def push(done: threading.Event, wrong: list[Any]) -> None:
@@ -484,7 +484,7 @@ def test_the_connection_to_a_target_is_kept_for_the_next_key() -> None:
 
 @pytest.mark.parametrize("kind", [Redis, Valkey])
 def test_shardkv_admin_moves_slots_of_other_servers(kind: type[Server]) -> None:
-    """Key by key with Redis 7.0, which knows no other way; as a whole with Valkey 9.1."""
+    """Key by key with Redis 7.0, which knows no other way; atomically with Valkey 9.1."""
     with contextlib.ExitStack() as stack:
         options: dict[str, Any] = OPTIONS | {"cluster_enabled": "yes", "save": "", "appendonly": "no"}
         nodes: Any = [stack.enter_context(kind(**options)) for _ in range(3)]

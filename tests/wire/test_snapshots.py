@@ -174,10 +174,10 @@ def test_a_snapshot_in_the_background_is_told_of_and_can_be_ended(start: Start) 
         stats = info(client, "stats")
         assert stats["total_forks"] == "1"
         assert int(stats["latest_fork_usec"]) > 0
-        # What the child holds of a connection must not keep it open.
+        # The child's inherited descriptor must not keep a connection open.
         client.must("CLIENT", "KILL", "ID", other.must("CLIENT", "ID"))
         assert other.hung_up()
-        # The keys that it saves are gone, and so is it.
+        # Flushing the keys also stops the child that saves them.
         child = child_of(node)
         client.must("FLUSHALL")
         assert not saving(client)
@@ -275,7 +275,7 @@ def test_clients_are_told_of_loading_and_how_far_it_is(start: Start) -> None:
             return False
 
     wait_for(told)
-    # It ends at once, and without a snapshot of what is not all there.
+    # It exits at once, without saving the partly loaded data.
     assert node.terminate() == 0
     assert file.read_bytes() == saved
     node.options |= {"key-load-delay": 0}

@@ -25,12 +25,12 @@ Start = Callable[..., Node]
 
 @pytest.fixture
 def authority(tmp_path: Path) -> Authority:
-    """An authority that everybody in the test trusts."""
+    """A CA that all parties in the test trust."""
     return Authority(tmp_path)
 
 
 class Secure:
-    """A node with a TLS port, and clients that come by it."""
+    """A node with a TLS port, and clients that connect to it."""
 
     def __init__(self, node: Node, port: int, authority: Authority) -> None:
         self.node, self.port, self.authority = node, port, authority
@@ -100,7 +100,7 @@ def test_large_values_go_both_ways(secure: Secure) -> None:
     value = bytes(range(256)) * 120_000
     with secure.client() as client, secure.client() as other:
         assert client("SET", "big", value) == "OK"
-        client.send("GET", "big")  # many records, and nobody reads for a while
+        client.send("GET", "big")  # many records, left unread for a while
         assert other("STRLEN", "big") == len(value)
         assert client.reply() == value
 
@@ -319,7 +319,7 @@ def test_a_cluster_speaks_tls_everywhere(cluster_nodes: Callable[..., list[Node]
             assert first("MIGRATE", "127.0.0.1", ports[1], mine, 0, 20_000) == "OK"
             second.must("ASKING")
             assert second("GET", mine) == b"moved"
-            # The next slot goes as a whole.
+            # The next slot moves by atomic migration.
             other = int(str(slot)) - 1
             first.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", other, other, "NODE", second.must("CLUSTER", "MYID"))
             wait_for(lambda: b"success" in first.must("CLUSTER", "GETSLOTMIGRATIONS")[0], 30.0)

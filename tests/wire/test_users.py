@@ -25,7 +25,7 @@ class FileNode(Server):
 
 
 def said(folder: Path, *words: object) -> str:
-    """What a node says that is expected not to start."""
+    """The output of a node that is expected not to start."""
     ended = subprocess.run(
         [*NODE, *map(str, words)], cwd=folder, capture_output=True, text=True, timeout=30, check=False
     )
