@@ -1,7 +1,7 @@
-"""Clients that write and read registers of a cluster, and keep what they were told as a history that can be judged.
+"""Clients that read and write registers in a cluster, and record a history for the linearizability check.
 
 They follow MOVED and ASK by themselves and never send a write twice, so that each value is written once at most: that
-is what ``contradiction`` needs. Registers take turns, each lasts for a moment.
+is what ``contradiction`` needs. Each set of registers is used for a limited time.
 """
 
 from __future__ import annotations
@@ -40,7 +40,8 @@ class Caller:
         self._clients: dict[tuple[str, int], Client] = {}
 
     def ask(self, tag: str, *words: str | int) -> Reply:
-        """The reply of whoever serves the slot of a tag. Raises OSError if there is none: a write may have happened."""
+        """The reply of the node that serves the slot of a tag. Raises OSError if there is none: a write may have
+        happened."""
         asked = None
         for _ in range(HOPS):
             place = asked or self._places.get(tag, self._home)
@@ -142,9 +143,9 @@ class Registers:
         return True
 
     def judge(self) -> tuple[int, list[str]]:
-        """How many registers there were, and what cannot be of those whose history contradicts itself.
+        """The number of registers, and the violations in their histories.
 
-        All are read once more, by somebody whom every node answers.
+        All are read once more, by a client that can reach every node.
         """
         by_key: dict[int, list[Operation]] = defaultdict(list)
         caller = Caller(self._addresses, self._addresses[0], random.Random(0))

@@ -1,4 +1,4 @@
-"""Slots that go from one primary to another while everything else happens, key by key or as a whole."""
+"""Slot migrations during other faults, key by key or atomic."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ PORTION = 100
 
 
 class Abandoned(Exception):
-    """Somebody refused, or did not answer: the slot stays as it is."""
+    """A node refused or did not answer, so the slot is left as it is."""
 
 
 def _ask(client: Client, *words: Word) -> Any:
@@ -61,8 +61,8 @@ def _key_by_key(owners: dict[bytes, Server], slot: int, source: bytes, target: b
 
 
 def close_slots(server: Server, *, by_redis: bool) -> None:
-    """End the moves that nobody has ended, as an operator does. redis-cli first gives a slot to whom has most of its
-    keys, and then moves the others there: with clients about, nodes that promise more need ``shardkv-admin``."""
+    """Finish the interrupted moves. redis-cli assigns a slot to the node with most of its keys before moving the rest,
+    so with active clients, nodes with stronger guarantees need ``shardkv-admin``."""
     tool = ("redis-cli", "--cluster") if by_redis else (sys.executable, "-m", "shardkv_cli.admin")
     words = [*tool, "fix", f"{server.host}:{server.port}", "--cluster-yes" if by_redis else "--yes"]
     done = subprocess.run(words, capture_output=True, text=True, timeout=300, check=False)

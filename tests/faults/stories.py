@@ -1,4 +1,4 @@
-"""The faults, each a short story told to a world under load; all leave the cluster whole again."""
+"""Fault scenarios for a cluster under load. Each leaves the cluster healthy."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def order_a_failover(world: World, load: Load) -> None:
 
 
 def restart_empty(world: World, load: Load) -> None:
-    """A primary is killed, loses its disk but for nodes.conf, and is back before anybody has missed it."""
+    """A primary is killed, loses all files except nodes.conf, and restarts before its failure is detected."""
     primary, _ = world.shard_of(TAGS[0])
     primary.kill()
     shutil.rmtree(primary.directory / "appendonlydir", ignore_errors=True)
@@ -61,8 +61,8 @@ def restart_empty(world: World, load: Load) -> None:
 
 
 def lose_a_stale_pair(world: World, load: Load) -> None:
-    """A replica's link is refused for eight seconds of writes (its primary takes the right to it away); then that one
-    dies, and comes back ten seconds later with its log."""
+    """A primary denies its replica's link for eight seconds of writes, then dies and restarts from its AOF ten seconds
+    later."""
     primary, _ = world.shard_of(TAGS[0])
     with primary.client() as client:
         assert client("ACL", "SETUSER", "default", "-psync", "-sync") == "OK"
@@ -82,7 +82,7 @@ def cut_the_power(world: World, load: Load) -> None:
 
 
 def restart_one_by_one(world: World, load: Load) -> None:
-    """A rolling restart: replicas first, then each primary after its replica has taken over by order."""
+    """A rolling restart: replicas first, then each primary after a manual failover."""
     shards = [world.shard_of(tag) for tag in TAGS]
     for _, replica in shards:
         replica.restart()
@@ -109,11 +109,11 @@ STORIES: dict[str, Story] = {
 
 
 ON_A_NETWORK: frozenset[str] = frozenset({"a primary cut off"})
-"""Stories that need a network that can be cut."""
+"""Scenarios that need a network that can be cut."""
 
 
 def tell(world: World, story: Story) -> tuple[Load, float, float]:
-    """Tell a story under load; the load, and from when to when. Afterwards the cluster is whole."""
+    """Run a scenario under load. Returns the load and the start and end times, once the cluster is healthy again."""
     with Load(world.addresses, TAGS, world.network) as load:
         time.sleep(WARM)
         began = time.monotonic()

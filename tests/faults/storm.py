@@ -1,9 +1,9 @@
 """Everything at once: six hosts, and faults that begin and end by themselves while clients write and read.
 
-``python -m tests.faults.storm [--seconds N] [--seed N] [--server shardkv|quorum|redis]``. Nodes are killed, frozen, cut
-off from all others, heard by nobody, restarted and told to fail over, up to three of them at a time. Slots move between
-them, and now and then all lose their power. Clients live on the nodes' hosts, too. It ends with 1 if a shardkv with
-``durability quorum`` has lost an answered write, or told somebody what cannot be.
+``python -m tests.faults.storm [--seconds N] [--seed N] [--server shardkv|quorum|redis]``. Nodes are killed, frozen,
+partitioned in both directions or in one, restarted and told to fail over, up to three of them at a time. Slots move
+between them, and now and then all lose their power. Clients live on the nodes' hosts, too. It exits with 1 if a shardkv
+with ``durability quorum`` has lost an acknowledged write or violated linearizability.
 """
 
 from __future__ import annotations
@@ -37,10 +37,10 @@ Undo = Callable[[], object]
 
 
 class Storm:
-    """The faults: which begins when and on whom is a matter of ``rng``."""
+    """Injects faults at times and on nodes chosen by ``rng``."""
 
     def __init__(self, world: World, network: Network, rng: random.Random, *, moves_whole: bool) -> None:
-        """``moves_whole``: slots may move as a whole, too."""
+        """``moves_whole``: also use atomic slot migration."""
         self._moves_whole = moves_whole
         self._moves: list[threading.Thread] = []
         self._world = world
@@ -50,7 +50,7 @@ class Storm:
         self.counted: dict[str, int] = {}
 
     def rage(self, seconds: float) -> None:
-        """Goes on for so long, and leaves all nodes running and connected."""
+        """Runs for the given time, and leaves all nodes running and connected."""
         timeout = NODE_TIMEOUT_MS / 1000
         end = time.monotonic() + seconds
         while time.monotonic() < end:
@@ -115,7 +115,7 @@ class Storm:
 
 
 def run(kind: str, seed: int, seconds: float) -> bool:
-    """Whether a cluster of a kind kept its word; prints what happened."""
+    """Whether a kind of cluster kept its guarantees. Prints the results."""
     server, options = KINDS[kind]
     with ExitStack() as stack:
         network = stack.enter_context(Network(*SIDES))

@@ -1,4 +1,4 @@
-"""The same again and again: SIGKILL at hundreds of moments, with each policy, with rewrites going on and without."""
+"""SIGKILL at hundreds of moments, under each fsync policy, with and without a rewrite in progress."""
 
 from __future__ import annotations
 

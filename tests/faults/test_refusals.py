@@ -1,5 +1,5 @@
-"""The system refuses any call that a node makes, with any error that its manual page names: the node lives on with its
-data, says why once, does what it was asked for as soon as it can again, and leaves no half file."""
+"""Any system call may fail with any documented error. The node survives with its data, logs the reason once, completes
+the work when it can, and leaves no partial file."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from tests.support.wire_replies import Refusal, Verbatim
 pytestmark = pytest.mark.wire
 
 FULL: Final = (errno.ENOSPC, errno.EDQUOT, errno.EIO)
-#: What the manual pages name, of what can come of the surroundings.
+#: The errors in the manual pages that the environment can cause.
 ERRORS: Final[dict[str, tuple[int, ...]]] = {
     "open": (errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOSPC, errno.EROFS, errno.EACCES),
     "write": (*FULL, errno.EFBIG, SHORT),
@@ -68,12 +68,12 @@ ERRORS: Final[dict[str, tuple[int, ...]]] = {
     "socket.getpeername": (errno.ENOTCONN,),
     "socket.dup": (errno.EMFILE,),
 }
-#: These pass by themselves; one that stayed would be no error of the surroundings.
+#: Transient errors, which the environment cannot make permanent.
 PASSING: Final = (SHORT, errno.EAGAIN, errno.EINTR, errno.ECONNABORTED)
 
 
 class FailingNode(Node):
-    """A node whose system refuses what a test wants refused."""
+    """A node with injectable system call failures."""
 
     def __init__(self, control: Path, **options: OptionValue) -> None:
         super().__init__(**options)
@@ -86,7 +86,7 @@ class FailingNode(Node):
         self.program = (sys.executable, str(failing_node.__file__), str(control), "redis.conf")
 
     def order(self, **plan: Any) -> None:
-        """From now on; see ``failing_node``."""
+        """Set the failures to inject; see ``failing_node``."""
         self._plan[:] = json.dumps(plan).encode().ljust(PLAN_BYTES, b"\0") if plan else bytes(PLAN_BYTES)
 
     def sites_of(self, work: Callable[[], object]) -> list[str]:
@@ -99,7 +99,7 @@ class FailingNode(Node):
 
     @contextmanager
     def refusing(self, error: int, **plan: Any) -> Iterator[None]:
-        """Have the system refuse calls meanwhile."""
+        """Make calls fail during the block."""
         self._calls.write_bytes(b"")
         self.order(errno=error, once=error in PASSING, **plan)
         try:
@@ -108,7 +108,7 @@ class FailingNode(Node):
             self.order()
 
     def was_refused(self) -> bool:
-        """Whether any call was, the last time."""
+        """Whether any call failed in the last such block."""
         return bool(self._calls.read_bytes())
 
 
@@ -121,11 +121,11 @@ def info(client: Client, section: str) -> dict[str, str]:
 
 
 Work = Callable[[Node, Client], bool]
-"""Something that a node is asked to do; whether it did."""
+"""An operation on a node, which returns whether it succeeded."""
 
 
 def ended(client: Client, running: str, status: str) -> bool:
-    """Wait for what goes on in the background; whether it came to a good end."""
+    """Wait for a background job and return whether it succeeded."""
     wait_for(lambda: info(client, "persistence")[running] == "0")
     return info(client, "persistence")[status] == "ok"
 
@@ -143,21 +143,21 @@ def rewrite_the_log(node: Node, client: Client) -> bool:
 
 
 def write(node: Node, client: Client) -> bool:
-    """A write, and until it must be on disk."""
+    """Write, and wait until the data must be on disk."""
     done = client("SET", "written", time.time()) == "OK"
     time.sleep(1.2)
     return done and info(client, "persistence")["aof_last_write_status"] == "ok"
 
 
 def switch_the_log(node: Node, client: Client) -> bool:
-    """The log off and on again."""
+    """Switch the AOF off and on."""
     client("CONFIG", "SET", "appendonly", "no")
     begun = client("CONFIG", "SET", "appendonly", "yes") == "OK"
     return ended(client, "aof_rewrite_in_progress", "aof_last_bgrewrite_status") and begun
 
 
 def move_the_log(node: Node, client: Client) -> bool:
-    """Another folder and back, the log with it."""
+    """Change ``dir`` and back, which moves the AOF."""
     done = True
     for name in ("elsewhere", ""):
         done &= client("CONFIG", "SET", "dir", str(node.directory / name)) == "OK"
@@ -189,7 +189,7 @@ def follow(node: Node, client: Client) -> bool:
 
 
 def connect(node: Node, client: Client) -> bool:
-    """A client comes."""
+    """Connect a client."""
     try:
         with Client(node.host, node.port, timeout=0.5) as other:
             return bool(other("PING") == "PONG")
@@ -210,7 +210,7 @@ def scrape(node: Node, client: Client) -> bool:
 
 
 def change_slots(node: Node, client: Client) -> bool:
-    """Changes that nodes.conf has before anybody is told of them."""
+    """Changes that must be in nodes.conf before they are announced."""
     with node.client() as other:
         other.send("CLUSTER", "DELSLOTS", 5)
         other.send("CLUSTER", "ADDSLOTS", 5)
@@ -241,11 +241,11 @@ def load_users(node: Node, client: Client) -> bool:
 
 
 def says_ok(*words: str) -> Work:
-    """A command that does it all before it answers."""
+    """A synchronous command."""
     return lambda node, client: client(*words) == "OK"
 
 
-#: Each with the options that it wants, as CONFIG SET takes them.
+#: The scenarios, each with its options for CONFIG SET.
 STORIES: Final[dict[str, tuple[Work, dict[str, str]]]] = {
     "SAVE": (says_ok("SAVE"), {}),
     "BGSAVE": (save_in_background, {}),
@@ -265,7 +265,7 @@ STORIES: Final[dict[str, tuple[Work, dict[str, str]]]] = {
     "MIGRATE": (move_away, {}),
     "SCRIPT DEBUG": (debug, {}),
 }
-#: What a whole system refuses that has no room, no right to write, no descriptors or no processes left.
+#: The calls that fail together without disk space, write permission, descriptors or processes.
 SHORTAGES: Final[tuple[tuple[int, dict[str, Any]], ...]] = (
     (errno.ENOSPC, {"changes": True}),
     (errno.EROFS, {"changes": True}),
@@ -275,8 +275,7 @@ SHORTAGES: Final[tuple[tuple[int, dict[str, Any]], ...]] = (
 
 
 class Trial:
-    """Lets a node do some work while the system refuses something, and looks what becomes of it. What is wrong is in
-    ``wrong``."""
+    """Runs an operation with injected failures and collects the problems in ``wrong``."""
 
     def __init__(self, node: FailingNode, work: Work) -> None:
         self.node = node
@@ -288,16 +287,16 @@ class Trial:
         self.files = settled_names(node)
 
     def works(self) -> bool:
-        """Do it, undisturbed or not."""
+        """Run the operation."""
         return self.work(self.node, self.client)
 
     def sites(self) -> list[str]:
-        """Whatever can be refused."""
+        """The call sites that can fail."""
         sites = self.node.sites_of(self.works)
         return [site for site in sites if self.work is connect or not re.search(SPARED, site)]
 
     def refuse(self, error: int, **plan: Any) -> None:
-        """Have it refused, and allowed again."""
+        """Run with the failure injected, then without it."""
         node = self.node
         what = f"{errno.errorcode.get(error, 'short')} of {plan.get('site') or plan}"
         said = len(node.log())
@@ -338,31 +337,31 @@ class Trial:
             return False
 
 
-#: What the client needs that asks, a file that could be read to its end a moment before, a pipe within the process.
+#: Never failed: the test client's own calls, reads of a file that was just read in full, and internal pipes.
 SPARED: Final = (
     r" in clients\.(connections|reading|sending|accepting)\.|^file.read in replication.replica_intake.FileIntake._load"
     "|^pipe.write in cluster.nodes_file"
 )
-#: With each of these lines something is tried anew, and may fail anew.
+#: Each of these log lines starts a new attempt, which may fail again.
 TRIES: Final = (
     "Creating AOF incr file",
     "Removing the temp incr",
     "Connection with master lost.",
     "Failed trying to load the MASTER",
 )
-#: Whose clients hear of it, or who have none that could: the log need not say it.
+#: Failures that need no log line, because the client gets the error or there is no client to affect.
 UNTOLD: Final = (move_the_log, connect, scrape, move_away, debug, load_users)
 
 
 def names(node: Node) -> list[str]:
-    """The files in its folder, but for their numbers and the form of the log's base, which changes when the log is
-    rewritten: a node does that, too, after a write that failed."""
+    """The files in its folder, ignoring sequence numbers and the base's format. Those change in an AOF rewrite, which
+    also follows a failed write."""
     varying = re.compile(r"\d+|(?<=\.base)\.(aof|rdb)")
     return sorted(varying.sub("#", str(path.relative_to(node.directory))) for path in node.directory.rglob("*"))
 
 
 def settled_names(node: Node) -> list[str]:
-    """The same, once nothing is being tidied up any more that earlier work has left."""
+    """Like ``names``, once cleanup from earlier work has finished."""
     while True:
         before = names(node)
         time.sleep(SETTLED_SECONDS)
@@ -372,7 +371,7 @@ def settled_names(node: Node) -> list[str]:
 
 @pytest.fixture(scope="module")
 def failing(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FailingNode]:
-    """A node with a log, users, metrics, and whatever else the stories need."""
+    """A node with an AOF, users, metrics and everything else that the scenarios need."""
     folder = tmp_path_factory.mktemp("node")
     (folder / "elsewhere").mkdir()
     (folder / "users.acl").touch()
@@ -391,9 +390,9 @@ def failing(tmp_path_factory: pytest.TempPathFactory) -> Iterator[FailingNode]:
         yield node
 
 
-#: Files that have not changed for so long are left alone.
+#: Files that are unchanged for this long count as settled.
 SETTLED_SECONDS: Final = 0.5
-#: These stand for their kinds whenever all tests are run; the others, and all errors, take minutes.
+#: The representatives in a normal test run. All scenarios with all errors take minutes.
 OFTEN: Final = ("BGSAVE", "BGREWRITEAOF")
 THOROUGH: Final = bool(os.environ.get("SHARDKV_THOROUGH"))  # each error of each call, not one of them
 
