@@ -45,7 +45,7 @@ def emit(document: dict[str, Any]) -> None:
 
 
 @contextmanager
-def told_as_json(wanted: bool, **heading: Any) -> Iterator[None]:
+def errors_as_json(wanted: bool, **heading: Any) -> Iterator[None]:
     """With --json, prints a Failure or declined prompt as a document of ``heading`` and ``error``, then re-raises
     it."""
     try:

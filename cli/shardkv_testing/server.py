@@ -251,7 +251,7 @@ class Server(Started):
         self._signal(signal.SIGSTOP)
 
     def resume(self) -> None:
-        """Let a paused process go on."""
+        """Resume a paused process."""
         self._signal(signal.SIGCONT)
 
     def slow(self, milliseconds: int) -> None:

@@ -60,7 +60,7 @@ class EngineSocket:
             return piece
 
     def _cut(self, piece: bytes, size: int) -> None:
-        """A large reply is cut into reads once, not copied anew for each."""
+        """A large reply is cut into reads once, not copied again for each."""
         unread = self._client.unread
         del unread[0]
         unread.extendleft(reversed([piece[at : at + size] for at in range(size, len(piece), size)]))

@@ -25,7 +25,7 @@ from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 from .clients.listeners import Listeners, ListenFault, listen_unix
 from .clients.reactor import Reactor
 from .clients.tls import TlsFault
-from .cluster.migrate import Shipping
+from .cluster.migrate import MigrateSender
 from .cluster.nodes_file import NodesFileFault
 from .disk.acl_file import UsersFault, kept_lines, load_users, refuse_bad_users
 from .disk.aof import AppendOnly
@@ -233,9 +233,9 @@ class Node:
         self.world.user_lines = partial(kept_lines, self.engine.clients.access, config)
         self.reactor = Reactor(self.engine, log)
         self.world.reactor = self.reactor
-        self.world.shipping = Shipping(self.reactor, self.world.cluster_tls)
+        self.world.shipping = MigrateSender(self.reactor, self.world.cluster_tls)
         self.append_only.reactor = self.reactor
-        self.world.farewells += [self.append_only.say_farewell, self.snapshots.say_farewell]
+        self.world.shutdown_hooks += [self.append_only.before_shutdown, self.snapshots.before_shutdown]
         self.world.on_options_changed += [
             self._kernel_settings.options_changed,  # first, because this and the next may refuse
             self.append_only.options_changed,
@@ -271,7 +271,7 @@ class Node:
             self.replication.client.may_dial = self.cluster.may_copy
         self.engine.time.begin(clock.unix_ms())
         self.engine.readiness.snapshots.last_save = self.world.started // 1000
-        self._show_who_this_is()
+        self._show_banner()
         if config.appendonly or config.preload_file:
             self.append_only.open()
         else:
@@ -297,7 +297,7 @@ class Node:
         self.world.tls_listeners = Listeners(welcome, self.reactor.reception.stop_listening, config.tcp_backlog)
         self.world.tls_listeners.open(config.bind, config.tls_port)
 
-    def _show_who_this_is(self) -> None:
+    def _show_banner(self) -> None:
         """Print the banner. A log file gets one line instead, unless ``always-show-logo`` is set."""
         config = self.config
         self.log("notice", f"Data plane: {'pure Python' if self.engine.lane is None else 'compiled'}")
@@ -337,13 +337,13 @@ class Node:
                 nursery.start_soon(watch_memory, self.engine, self.reactor)
                 nursery.start_soon(sample, self.engine)
                 nursery.start_soon(self._obey_signals, signals)
-                nursery.start_soon(self._load_and_go_on, nursery)
+                nursery.start_soon(self._load_and_start, nursery)
                 await self.world.stopping.wait()
                 nursery.cancel_scope.cancel()
         self._say_goodbye()
         return 0 if self.fault is None else 1
 
-    async def _load_and_go_on(self, nursery: trio.Nursery) -> None:
+    async def _load_and_start(self, nursery: trio.Nursery) -> None:
         """Load the data from disk while clients get LOADING, then start the tasks that work on keys."""
         try:
             if self.config.appendonly:

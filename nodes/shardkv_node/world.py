@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from .clients.listeners import Listeners
     from .clients.reactor import Reactor
     from .cluster.cluster import ClusterNode
-    from .cluster.migrate import Shipping
+    from .cluster.migrate import MigrateSender
     from .disk.aof import AppendOnly
     from .disk.snapshots import Snapshots
     from .process.logs import Log
@@ -56,7 +56,7 @@ _PYTHON, _COMPILER = platform.python_version(), platform.python_compiler()
 class NodeWorld:
     """Implements ``shardkv.state.world.World``. Attributes that are only annotated are set during startup.
 
-    The ``farewells`` hooks run in order at shutdown. One that raises OSError aborts the shutdown; with ``force`` it
+    The ``shutdown_hooks`` run in order at shutdown. One that raises OSError aborts the shutdown; with ``force`` it
     must not raise.
     """
 
@@ -65,7 +65,7 @@ class NodeWorld:
     listeners: Listeners
     tls_listeners: Listeners
     metrics_listeners: Listeners
-    shipping: Shipping
+    shipping: MigrateSender
     snapshots: Snapshots
     append_only: AppendOnly
     replication: ReplicationManager
@@ -77,7 +77,7 @@ class NodeWorld:
         self.started = clock.unix_ms()
         self.cluster: ClusterNode | None = None
         self.stopping = trio.Event()
-        self.farewells: list[Callable[[Shutdown], None]] = []
+        self.shutdown_hooks: list[Callable[[Shutdown], None]] = []
         self.supervised = "no"
         self.tls = Tls(config, log)
         self.user_lines: Callable[[], list[str]] = list  #: the ``user`` lines for CONFIG REWRITE
@@ -233,11 +233,11 @@ class NodeWorld:
     # ---- the process
 
     def shutdown(self, *, save: bool | None, force: bool) -> None:
-        """Run the ``farewells`` hooks and stop the node. Raises OSError if one fails, unless ``force``."""
+        """Run the ``shutdown_hooks`` and stop the node. Raises OSError if one fails, unless ``force``."""
         order = Shutdown(save=save, force=force)
         try:
-            for say_farewell in self.farewells:
-                say_farewell(order)
+            for before_shutdown in self.shutdown_hooks:
+                before_shutdown(order)
         except OSError:
             self._log("warning", "Errors trying to shut down the server. Check the logs for more information.")
             raise

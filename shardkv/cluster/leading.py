@@ -102,7 +102,7 @@ def lead_shard(core: Core) -> None:
         _request_leadership(core)
     if lead.term:
         _tend_set(core)
-    _say_who_is_awaited(core)
+    _update_awaited(core)
 
 
 def _retire(core: Core) -> None:
@@ -242,7 +242,7 @@ def _spread(core: Core, noted: InSync, lease: float) -> None:
 # Releasing replies --------------------------------------------------------------------------------------------------
 
 
-def _say_who_is_awaited(core: Core) -> None:
+def _update_awaited(core: Core) -> None:
     lead, settings = core.leadership, core.settings
     if not settings.quorum:
         _answer(core, (), _NEVER)

@@ -29,7 +29,7 @@ from .nodes import (
     ranges_of,
 )
 from .peers import Liveness
-from .validation import sound_name, valid_address, valid_id
+from .validation import valid_address, valid_id, valid_name
 from .view import ClusterView
 
 _FLAGS = {name: flag for flag, name in FLAG_NAMES.items()} | {"noflags": 0}
@@ -299,7 +299,7 @@ def _with_address(node: Node, word: str) -> Node:
     shard, nodename = named.get("shard-id", ""), named.get("nodename", "")
     zone = named.get("availability-zone", "")
     placed = valid_address(ip, port, tls_port, bus_port) or (not ip and not port)
-    if not placed or not sound_name(hostname) or not sound_name(nodename) or (shard and not valid_id(shard)):
+    if not placed or not valid_name(hostname) or not valid_name(nodename) or (shard and not valid_id(shard)):
         raise ValueError(f"not an address: {word}")
     return replace(
         node,
@@ -310,7 +310,7 @@ def _with_address(node: Node, word: str) -> Node:
         hostname=hostname,
         human_nodename=nodename,
         shard_id=shard,
-        zone=zone if sound_name(zone) else "",  # Valkey may allow other characters
+        zone=zone if valid_name(zone) else "",  # Valkey may allow other characters
     )
 
 

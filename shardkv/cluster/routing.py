@@ -24,7 +24,7 @@ _latest: list[Any] = [0, bytes(SLOTS)]
 
 
 @dataclass(frozen=True, slots=True)
-class Asker:
+class RequestTraits:
     """The properties of a command and its client that affect routing.
 
     ``write``: the command (or, for EXEC, one of those queued) has the flag write. ``readonly``: the session sent
@@ -49,7 +49,7 @@ def route(
     settings: Settings,
     slots: Sequence[int],
     keys: Sequence[bytes],
-    asker: Asker,
+    asker: RequestTraits,
     missing: Callable[[bytes], bool],
 ) -> ReplyError | None:
     """None: serve here; else the error that refuses or redirects.
@@ -80,7 +80,7 @@ def route(
     return redirect("MOVED", slot, owner, settings, asker.tls)
 
 
-def _while_down(settings: Settings, asker: Asker) -> ReplyError | None:
+def _while_down(settings: Settings, asker: RequestTraits) -> ReplyError | None:
     if asker.shard_channels:
         return None if settings.allow_pubsubshard_when_down else ReplyError("CLUSTERDOWN The cluster is down")
     if not settings.allow_reads_when_down:
@@ -96,7 +96,7 @@ def _while_moving(
     slot: int,
     owner: Node,
     keys: Sequence[bytes],
-    asker: Asker,
+    asker: RequestTraits,
     missing: Callable[[bytes], bool],
 ) -> tuple[bool, ReplyError | None]:
     """Whether the slot's migration state decides the route, and if so: None to serve, or the error."""
@@ -120,7 +120,7 @@ def _while_moving(
     return False, None
 
 
-def refuse_waiting(view: ClusterView, settings: Settings, slot: int, asker: Asker) -> ReplyError | None:
+def refuse_waiting(view: ClusterView, settings: Settings, slot: int, asker: RequestTraits) -> ReplyError | None:
     """Route a client that is blocked on keys of ``slot`` again, after the view has changed.
 
     None: it stays blocked. While the cluster is down even readers are unblocked, since no write can arrive.
@@ -135,7 +135,7 @@ def refuse_waiting(view: ClusterView, settings: Settings, slot: int, asker: Aske
     return redirect("MOVED", slot, owner, settings, asker.tls)
 
 
-def _serves(view: ClusterView, owner: Node, asker: Asker) -> bool:
+def _serves(view: ClusterView, owner: Node, asker: RequestTraits) -> bool:
     """Whether this node serves a slot of ``owner``."""
     if owner.id == view.myself:
         return True

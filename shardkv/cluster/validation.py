@@ -28,7 +28,7 @@ def valid_address(ip: str, port: int, tls_port: int, bus_port: int) -> bool:
     return ports and _IP.match(ip) is not None
 
 
-def sound_name(name: str) -> bool:
+def valid_name(name: str) -> bool:
     """Whether a host's or node's announced name has only letters, digits, dots, hyphens and underscores."""
     return _NAME.match(name) is not None
 
@@ -48,9 +48,9 @@ def valid_header(header: Header) -> bool:
         and bool(header.flags & MASTER) != bool(header.flags & SLAVE)
         and (header.primary is None or bool(header.flags & SLAVE))
         and (not header.shard_id or valid_id(header.shard_id))
-        and sound_name(header.hostname)
-        and sound_name(header.human_nodename)
-        and sound_name(header.zone)
+        and valid_name(header.hostname)
+        and valid_name(header.human_nodename)
+        and valid_name(header.zone)
     )
 
 

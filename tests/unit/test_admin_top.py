@@ -11,15 +11,15 @@ from shardkv_cli.address import Address
 from shardkv_cli.cluster.view import NodeLine
 from shardkv_cli.exits import Failure
 from shardkv_cli.watch.keys import Found
-from shardkv_cli.watch.observing import Node, Reading, Sight, SlowCommand
+from shardkv_cli.watch.observing import ClusterSample, Node, Reading, SlowCommand
 from shardkv_cli.watch.overview import Overview, overview
-from shardkv_cli.watch.top_view import Wishes, lines
+from shardkv_cli.watch.top_view import DisplayOptions, lines
 
 SHARDS = 40
 SLOTS = 16384 // SHARDS + 1
 
 
-def sight(at: float, calls: int, *, gone: int = -1) -> Sight:
+def sight(at: float, calls: int, *, gone: int = -1) -> ClusterSample:
     """40 shards with a replica each, of which primary number n has had n times as many calls."""
     nodes = []
     for number in range(SHARDS):
@@ -39,10 +39,10 @@ def sight(at: float, calls: int, *, gone: int = -1) -> Sight:
             slow = (SlowCommand(1_700_000_000 + number, 20_000, (b"SET", b"key\x1b", b"x" * 300)),)
             told = Reading(at, info, {"SET": (calls * number, 10 * calls * number)}, slow)
             nodes.append(Node(address, line, Failure("no way there") if number == gone and follows is None else told))
-    return Sight(tuple(nodes), "ok")
+    return ClusterSample(tuple(nodes), "ok")
 
 
-def text(seen: Overview, width: int, height: int, wishes: Wishes) -> list[str]:
+def text(seen: Overview, width: int, height: int, wishes: DisplayOptions) -> list[str]:
     """The lines without their colours."""
     return [re.sub(r"\x1b\[[0-9;]*m", "", line) for line in lines(seen, width, height, wishes)]
 
@@ -61,7 +61,7 @@ def test_rates_are_those_between_two_looks() -> None:
 
 def test_a_window_of_80_columns_has_the_busiest_shards_when_asked() -> None:
     seen = overview(sight(10.0, 100), sight(12.0, 300))
-    shown = text(seen, 80, 24, Wishes(order="o"))
+    shown = text(seen, 80, 24, DisplayOptions(order="o"))
     assert shown[0].startswith("cluster ok  40 shards  80 nodes  all slots served")
     assert shown[3].split() == ["primary", "slots", "ops/s", "memory", "keys", "clients", "cpu", "lag", "state"]
     assert shown[4].startswith("10.0.39.1:7000")
@@ -73,7 +73,7 @@ def test_a_window_of_80_columns_has_the_busiest_shards_when_asked() -> None:
 def test_nothing_is_larger_than_the_window(width: int, height: int, hot: bool, remark: str) -> None:
     seen = overview(sight(10.0, 100), sight(12.0, 300))
     keys = [Found(255, 0, b"key\n" * 50, Address("10.0.0.1", 7000))] if hot else None
-    shown = text(seen, width, height, Wishes("s", keys, remark))
+    shown = text(seen, width, height, DisplayOptions("s", keys, remark))
     assert len(shown) <= height
     assert max(map(len, shown)) <= width
     assert "\x1b" not in "".join(shown)

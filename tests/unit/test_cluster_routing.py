@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from shardkv.cluster.nodes import ALL_SLOTS, SLAVE, Node, bitmap_of_range
-from shardkv.cluster.routing import Asker, exported_slots, imported_slots, readable_bitmap, route, served_bitmap
+from shardkv.cluster.routing import RequestTraits, exported_slots, imported_slots, readable_bitmap, route, served_bitmap
 from shardkv.cluster.settings import Endpoint, Settings
 from shardkv.cluster.view import ClusterView
 from tests.support.engine_client import EngineClient, refused
@@ -32,7 +32,7 @@ def a_view() -> ClusterView:
 
 def decide(
     slots: Sequence[int],
-    asker: Asker = Asker(),
+    asker: RequestTraits = RequestTraits(),
     *,
     view: ClusterView | None = None,
     absent: Sequence[bytes] = (),
@@ -79,7 +79,7 @@ def test_what_is_imported_is_served_to_who_asks() -> None:
     for seen in views:
         found = imported_slots(seen)
         for slot in (MINE, THEIRS, NOBODYS, LEAVING, COMING):
-            decision = decide([slot], Asker(write=True, asking=True), view=seen, absent=[b"k0"])
+            decision = decide([slot], RequestTraits(write=True, asking=True), view=seen, absent=[b"k0"])
             assert (decision == "serve") == (slot in found or bool(served_bitmap(seen)[slot])), (slot, decision)
     assert imported_slots(view) == {COMING}
     assert imported_slots(views[1]) == {MINE, THEIRS, COMING}
@@ -90,7 +90,7 @@ def test_what_is_exported_is_served_to_migrate() -> None:
     view = a_view()
     for seen in (view, replace(view, state="fail"), view.follow(A, B), replace(view.follow(A, B), migrating={12: B})):
         for slot in range(20):
-            decision = decide([slot, slot], Asker(write=True, migrate=True), view=seen, absent=[b"k0", b"k1"])
+            decision = decide([slot, slot], RequestTraits(write=True, migrate=True), view=seen, absent=[b"k0", b"k1"])
             assert decision == "serve" or slot not in exported_slots(seen), (slot, decision)
     assert exported_slots(view) == {LEAVING}
     assert decide([LEAVING, LEAVING], absent=[b"k0", b"k1"]) == f"ASK {LEAVING} 2.2.2.2:7001"
@@ -102,10 +102,10 @@ def test_while_the_cluster_is_down_only_what_is_allowed_is_served() -> None:
     assert decide([MINE], view=down) == refused
     assert decide([MINE, THEIRS], view=down) == CROSSSLOT
     assert decide([MINE], view=down, allow_reads_when_down=True) == "serve"
-    assert decide([MINE], Asker(write=True), view=down, allow_reads_when_down=True) == (
+    assert decide([MINE], RequestTraits(write=True), view=down, allow_reads_when_down=True) == (
         "CLUSTERDOWN The cluster is down and only accepts read commands"
     )
-    channels = Asker(shard_channels=True)
+    channels = RequestTraits(shard_channels=True)
     assert decide([MINE], channels, view=down) == "serve"
     assert decide([MINE], channels, view=down, allow_pubsubshard_when_down=False) == refused
 
@@ -115,33 +115,33 @@ def test_a_slot_that_migrates_away_serves_what_is_still_here() -> None:
     assert decide([LEAVING], absent=[b"k0"]) == "ASK 2 2.2.2.2:7001"
     assert decide([LEAVING] * 2, absent=[b"k0", b"k1"]) == "ASK 2 2.2.2.2:7001"
     assert decide([LEAVING] * 2, absent=[b"k1"]) == TRYAGAIN
-    assert decide([LEAVING], Asker(migrate=True), absent=[b"k0"]) == "serve"
-    assert decide([LEAVING], Asker(shard_channels=True), absent=[b"k0"]) == "serve"
+    assert decide([LEAVING], RequestTraits(migrate=True), absent=[b"k0"]) == "serve"
+    assert decide([LEAVING], RequestTraits(shard_channels=True), absent=[b"k0"]) == "serve"
 
 
 def test_a_slot_that_is_imported_serves_those_who_ask() -> None:
     assert decide([COMING]) == "MOVED 11 2.2.2.2:7001"
-    assert decide([COMING], Asker(asking=True), absent=[b"k0"]) == "serve"
-    assert decide([COMING] * 2, Asker(asking=True)) == "serve"
-    assert decide([COMING] * 2, Asker(asking=True), absent=[b"k1"]) == TRYAGAIN
-    assert decide([COMING], Asker(migrate=True)) == "serve"
-    assert decide([THEIRS], Asker(asking=True)) == "MOVED 10 2.2.2.2:7001"
+    assert decide([COMING], RequestTraits(asking=True), absent=[b"k0"]) == "serve"
+    assert decide([COMING] * 2, RequestTraits(asking=True)) == "serve"
+    assert decide([COMING] * 2, RequestTraits(asking=True), absent=[b"k1"]) == TRYAGAIN
+    assert decide([COMING], RequestTraits(migrate=True)) == "serve"
+    assert decide([THEIRS], RequestTraits(asking=True)) == "MOVED 10 2.2.2.2:7001"
 
 
 def test_a_replica_serves_reads_of_its_primary_to_the_willing() -> None:
     replica = a_view().unassign(bitmap_of_range(0, 9)).follow(A, B)
     replica = replace(replica, state="ok")
     assert decide([THEIRS], view=replica) == "MOVED 10 2.2.2.2:7001"
-    assert decide([THEIRS], Asker(readonly=True), view=replica) == "serve"
-    assert decide([THEIRS], Asker(readonly=True, write=True), view=replica) == "MOVED 10 2.2.2.2:7001"
-    assert decide([THEIRS], Asker(shard_channels=True), view=replica) == "serve"
-    assert decide([THEIRS], Asker(readonly=True)) == "MOVED 10 2.2.2.2:7001"
+    assert decide([THEIRS], RequestTraits(readonly=True), view=replica) == "serve"
+    assert decide([THEIRS], RequestTraits(readonly=True, write=True), view=replica) == "MOVED 10 2.2.2.2:7001"
+    assert decide([THEIRS], RequestTraits(shard_channels=True), view=replica) == "serve"
+    assert decide([THEIRS], RequestTraits(readonly=True)) == "MOVED 10 2.2.2.2:7001"
 
 
 def test_redirects_name_the_endpoint_that_is_preferred() -> None:
     assert decide([THEIRS], preferred_endpoint=Endpoint.HOSTNAME) == "MOVED 10 b.example:7001"
     assert decide([THEIRS], preferred_endpoint=Endpoint.UNKNOWN) == "MOVED 10 :7001"
-    assert decide([THEIRS], Asker(tls=True)) == "MOVED 10 2.2.2.2:7101"
+    assert decide([THEIRS], RequestTraits(tls=True)) == "MOVED 10 2.2.2.2:7101"
     nameless = a_view().amend(B, hostname="")
     assert decide([THEIRS], view=nameless, preferred_endpoint=Endpoint.HOSTNAME) == "MOVED 10 ?:7001"
 
@@ -160,7 +160,7 @@ def test_the_table_of_a_replica_never_shows_what_route_would_not() -> None:
     table = readable_bitmap(replica)
     readable = [slot for slot in range(16384) if table[slot]]
     assert readable == list(range(10, 20))
-    assert all(decide([slot], Asker(readonly=True), view=replica) == "serve" for slot in readable)
+    assert all(decide([slot], RequestTraits(readonly=True), view=replica) == "serve" for slot in readable)
     assert not any(readable_bitmap(replace(replica, state="fail")))
     assert not any(readable_bitmap(a_view()))
 

@@ -17,14 +17,14 @@ from shardkv_cli.cluster.view import NodeLine
 from shardkv_cli.exits import Failure
 from shardkv_cli.keeping.carrying import carry_out
 from shardkv_cli.keeping.costs import Meter
-from shardkv_cli.keeping.diary import Diary
+from shardkv_cli.keeping.diary import KeeperLog
 from shardkv_cli.keeping.forming import form
-from shardkv_cli.keeping.home import Shape, furnish, plan_home
+from shardkv_cli.keeping.home import Shape, create_files, plan_home
 from shardkv_cli.keeping.keeper import Keeper, Limits, wants_like
-from shardkv_cli.keeping.looking import Silence, picture_of
+from shardkv_cli.keeping.looking import Silence, model_of
 from shardkv_cli.keeping.picture import Attach, Member, Release, Step
-from shardkv_cli.keeping.planner import Wants
-from shardkv_cli.keeping.turn import Turn, keepers_in
+from shardkv_cli.keeping.planner import Goal
+from shardkv_cli.keeping.turn import KeeperElection, keepers_in
 from shardkv_cli.keeping.up import up
 from trio.testing import MockClock
 
@@ -59,10 +59,10 @@ def test_a_silent_node_is_in_doubt_until_it_has_failed_for_long_enough() -> None
     failed = seen(A, B, C, line("x", primary="a", flags=("fail",)), silent="x")
     assert silence.lost(late, 0) == frozenset()
     assert silence.lost(failed, 59) == frozenset()
-    assert picture_of(failed).doubts == ("127.0.0.1:7120 cannot be reached", "127.0.0.1:7120 is marked as failed")
+    assert model_of(failed).doubts == ("127.0.0.1:7120 cannot be reached", "127.0.0.1:7120 is marked as failed")
     assert silence.lost(late, 100) == frozenset(), "its peers hear it: it is only we who don't"
     assert silence.lost(failed, 100) == {"x"}
-    picture = picture_of(failed, {"x"})
+    picture = model_of(failed, {"x"})
     assert picture.doubts == ()
     assert [member.gone for member in picture.members] == [False, False, False, True]
     silence.lost(seen(A, B, C), 101)
@@ -84,19 +84,19 @@ def test_a_node_that_has_left_or_was_forgotten_is_not_believed(monkeypatch: pyte
 
     monkeypatch.setattr("shardkv_cli.keeping.keeper.survey", survey)
     for places in ([x.address], [y.address, A.address]):
-        keeper = Keeper(places, Access(), Limits(), lambda picture: Wants(3, 1), list)
+        keeper = Keeper(places, Access(), Limits(), lambda picture: Goal(3, 1), list)
         assert trio.run(keeper.look) is cluster
 
 
 def test_a_cluster_that_is_not_whole_or_moves_slots_is_in_doubt() -> None:
-    assert picture_of(seen(A, B, C)).is_sound
-    assert "slots are not covered" in picture_of(seen(A, B)).doubts[0]
+    assert model_of(seen(A, B, C)).is_sound
+    assert "slots are not covered" in model_of(seen(A, B)).doubts[0]
     moving = replace(A, migrating=((5, "b"),))
-    assert "open slots, migrating" in picture_of(seen(moving, B, C)).doubts[0]
+    assert "open slots, migrating" in model_of(seen(moving, B, C)).doubts[0]
 
 
 def test_what_is_wanted_is_what_the_cluster_has_unless_somebody_says_more() -> None:
-    picture = picture_of(seen(A, B, C, line("x", primary="a"), line("y", primary="b")))
+    picture = model_of(seen(A, B, C, line("x", primary="a"), line("y", primary="b")))
     assert (wants_like(picture, None, None, 0.2).shards, wants_like(picture, None, None, 0.2).replicas) == (3, 1)
     assert (wants_like(picture, 4, 0, 0.2).shards, wants_like(picture, 4, 0, 0.2).replicas) == (4, 0)
 
@@ -114,7 +114,7 @@ def kept(monkeypatch: pytest.MonkeyPatch, *looks: Survey) -> tuple[list[str], li
             await trio.sleep_forever()
         return left.pop(0)
 
-    async def is_ours(turn: Turn, seen: Survey) -> bool:
+    async def is_ours(turn: KeeperElection, seen: Survey) -> bool:
         return len(left) == len(looks) - 2
 
     async def outside(seen: Survey, own: set[Address], access: Access) -> list[Address]:
@@ -127,11 +127,13 @@ def kept(monkeypatch: pytest.MonkeyPatch, *looks: Survey) -> tuple[list[str], li
     async def keep() -> None:
         wants = partial(wants_like, shards=None, replicas=None, tolerance=0.2)
         with scope:
-            await Keeper([A.address], Access(), Limits(512, 0, 0), wants, list).run(Diary(said.append, as_json=False))
+            await Keeper([A.address], Access(), Limits(512, 0, 0), wants, list).run(
+                KeeperLog(said.append, as_json=False)
+            )
 
     for mock in (survey, outside, carry_out):
         monkeypatch.setattr(f"shardkv_cli.keeping.keeper.{mock.__name__}", mock)
-    monkeypatch.setattr(Turn, "is_ours", is_ours)
+    monkeypatch.setattr(KeeperElection, "is_ours", is_ours)
     trio.run(keep)
     return said, expected
 
@@ -159,7 +161,7 @@ def test_a_replica_that_takes_too_long_to_become_a_spare_is_a_failure(monkeypatc
 
     monkeypatch.setattr("shardkv_cli.keeping.carrying.dismiss", dismiss)
     whole = seen(A, B, C, *REPLICAS)
-    members = {member.id: member for member in picture_of(whole).members}
+    members = {member.id: member for member in model_of(whole).members}
     with pytest.raises(Failure, match="was not a spare after 15 s"):
         trio.run(
             carry_out, Release(members["x"], members["a"], ""), whole, Access(), clock=MockClock(autojump_threshold=0)
@@ -187,7 +189,7 @@ def test_keepers_are_known_by_the_names_of_their_connections() -> None:
 
 def test_a_step_is_told_with_its_reason_and_its_way_back_and_idleness_once(tmp_path: Path) -> None:
     said: list[str] = []
-    diary = Diary(said.append, as_json=False, file=tmp_path / "log")
+    diary = KeeperLog(said.append, as_json=False, file=tmp_path / "log")
     step = Attach(Member("s", Address("h", 1)), Member("p", Address("h", 2)), "it has none")
     diary.idle("")
     diary.idle("")
@@ -233,7 +235,7 @@ def test_a_start_that_failed_halfway_begins_anew(tmp_path: Path) -> None:
     plan = partial(plan_home, Shape(3, 1, 0), 7000, tmp_path, [], ["shardkv-node"], joins=False)
     (tmp_path / "7002" / "nodes.conf").mkdir(parents=True)
     with pytest.raises(Failure, match="7002"):
-        furnish(plan().plan, plan(), Access(), None)
+        create_files(plan().plan, plan(), Access(), None)
     assert plan().newborn is not None
 
 
@@ -248,7 +250,7 @@ def test_nodes_that_do_not_know_each_other_are_no_lack_of_hosts(monkeypatch: pyt
         return seen(*map(line, "abcdefg"), silent="g")
 
     monkeypatch.setattr("shardkv_cli.keeping.keeper.survey", survey)
-    keeper = Keeper([A.address], Access(), Limits(), lambda picture: Wants(3, 1), list)
+    keeper = Keeper([A.address], Access(), Limits(), lambda picture: Goal(3, 1), list)
     with pytest.raises(Failure, match=r"^not all nodes know each other: after 0 s there are 6 of 6 nodes on 1 of 1"):
         trio.run(form, keeper, Shape(3, 1, 0), 0, Access())
 

@@ -8,14 +8,14 @@ from random import Random
 
 import pytest
 from shardkv_cli.address import Address
-from shardkv_cli.keeping.picture import Attach, Cost, Forget, Join, Member, MoveSlots, Picture, Release, Step
-from shardkv_cli.keeping.planner import Idle, Wants, milder, next_step, plan
+from shardkv_cli.keeping.picture import Attach, ClusterModel, Cost, Forget, Join, Member, MoveSlots, Release, Step
+from shardkv_cli.keeping.planner import Goal, Idle, milder, next_step, plan
 
 SLOTS = 512  # fewer than there are: the rules don't know how many there should be
 HOT = (0.5, 0.0)
 
 
-def cluster(rng: Random) -> Picture:
+def cluster(rng: Random) -> ClusterModel:
     """Primaries with uneven slots, zero to three replicas each, spares, all on one to five hosts."""
     hosts = [f"10.0.0.{number}" for number in range(rng.randint(1, 5))]
     cuts = sorted(rng.sample(range(1, SLOTS), rng.randint(0, 6)))
@@ -32,7 +32,7 @@ def cluster(rng: Random) -> Picture:
             add(primary=head)
     for _ in range(rng.randint(0, 5)):
         add()
-    return Picture(tuple(members), costs=costs(rng))
+    return ClusterModel(tuple(members), costs=costs(rng))
 
 
 def costs(rng: Random) -> dict[int, Cost]:
@@ -41,12 +41,12 @@ def costs(rng: Random) -> dict[int, Cost]:
     return {slot: (rng.expovariate(200), rng.expovariate(1e-6)) for slot in slots}
 
 
-def wants_of(rng: Random) -> Wants:
+def wants_of(rng: Random) -> Goal:
     """A random goal, possibly far from the current state."""
-    return Wants(rng.randint(1, 7), rng.randint(0, 2), rng.choice([0.1, 0.2, 0.5]), rng.choice([8, 100]))
+    return Goal(rng.randint(1, 7), rng.randint(0, 2), rng.choice([0.1, 0.2, 0.5]), rng.choice([8, 100]))
 
 
-def made(picture: Picture, step: Step, wants: Wants) -> Picture:
+def made(picture: ClusterModel, step: Step, wants: Goal) -> ClusterModel:
     """Apply a step and check that it did no harm."""
     after = step.after(picture)
     assert sorted(slot for member in after.members for slot in member.slots) == list(range(SLOTS))
@@ -66,7 +66,7 @@ def made(picture: Picture, step: Step, wants: Wants) -> Picture:
     return after
 
 
-def settled(picture: Picture, wants: Wants) -> tuple[Picture, list[Step]]:
+def settled(picture: ClusterModel, wants: Goal) -> tuple[ClusterModel, list[Step]]:
     """Makes one step after the other, as a keeper does, until there is none."""
     steps: list[Step] = []
     while len(steps) < 1000:
@@ -132,12 +132,12 @@ def node(name: str, host: int = 1, primary: str | None = None, slots: range = ra
 
 A, B, C = node("a", 1, slots=range(100)), node("b", 2, slots=range(100, 200)), node("c", 3, slots=range(200, 300))
 THREE = (A, B, C, node("x", 2, "a"), node("y", 3, "b"), node("z", 1, "c"))
-WANTS = Wants(3, 1)
+WANTS = Goal(3, 1)
 
 
-def words(*members: Member, wants: Wants = WANTS, **more: object) -> list[str]:
+def words(*members: Member, wants: Goal = WANTS, **more: object) -> list[str]:
     """All steps of a plan, and in the end what is missing."""
-    steps, idle = plan(replace(Picture(members), **more), wants)  # type: ignore[arg-type]  # whatever a picture has
+    steps, idle = plan(replace(ClusterModel(members), **more), wants)  # type: ignore[arg-type]  # whatever a picture has
     return [*(f"{step.word} {step}" for step in steps), *([idle.why] if idle.why else [])]
 
 
@@ -163,7 +163,7 @@ def test_the_only_copy_is_waited_for() -> None:
 
 def test_a_second_host_gets_replicas_and_primaries() -> None:
     heads = [replace(head, address=Address("10.0.0.1", head.address.port)) for head in (A, B, C)]
-    picture = Picture((*heads, *(node(name, 1, head) for name, head in zip("xyz", "abc", strict=True))))
+    picture = ClusterModel((*heads, *(node(name, 1, head) for name, head in zip("xyz", "abc", strict=True))))
     joining = tuple(Address("10.0.0.2", port) for port in (1, 2, 3))
     steps, idle = plan(replace(picture, strangers=joining), WANTS)
     assert idle == Idle()
@@ -178,19 +178,19 @@ def test_a_second_host_gets_replicas_and_primaries() -> None:
 
 
 def test_a_hot_primary_gives_hot_slots_away_and_one_hot_slot_stays_where_it_is() -> None:
-    step = next_step(Picture(THREE, costs=dict.fromkeys(range(10, 20), (0.05, 0.0))), WANTS)
+    step = next_step(ClusterModel(THREE, costs=dict.fromkeys(range(10, 20), (0.05, 0.0))), WANTS)
     assert isinstance(step, MoveSlots)
     assert step.source is A
     assert set(step.slots) <= set(range(10, 20))
-    assert next_step(Picture(THREE, costs={5: HOT}), WANTS) == Idle()
+    assert next_step(ClusterModel(THREE, costs={5: HOT}), WANTS) == Idle()
 
 
 def test_memory_is_evened_out_and_no_more_slots_move_than_may() -> None:
     full = dict.fromkeys(range(100), (0.0, 1e7))
-    step = next_step(Picture(THREE, costs=full), replace(WANTS, slots=7))
+    step = next_step(ClusterModel(THREE, costs=full), replace(WANTS, slots=7))
     assert isinstance(step, MoveSlots)
     assert len(step.slots) == 7
-    idle = next_step(Picture(THREE, costs=full), replace(WANTS, slots=0))
+    idle = next_step(ClusterModel(THREE, costs=full), replace(WANTS, slots=0))
     assert isinstance(idle, Idle)
     assert "limit of slots per minute" in idle.why
 
@@ -198,6 +198,6 @@ def test_memory_is_evened_out_and_no_more_slots_move_than_may() -> None:
 def test_another_shard_is_made_of_spares_if_they_suffice_for_its_replicas() -> None:
     wants = replace(WANTS, shards=4)
     assert words(*THREE, node("s", 4), wants=wants) == ["there are 3 of 4 shards, and too few spares for another one"]
-    steps, idle = plan(Picture((*THREE, node("s", 4), node("t", 5)), costs={}), wants)
+    steps, idle = plan(ClusterModel((*THREE, node("s", 4), node("t", 5)), costs={}), wants)
     assert idle == Idle()
     assert [step.word for step in steps[:2]] == ["move-slots", "attach"]

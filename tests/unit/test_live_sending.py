@@ -6,7 +6,7 @@ import pytest
 from shardkv_cli.client import Reply
 from shardkv_cli.exits import Failure
 from shardkv_cli.live.changes import Cutter
-from shardkv_cli.live.sending import agrees, over_the_old, parcel_of
+from shardkv_cli.live.sending import agrees, batch_of, with_replace
 
 from shardkv.errors import ReplyError
 from shardkv.resp.request_bytes import pack_request
@@ -27,8 +27,8 @@ from shardkv.resp.request_bytes import pack_request
 )
 def test_a_change_is_sound_if_its_keys_were_there(line: str, replies: list[Reply], sound: bool) -> None:
     (change,) = Cutter(0).feed(pack_request(tuple(line.encode().split())))
-    assert agrees(parcel_of(change), replies) is sound
-    assert not agrees(parcel_of(change), Failure("gone"))
+    assert agrees(batch_of(change), replies) is sound
+    assert not agrees(batch_of(change), Failure("gone"))
 
 
 @pytest.mark.parametrize(
@@ -44,4 +44,4 @@ def test_a_change_is_sound_if_its_keys_were_there(line: str, replies: list[Reply
 )
 def test_functions_may_be_sent_twice(line: str, sent: str) -> None:
     """As after an import that was interrupted."""
-    assert over_the_old(line.encode().split()) == sent.encode().split()
+    assert with_replace(line.encode().split()) == sent.encode().split()

@@ -21,7 +21,7 @@ import trio
 from redis.cluster import RedisCluster
 from shardkv_cli.access import Access
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.members import everybody_sees
+from shardkv_cli.cluster.members import all_nodes_see
 from shardkv_cli.cluster.survey import survey
 from shardkv_cli.launcher.processes import read_record
 from shardkv_testing.cluster import Cluster, ClusterServer
@@ -235,5 +235,5 @@ def test_two_hosts_make_a_cluster_and_one_alone_does_not(up: Up, tmp_path: Path)
     assert all(replica != primary for replica, primary in pairs)
     found = trio.run(survey, Address("127.0.0.1", base), Access())
     for node in found.nodes:  # the second host waits for this, while the first already makes replicas of its nodes
-        assert trio.run(everybody_sees, found, Access(), node.line.id)
+        assert trio.run(all_nodes_see, found, Access(), node.line.id)
     assert two.end() == one.end() == 0

@@ -12,7 +12,7 @@ import pytest
 import trio
 from click.testing import CliRunner, Result
 from shardkv_cli.admin import main
-from shardkv_cli.live.carrier import Carrier
+from shardkv_cli.live.carrier import ShardImporter
 
 from tests.laws.test_backup import lone_cluster
 from tests.support.certificates import Authority
@@ -112,11 +112,11 @@ def test_who_ends_a_hold_too_early_has_not_changed_over(
     """A script must not switch the clients then, and their writes resume at once."""
     put(old, "a")
 
-    async def never(carrier: Carrier, offset: int) -> bool:
+    async def never(carrier: ShardImporter, offset: int) -> bool:
         os.kill(os.getpid(), signal.SIGTERM)  # the writers are held by now
         await trio.sleep_forever()
 
-    monkeypatch.setattr(Carrier, "has", never)
+    monkeypatch.setattr(ShardImporter, "has", never)
     ended = bring(old, new, tmp_path, "--yes", "--hold", "60")
     assert ended.exit_code == 1
     assert "interrupted" in ended.output

@@ -19,7 +19,7 @@ from ..access import Access
 from ..address import Address, address_word
 from ..client import connect
 from ..exits import Failure, run
-from ..render import Progress, told_as_json
+from ..render import Progress, errors_as_json
 from .change_options import changing_options, confirmed, look
 from .members import finish
 from .survey import NodeReport, Survey
@@ -115,7 +115,7 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
     Includes all databases and functions; load it with restore. An earlier backup in FOLDER is replaced once the new one
     is complete.
     """
-    with told_as_json(as_json, command="backup", result="failed"):
+    with errors_as_json(as_json, command="backup", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
         heads = [node for node in seen.nodes if node.line.is_primary]
         lost = [str(node.address) for node in heads if node.failure is not None and node.line.slots]

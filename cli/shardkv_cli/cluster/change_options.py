@@ -44,11 +44,11 @@ async def look(address: Address, access: Access, *, sound: bool = True) -> Surve
     """Survey the cluster. ``sound``: raise Failure if it is unsafe to change."""
     seen = await survey(address, access)
     if sound:
-        refuse_unsound(seen)
+        refuse_unhealthy(seen)
     return seen
 
 
-def refuse_unsound(seen: Survey) -> None:
+def refuse_unhealthy(seen: Survey) -> None:
     """Raises Failure listing the problems that must be fixed first."""
     wrong: list[Finding] = [finding for finding in examine(seen) if finding.kind in UNSAFE]
     if wrong:

@@ -13,7 +13,7 @@ import click
 from ..access import Access, access_options, json_option
 from ..address import Address, address_word
 from ..exits import OK, PROBLEM, run
-from ..render import emit, node_document, nodes_table, show, told_as_json
+from ..render import emit, errors_as_json, node_document, nodes_table, show
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
 
@@ -188,7 +188,7 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> Non
     """
     if dry_run and not as_json:
         click.echo("A check changes nothing, with or without --dry-run.", err=True)
-    with told_as_json(as_json, command="check", address=str(address), ok=False):
+    with errors_as_json(as_json, command="check", address=str(address), ok=False):
         seen = run(lambda: survey(address, access))
     findings = examine(seen)
     problems = sum(finding.serious for finding in findings)

@@ -19,7 +19,7 @@ from ..address import Address, address_words
 from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..numbers import FloatRange
-from ..render import Progress, emit, plan_document, plan_table, plan_warnings, show, told_as_json
+from ..render import Progress, emit, errors_as_json, plan_document, plan_table, plan_warnings, show
 from .plan import Member, Plan, PlanError, Step, plan
 from .survey import read_view
 from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
@@ -84,8 +84,8 @@ async def examine_one(address: Address, access: Access) -> Member:
 
 
 async def apply(design: Plan, access: Access, wait: float, progress: Progress) -> None:
-    """Carries out ``design`` and returns once every node sees exactly it and says the cluster is ok, and every replica
-    has its primary's data.
+    """Applies ``design`` and returns once every node sees exactly it and says the cluster is ok, and every replica has
+    its primary's data.
 
     ``wait`` bounds, in seconds, how long the nodes may take for each of the three. Raises Failure.
     """
@@ -270,7 +270,7 @@ def create_cluster(
     possible), asks for confirmation, applies the plan, and waits until every node agrees and every replica has its
     data. A node that holds keys or is part of a cluster already is refused, and nothing is changed.
     """
-    with told_as_json(as_json, command="create-cluster", result="failed"):
+    with errors_as_json(as_json, command="create-cluster", result="failed"):
         members = run(lambda: examine(addresses, access))
         design = design_for(members, replicas)
         if replicas:

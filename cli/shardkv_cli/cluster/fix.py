@@ -16,7 +16,7 @@ import click
 from ..access import Access
 from ..address import Address, address_word
 from ..exits import run
-from ..render import Progress, told_as_json
+from ..render import Progress, errors_as_json
 from .change_options import changing_options, confirmed, primaries_of, tell
 from .members import finish
 from .moving import Mover
@@ -90,7 +90,7 @@ def _importers(heads: Sequence[NodeReport]) -> dict[int, list[NodeReport]]:
     return found
 
 
-async def mend(mover: Mover, repair: Repair, heads: Sequence[NodeReport]) -> None:
+async def apply_repair(mover: Mover, repair: Repair, heads: Sequence[NodeReport]) -> None:
     """Perform one repair."""
     slot = repair.slot
     if repair.how == "assign":
@@ -124,7 +124,7 @@ async def _best_owner(mover: Mover, slot: int, heads: Sequence[NodeReport]) -> N
 @changing_options
 def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
     """Fix open and uncovered slots in the cluster of HOST:PORT, for example after an interrupted migration."""
-    with told_as_json(as_json, command="fix", result="failed"):
+    with errors_as_json(as_json, command="fix", result="failed"):
         seen = run(lambda: survey(address, access))
         todo = repairs(seen)
         if not todo:
@@ -144,7 +144,7 @@ def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: boo
             with Progress(quiet=as_json) as progress:
                 async with Mover(seen.nodes, access) as mover:
                     for done, repair in enumerate(todo, 1):
-                        await mend(mover, repair, heads)
+                        await apply_repair(mover, repair, heads)
                         progress.update("Slots mended", done, len(todo))
 
         run(go)

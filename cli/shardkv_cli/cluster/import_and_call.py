@@ -19,10 +19,10 @@ from ..access import Access, access_options, json_option, tls_context
 from ..address import USUAL_PORT, Address, Place, address_word, name_place, place_word
 from ..client import Reply, connect, each
 from ..exits import PROBLEM, Failure, run
-from ..live.verb import Wishes, import_live
+from ..live.verb import ImportOptions, import_live
 from ..module_data import requests_of_server
 from ..numbers import FloatRange
-from ..render import Progress, emit, show, told_as_json
+from ..render import Progress, emit, errors_as_json, show
 from .change_options import changing_options, confirmed, look, primaries_of
 from .members import finish
 from .moves import slots_of
@@ -73,7 +73,7 @@ def call(address: Address, words: tuple[str, ...], only: str | None, access: Acc
             for node, reply in zip(nodes, replies, strict=True)
         ]
 
-    with told_as_json(as_json, command="call", result="failed"):
+    with errors_as_json(as_json, command="call", result="failed"):
         told = run(go)
     if as_json:
         emit(
@@ -98,7 +98,7 @@ def typed_word(word: str) -> Typed:
     return Typed(place_word(word), "://" in word)
 
 
-def told_apart(command: Callable[..., R]) -> Callable[..., R]:
+def resolve_roles(command: Callable[..., R]) -> Callable[..., R]:
     """With --from the argument is the cluster, and its URL's password and TLS settings apply to it. A URL alone is the
     source of a live import."""
 
@@ -116,7 +116,7 @@ def told_apart(command: Callable[..., R]) -> Callable[..., R]:
 
 
 @click.command("import")
-@told_apart
+@resolve_roles
 @click.argument("address", type=typed_word, metavar="URL|HOST:PORT")
 @click.option(
     "--from", "source", type=place_word, metavar="HOST:PORT", help="The server whose keys are moved, one by one."
@@ -191,8 +191,8 @@ def import_keys(
     if source is None:
         if copy:
             raise click.UsageError("--copy is for --from: a live import leaves all keys where they are")
-        with told_as_json(as_json, command="import", result="failed"):
-            wishes = Wishes(replace, wait, hold, position, yes, dry_run, as_json)
+        with errors_as_json(as_json, command="import", result="failed"):
+            wishes = ImportOptions(replace, wait, hold, position, yes, dry_run, as_json)
             old = Access(*credentials, access.timeout, secure)
             import_live(address.address, old, to or Address("127.0.0.1", USUAL_PORT), access, wishes)
         return
@@ -218,7 +218,7 @@ def bring_in(
     as_json: bool,
 ) -> None:
     """Migrate a standalone server's keys into a cluster. Raises Failure."""
-    with told_as_json(as_json, command="import", result="failed"):
+    with errors_as_json(as_json, command="import", result="failed"):
         seen = run(lambda: look(address, access))
         heads = primaries_of(seen)
         owners = {slot: node for node in heads for slot in slots_of(node)}

@@ -14,7 +14,7 @@ from ..access import Access
 from ..address import Address, address_word
 from ..client import Client, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
-from ..render import Progress, emit, told_as_json
+from ..render import Progress, emit, errors_as_json
 from .change_options import changing_options, confirmed, find, look, primaries_of, tell
 from .create import POLL_SECONDS, examine_one
 from .moves import MoveError, empty_out
@@ -44,7 +44,7 @@ async def until(what: str, condition: Callable[[], Awaitable[bool]], seconds: fl
         await trio.sleep(POLL_SECONDS)
 
 
-async def everybody_sees(seen: Survey, access: Access, node: str, primary: str | None = None) -> bool:
+async def all_nodes_see(seen: Survey, access: Access, node: str, primary: str | None = None) -> bool:
     """Whether all nodes know a node, and, if asked for, that it follows ``primary``."""
 
     async def ask(report: NodeReport) -> bool:
@@ -72,7 +72,7 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
         if first.line.bus_port != first.address.port + BUS_OFFSET:
             words.append(str(first.line.bus_port))
         await client.ask(*words)
-        await until(f"all nodes know {member.address}", lambda: everybody_sees(seen, access, member.id))
+        await until(f"all nodes know {member.address}", lambda: all_nodes_see(seen, access, member.id))
         if primary is not None:
 
             async def knows() -> bool:
@@ -81,7 +81,7 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
             await until(f"{member.address} knows its primary", knows)
             await client.ask("CLUSTER", "REPLICATE", primary.line.id)
             await until(
-                "all nodes see the new replica", lambda: everybody_sees(seen, access, member.id, primary.line.id)
+                "all nodes see the new replica", lambda: all_nodes_see(seen, access, member.id, primary.line.id)
             )
 
 
@@ -113,7 +113,7 @@ def add_node(
     as_json: bool,
 ) -> None:
     """Add a running, empty node to the cluster of HOST:PORT: as a primary without slots, or as a replica."""
-    with told_as_json(as_json, command="add-node", result="failed"):
+    with errors_as_json(as_json, command="add-node", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
         head = find(seen, primary) if primary else thinnest(seen) if replica else None
         if head is not None and not head.line.is_primary:
@@ -177,7 +177,7 @@ async def _reset(client: Client) -> bool:
 @changing_options
 def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
     """Take NODE (HOST:PORT or an id) out of the cluster of HOST:PORT. A primary's slots move to the others first."""
-    with told_as_json(as_json, command="remove-node", result="failed"):
+    with errors_as_json(as_json, command="remove-node", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
         leaving = find(seen, node)
         others = [head for head in primaries_of(seen) if head is not leaving and head.line.slots]
@@ -236,7 +236,7 @@ async def attach(seen: Survey, replica: NodeReport, primary: NodeReport, access:
     """Make a node a replica, and wait until all see it. Raises Failure."""
     async with connect(replica.address, access) as client:
         await client.ask("CLUSTER", "REPLICATE", primary.line.id)
-    await until("all nodes see the change", lambda: everybody_sees(seen, access, replica.line.id, primary.line.id))
+    await until("all nodes see the change", lambda: all_nodes_see(seen, access, replica.line.id, primary.line.id))
 
 
 @click.command("failover")
@@ -259,7 +259,7 @@ def failover(
 
     NODE is the replica, or the primary whose best replica is to take over; the node at HOST:PORT if left out.
     """
-    with told_as_json(as_json, command="failover", result="failed"):
+    with errors_as_json(as_json, command="failover", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
         named = find(seen, node or str(address))
         heir = run(lambda: best_replica(seen, named, access)) if named.line.is_primary else named
@@ -268,7 +268,7 @@ def failover(
         if dry_run:
             finish("failover", "planned", as_json, f"Would be done: {line}.", node=heir.line.id)
             return
-        confirmed(f"{line}: go on?", yes=yes)
+        confirmed(f"{line}: continue?", yes=yes)
 
         run(lambda: hand_over(heir, access, *(["TAKEOVER"] if takeover else ["FORCE"] if force else [])))
     finish("failover", "done", as_json, f"Done: {line}.", node=heir.line.id)
@@ -283,7 +283,7 @@ def replicate(
     address: Address, node: str, primary: str, yes: bool, dry_run: bool, access: Access, as_json: bool
 ) -> None:
     """Make NODE of the cluster of HOST:PORT a replica of PRIMARY."""
-    with told_as_json(as_json, command="replicate", result="failed"):
+    with errors_as_json(as_json, command="replicate", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
         replica, head = find(seen, node), find(seen, primary)
         line = f"{replica.address} as replica of {head.address}"
@@ -294,7 +294,7 @@ def replicate(
         if dry_run:
             finish("replicate", "planned", as_json, f"Would be done: {line}.")
             return
-        confirmed(f"{line}: go on?", yes=yes)
+        confirmed(f"{line}: continue?", yes=yes)
 
         run(lambda: attach(seen, replica, head, access))
     finish("replicate", "done", as_json, f"Done: {line}.")

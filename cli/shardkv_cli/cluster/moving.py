@@ -23,7 +23,7 @@ from ..render import Progress
 from .moves import Move
 from .survey import NodeReport
 from .view import parse_nodes
-from .whole import groups, keys_by_slot, move_whole, so, understood
+from .whole import groups, keys_by_slot, move_whole, understood, wait_until
 
 BATCH = 100
 #: The timeout of one MIGRATE, in milliseconds.
@@ -99,7 +99,7 @@ class Mover:
         loading = [client for client in clients if not await self._has_loaded(client)]
         for done, client in enumerate(loading):
             progress.update("Nodes loaded", done, len(loading))
-            await so(partial(self._has_loaded, client))
+            await wait_until(partial(self._has_loaded, client))
         if loading:
             progress.update("Nodes loaded", len(loading), len(loading))
 
@@ -136,7 +136,7 @@ class Mover:
         heads = [self._clients[node.line.id] for node in self._nodes if node.line.is_primary]
         with trio.move_on_after(AGREE_SECONDS):
             for client in heads:
-                await so(partial(self._knows, client, owners))
+                await wait_until(partial(self._knows, client, owners))
 
     @staticmethod
     async def _knows(client: Client, owners: dict[int, str]) -> bool:

@@ -12,7 +12,7 @@ from ..address import Address, address_word
 from ..client import Client, connect
 from ..exits import Failure, run
 from ..numbers import FloatRange
-from ..render import Progress, emit, told_as_json
+from ..render import Progress, emit, errors_as_json
 from .change_options import changing_options, confirmed, find, look, primaries_of, tell
 from .moves import Move, MoveError, rebalance, reshard, slots_of, summary
 from .moving import Mover
@@ -103,7 +103,7 @@ def reshard_command(
     as_json: bool,
 ) -> None:
     """Move a number of slots to one primary of the cluster of HOST:PORT."""
-    with told_as_json(as_json, command="reshard", result="failed"):
+    with errors_as_json(as_json, command="reshard", result="failed"):
         seen = run(lambda: look(address, access))
         taker = find(seen, target)
         givers = [find(seen, word) for word in sources] or [
@@ -190,7 +190,7 @@ def rebalance_command(
     as_json: bool,
 ) -> None:
     """Spread slots, keys or memory evenly over the primaries of the cluster of HOST:PORT."""
-    with told_as_json(as_json, command="rebalance", result="failed"):
+    with errors_as_json(as_json, command="rebalance", result="failed"):
         seen = run(lambda: look(address, access))
         primaries = primaries_of(seen)
         weights = weights_of(seen, primaries, words, use_empty)

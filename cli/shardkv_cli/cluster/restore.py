@@ -27,7 +27,7 @@ from ..client import Client, connect, each
 from ..exits import Failure, run
 from ..files.rdb_walk import readable
 from ..module_data import requests_for
-from ..render import Progress, told_as_json
+from ..render import Progress, errors_as_json
 from ..restoring import events_of, restore_request
 from .change_options import changing_options, confirmed, look, primaries_of, tell
 from .members import finish
@@ -144,7 +144,7 @@ def restore(
 
     To resume after an interruption, run it again. Keys already restored are kept, or overwritten with --replace.
     """
-    with told_as_json(as_json, command="restore", result="failed"):
+    with errors_as_json(as_json, command="restore", result="failed"):
         seen = run(lambda: look(address, access))
         files = sorted(folder.glob("*.rdb"))
         if not files:
@@ -163,7 +163,7 @@ def restore(
         confirmed(f"Restore {keys} key(s){functions}?", yes=yes)
         loaded = run(lambda: load_functions(seen, libraries, replace, access))
         run(lambda: define(seen, definitions, access))
-        sent = run(lambda: bring_back(seen, files, keys, replace, access, quiet=as_json))
+        sent = run(lambda: restore_keys(seen, files, keys, replace, access, quiet=as_json))
     line = f"{sent.restored} key(s) restored" + (f", {sent.kept} kept as they were." if sent.kept else ".")
     if libraries:
         line += f" {loaded} of {len(libraries)} library(s) of functions loaded."
@@ -215,7 +215,7 @@ async def define(seen: Survey, requests: Sequence[list[bytes]], access: Access) 
                 await client.ask(*request)
 
 
-async def bring_back(
+async def restore_keys(
     seen: Survey, files: Sequence[Path], total: int, replace: bool, access: Access, *, quiet: bool
 ) -> Sender:
     """Send every key of the files to its slot's owner. Raises Failure."""

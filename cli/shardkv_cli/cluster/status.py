@@ -7,7 +7,7 @@ import click
 from ..access import Access, access_options, json_option
 from ..address import Address, address_word
 from ..exits import run
-from ..render import emit, node_document, nodes_table, show, told_as_json
+from ..render import emit, errors_as_json, node_document, nodes_table, show
 from .survey import survey
 
 
@@ -17,7 +17,7 @@ from .survey import survey
 @json_option
 def status(address: Address, access: Access, as_json: bool) -> None:
     """Show the nodes of the cluster of HOST:PORT: roles, slots, keys, state."""
-    with told_as_json(as_json, command="status", address=str(address)):
+    with errors_as_json(as_json, command="status", address=str(address)):
         seen = run(lambda: survey(address, access))
     if as_json:
         emit({"command": "status", "address": str(address), "nodes": [node_document(node) for node in seen.nodes]})

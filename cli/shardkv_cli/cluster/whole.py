@@ -66,7 +66,7 @@ async def keys_by_slot(client: Client, slots: Sequence[int]) -> dict[int, int]:
     return {slot: count for slot, count in zip(slots, counts, strict=True) if isinstance(count, int)}
 
 
-async def so(holds: Callable[[], Awaitable[bool]]) -> None:
+async def wait_until(holds: Callable[[], Awaitable[bool]]) -> None:
     """Wait until a condition holds."""
     while True:
         if await holds():
@@ -113,7 +113,7 @@ async def move_whole(group: Sequence[Move], source: Client, target: Client) -> i
     async def idle() -> bool:
         return not any(job.slots & wanted for job in await jobs_of(source) if job.state not in ENDED)
 
-    await so(idle)  # let a migration from an interrupted run finish
+    await wait_until(idle)  # let a migration from an interrupted run finish
     wanted -= await slots_at(target)
     if not wanted:
         return 0

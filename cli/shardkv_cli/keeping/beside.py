@@ -19,7 +19,7 @@ from ..cluster.view import parse_info
 from ..exits import Failure
 from ..launcher.board import Board
 from ..launcher.supervise import Launcher
-from .diary import Diary
+from .diary import KeeperLog
 from .keeper import Keeper
 
 LOG: Final = "keeper.log"
@@ -73,7 +73,7 @@ class Companion:
         if self.keep:
             if not self.as_json:
                 launcher.say(how_to_reach(own[0]))
-            await keeper.run(Diary(launcher.say, self.as_json, self.folder / LOG))
+            await keeper.run(KeeperLog(launcher.say, self.as_json, self.folder / LOG))
         else:
             tell(launcher, await trouble(keeper), own[0], self.as_json)
 
@@ -122,7 +122,7 @@ async def keep_alone(keeper: Keeper, as_json: bool) -> None:
     """Runs a keeper without local nodes, until SIGINT or SIGTERM."""
     with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(keeper.run, Diary(Board([], as_json).line, as_json))
+            nursery.start_soon(keeper.run, KeeperLog(Board([], as_json).line, as_json))
             async for _ in signals:
                 break
             nursery.cancel_scope.cancel()

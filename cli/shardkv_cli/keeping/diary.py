@@ -17,7 +17,7 @@ def step_document(step: Step, friend: Address) -> dict[str, Any]:
     return {"step": step.word, "text": str(step), "why": step.why, "back": step.back(friend)}
 
 
-class Diary:
+class KeeperLog:
     """``say`` shows a line; ``file`` gets one JSON object per line."""
 
     def __init__(self, say: Callable[[str], None], as_json: bool, file: Path | None = None) -> None:

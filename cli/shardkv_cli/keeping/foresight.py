@@ -14,7 +14,7 @@ from .home import Home
 from .keeper import Keeper
 
 
-def foresee(home: Home, keeper: Keeper | None, as_json: bool) -> None:
+def show_dry_run(home: Home, keeper: Keeper | None, as_json: bool) -> None:
     """Prints the dry run. ``keeper`` belongs to the cluster that the nodes would join. Raises Failure."""
     nodes = [
         {"address": str(node.probe), "role": role, "command": list(node.words)}

@@ -90,7 +90,7 @@ def options_of(host: str | None, access: Access, options: Sequence[str]) -> list
     return ["--bind", host, "--cluster-announce-ip", host]
 
 
-def furnish(plan: LaunchPlan, home: Home, access: Access, seed: Address | None) -> None:
+def create_files(plan: LaunchPlan, home: Home, access: Access, seed: Address | None) -> None:
     """Makes the folders and files of the nodes. Raises Failure."""
     prepare(plan)
     lines = ""

@@ -18,11 +18,11 @@ from ..cluster.whole import GROUP
 from ..exits import Failure
 from .carrying import admit, carry_out
 from .costs import Meter, costs_now
-from .diary import Diary
-from .looking import Silence, is_inside, picture_of
-from .picture import Join, MoveSlots, Picture, Release, Step
-from .planner import Idle, Wants, milder, next_step, plan
-from .turn import Turn
+from .diary import KeeperLog
+from .looking import Silence, is_inside, model_of
+from .picture import ClusterModel, Join, MoveSlots, Release, Step
+from .planner import Goal, Idle, milder, next_step, plan
+from .turn import KeeperElection
 
 MINUTE: Final = 60.0
 #: The minimum seconds between the two readings of a load.
@@ -41,10 +41,10 @@ class Limits:
     patience: float = 60.0
 
 
-def wants_like(picture: Picture, shards: int | None, replicas: int | None, tolerance: float) -> Wants:
+def wants_like(picture: ClusterModel, shards: int | None, replicas: int | None, tolerance: float) -> Goal:
     """The default goal: the current shape, with as many replicas as most shards have."""
     usual = Counter(len(picture.replicas_of(owner)) for owner in picture.owners)
-    return Wants(
+    return Goal(
         len(picture.owners) if shards is None else shards,
         max(usual, key=lambda count: (usual[count], count), default=0) if replicas is None else replicas,
         tolerance,
@@ -72,14 +72,14 @@ class Keeper:
         places: Sequence[Address],
         access: Access,
         limits: Limits,
-        wants: Callable[[Picture], Wants],
+        wants: Callable[[ClusterModel], Goal],
         own: Callable[[], Collection[Address]],
     ) -> None:
         self._places = list(places)
         self._access = access
         self._limits = limits
         self._wants_of = wants
-        self._wants: Wants | None = None
+        self._wants: Goal | None = None
         self._own = own
         self._silence = Silence(limits.patience)
         self._meter = Meter()
@@ -88,9 +88,9 @@ class Keeper:
         self._astray: set[Address] = set()  #: removed by this keeper and not yet re-added
         self._refused: dict[Address, float] = {}  #: when each node failed to join
 
-    async def run(self, diary: Diary) -> None:
+    async def run(self, diary: KeeperLog) -> None:
         """Maintains the cluster until cancelled. Failures are logged and retried."""
-        async with Turn(self._access) as turn:
+        async with KeeperElection(self._access) as turn:
             while True:
                 try:
                     await self._round(diary, turn)
@@ -103,13 +103,13 @@ class Keeper:
         for place in await outside(await self.look(), self._own(), self._access):
             await admit(place, await self.look(), self._access)
 
-    async def _round(self, diary: Diary, turn: Turn) -> None:
+    async def _round(self, diary: KeeperLog, turn: KeeperElection) -> None:
         seen = await self.look()
         self._astray.difference_update(node.address for node in seen.nodes)
         is_ours = await turn.is_ours(seen)
         lost = self._silence.lost(seen, trio.current_time())
         strangers = await outside(seen, self._expected(), self._access)
-        picture = picture_of(seen, lost, strangers)
+        picture = model_of(seen, lost, strangers)
         if self._wants is None and not picture.doubts:
             self._wants = self._wants_of(picture)  # also on standby, so that the shape is known after a takeover
         step = await self._next(seen, picture) if is_ours else self._beside_another(picture)
@@ -120,13 +120,13 @@ class Keeper:
             await self._do(step, seen, diary)
 
     @staticmethod
-    def _beside_another(picture: Picture) -> Step | Idle:
+    def _beside_another(picture: ClusterModel) -> Step | Idle:
         """A standby keeper's only work: joining its own nodes, which other keepers do not know."""
         if picture.strangers and picture.is_sound:
-            return next_step(picture, Wants(0, 0))
+            return next_step(picture, Goal(0, 0))
         return Idle("another keeper looks after this cluster")
 
-    async def _next(self, seen: Survey, picture: Picture) -> Step | Idle:
+    async def _next(self, seen: Survey, picture: ClusterModel) -> Step | Idle:
         """The next step. Slot statistics cost the nodes time, so they are read only if there is no other work."""
         wants = replace(self._wants or self._wants_of(picture), slots=self._allowance())
         step = next_step(picture, wants)
@@ -137,7 +137,7 @@ class Keeper:
             step = next_step(picture, milder(wants) if self._begun else wants)
         return step
 
-    async def _do(self, step: Step, seen: Survey, diary: Diary) -> None:
+    async def _do(self, step: Step, seen: Survey, diary: KeeperLog) -> None:
         diary.step("planned", step, seen.asked)
         if isinstance(step, MoveSlots):
             self._moved.append((trio.current_time(), len(step.slots)))
@@ -157,7 +157,7 @@ class Keeper:
         Raises Failure."""
         seen = await self.look()
         lost = {node.line.id for node in seen.nodes if node.failure is not None and "fail" in node.line.flags}
-        picture = picture_of(seen, lost, set(coming) - {node.address for node in seen.nodes})
+        picture = model_of(seen, lost, set(coming) - {node.address for node in seen.nodes})
         if picture.is_sound:
             picture = replace(picture, costs=await self._costs(seen))
         steps, rest = plan(picture, replace(self._wants_of(picture), slots=SLOTS))

@@ -8,7 +8,7 @@ from ..address import Address
 from ..cluster.check import examine
 from ..cluster.moves import slots_of
 from ..cluster.survey import NodeReport, Survey
-from .picture import Member, Picture
+from .picture import ClusterModel, Member
 
 #: Findings of ``check`` that are no reason to wait: too few replicas is what a keeper is for.
 HARMLESS = frozenset({"no-replica"})
@@ -42,9 +42,9 @@ def is_inside(place: Address, seen: Survey) -> bool:
     return len(seen.nodes) > 1 and all(any(line.id == own for line in owner.view or ()) for owner in owners)
 
 
-def picture_of(seen: Survey, lost: Collection[str] = (), strangers: Collection[Address] = ()) -> Picture:
+def model_of(seen: Survey, lost: Collection[str] = (), strangers: Collection[Address] = ()) -> ClusterModel:
     """The cluster; ``lost`` are ids of nodes that are gone for good, ``strangers`` those that should belong to it."""
-    return Picture(
+    return ClusterModel(
         tuple(_member(node, node.line.id in lost) for node in seen.nodes),
         doubts=tuple(_doubts(seen, lost)),
         strangers=tuple(sorted(strangers)),

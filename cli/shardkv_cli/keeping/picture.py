@@ -1,4 +1,4 @@
-"""The keeper's immutable model of a cluster (``Picture``) and the steps that change it.
+"""The keeper's immutable model of a cluster (``ClusterModel``) and the steps that change it.
 
 Applying a step to the model predicts the cluster's state, so plans can be computed, shown and tested without nodes.
 """
@@ -42,7 +42,7 @@ class Member:
 
 
 @dataclass(frozen=True, slots=True)
-class Picture:
+class ClusterModel:
     """A whole cluster. ``doubts`` are reasons not to change it now. ``costs`` is None unless requested.
 
     ``strangers`` are nodes that should belong to it and do not.
@@ -72,7 +72,7 @@ class Picture:
         """A primary's replicas that are not gone."""
         return [member for member in self.members if member.primary == primary.id and not member.gone]
 
-    def but(self, *changed: Member) -> Picture:
+    def but(self, *changed: Member) -> ClusterModel:
         """A copy with these members replaced."""
         fresh = {member.id: member for member in changed}
         return replace(self, members=tuple(fresh.get(member.id, member) for member in self.members))
@@ -89,7 +89,7 @@ class _Change(Protocol):
     def back(self, friend: Address) -> str:
         """The command that undoes the step. ``friend`` is any node that remains in the cluster."""
 
-    def after(self, picture: Picture) -> Picture:
+    def after(self, picture: ClusterModel) -> ClusterModel:
         """The picture once it is done."""
 
 
@@ -107,7 +107,7 @@ class Join(_Change):
     def back(self, friend: Address) -> str:
         return f"shardkv-admin remove-node {friend} {self.node}"
 
-    def after(self, picture: Picture) -> Picture:
+    def after(self, picture: ClusterModel) -> ClusterModel:
         newcomer = Member(f"joined:{self.node}", self.node)
         left = tuple(place for place in picture.strangers if place != self.node)
         return replace(picture, members=(*picture.members, newcomer), strangers=left)
@@ -128,7 +128,7 @@ class Attach(_Change):
     def back(self, friend: Address) -> str:
         return f"shardkv-admin remove-node {self.primary.address} {self.spare.address}"
 
-    def after(self, picture: Picture) -> Picture:
+    def after(self, picture: ClusterModel) -> ClusterModel:
         return picture.but(replace(self.spare, primary=self.primary.id))
 
 
@@ -147,7 +147,7 @@ class Release(_Change):
     def back(self, friend: Address) -> str:
         return f"shardkv-admin replicate {self.primary.address} {self.replica.address} {self.primary.address}"
 
-    def after(self, picture: Picture) -> Picture:
+    def after(self, picture: ClusterModel) -> ClusterModel:
         return picture.but(replace(self.replica, primary=None))
 
 
@@ -165,7 +165,7 @@ class Forget(_Change):
     def back(self, friend: Address) -> str:
         return f"shardkv-admin add-node {self.node.address} {friend}"
 
-    def after(self, picture: Picture) -> Picture:
+    def after(self, picture: ClusterModel) -> ClusterModel:
         return replace(picture, members=tuple(member for member in picture.members if member.id != self.node.id))
 
 
@@ -184,7 +184,7 @@ class HandOver(_Change):
     def back(self, friend: Address) -> str:
         return f"shardkv-admin failover {self.replica.address} {self.primary.address}"
 
-    def after(self, picture: Picture) -> Picture:
+    def after(self, picture: ClusterModel) -> ClusterModel:
         followers = [replace(member, primary=self.replica.id) for member in picture.replicas_of(self.primary)]
         head = replace(self.replica, primary=None, slots=self.primary.slots)
         return picture.but(*followers, replace(self.primary, primary=self.replica.id, slots=frozenset()), head)
@@ -209,7 +209,7 @@ class MoveSlots(_Change):
         place = f"-h {self.target.address.host} -p {self.target.address.port}"
         return f"redis-cli {place} CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {self.source.id}"
 
-    def after(self, picture: Picture) -> Picture:
+    def after(self, picture: ClusterModel) -> ClusterModel:
         gone = frozenset(self.slots)
         return picture.but(
             replace(self.source, slots=self.source.slots - gone), replace(self.target, slots=self.target.slots | gone)

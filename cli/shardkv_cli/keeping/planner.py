@@ -24,14 +24,14 @@ from dataclasses import dataclass, replace
 
 from ..cluster.whole import GROUP
 from .evening import Shift, first_share, shift
-from .picture import Attach, Forget, HandOver, Join, Member, MoveSlots, Picture, Release, Step
+from .picture import Attach, ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Release, Step
 
 #: The most steps in a displayed plan.
 LONGEST_PLAN = 1000
 
 
 @dataclass(frozen=True, slots=True)
-class Wants:
+class Goal:
     """The desired state. ``tolerance``: how far a primary may be above its share; ``slots``: how many may move in one
     step."""
 
@@ -48,7 +48,7 @@ class Idle:
     why: str = ""
 
 
-def next_step(picture: Picture, wants: Wants) -> Step | Idle:
+def next_step(picture: ClusterModel, wants: Goal) -> Step | Idle:
     """The one thing to do now."""
     if picture.doubts:
         return Idle(picture.doubts[0])
@@ -64,7 +64,7 @@ def next_step(picture: Picture, wants: Wants) -> Step | Idle:
     return Idle(_lack(picture, wants))
 
 
-def plan(picture: Picture, wants: Wants) -> tuple[tuple[Step, ...], Idle]:
+def plan(picture: ClusterModel, wants: Goal) -> tuple[tuple[Step, ...], Idle]:
     """All steps from this state, assuming no other changes, and the reason for stopping."""
     steps: list[Step] = []
     while len(steps) < LONGEST_PLAN:
@@ -81,11 +81,11 @@ def _crowd(host: str, shard: Sequence[Member], but: Member | None = None) -> int
     return sum(member.host == host for member in shard if member is not but)
 
 
-def _shard(picture: Picture, owner: Member) -> list[Member]:
+def _shard(picture: ClusterModel, owner: Member) -> list[Member]:
     return [owner, *picture.replicas_of(owner)]
 
 
-def _repair(picture: Picture, wants: Wants) -> Step | None:
+def _repair(picture: ClusterModel, wants: Goal) -> Step | None:
     spares = picture.spares
     if not spares or not picture.owners:
         return None
@@ -95,14 +95,14 @@ def _repair(picture: Picture, wants: Wants) -> Step | None:
     return Attach(_best(picture, owner, spares), owner, f"it has {count} of {wants.replicas} replica(s)")
 
 
-def _best(picture: Picture, owner: Member, spares: Sequence[Member]) -> Member:
+def _best(picture: ClusterModel, owner: Member, spares: Sequence[Member]) -> Member:
     """The spare on the host least used by the shard, preferring hosts with more spares."""
     shard = _shard(picture, owner)
     hosts = Counter(spare.host for spare in spares)
     return min(spares, key=lambda spare: (_crowd(spare.host, shard), -hosts[spare.host], spare.id))
 
 
-def _forget(picture: Picture, wants: Wants) -> Step | None:
+def _forget(picture: ClusterModel, wants: Goal) -> Step | None:
     # While replicas are missing, keep failed nodes in case they return.
     if all(len(picture.replicas_of(owner)) >= wants.replicas for owner in picture.owners):
         gone = [member for member in picture.members if member.gone]
@@ -113,7 +113,7 @@ def _forget(picture: Picture, wants: Wants) -> Step | None:
     return None
 
 
-def _spread_primaries(picture: Picture, wants: Wants) -> Step | None:
+def _spread_primaries(picture: ClusterModel, wants: Goal) -> Step | None:
     counts = Counter({member.host: 0 for member in picture.members if not member.gone})
     counts.update(owner.host for owner in picture.owners)
     for host in sorted(counts, key=lambda host: (counts[host], host)):
@@ -131,7 +131,7 @@ def _spread_primaries(picture: Picture, wants: Wants) -> Step | None:
     return None
 
 
-def _thin_out(picture: Picture, wants: Wants) -> Step | None:
+def _thin_out(picture: ClusterModel, wants: Goal) -> Step | None:
     for owner in picture.owners:
         replicas = picture.replicas_of(owner)
         # A goal of zero replicas does not remove the last one.
@@ -142,7 +142,7 @@ def _thin_out(picture: Picture, wants: Wants) -> Step | None:
     return None
 
 
-def _spread_replicas(picture: Picture, wants: Wants) -> Step | None:
+def _spread_replicas(picture: ClusterModel, wants: Goal) -> Step | None:
     if not picture.spares:
         return None
     for owner in picture.owners:
@@ -156,7 +156,7 @@ def _spread_replicas(picture: Picture, wants: Wants) -> Step | None:
     return None
 
 
-def _grow(picture: Picture, wants: Wants) -> Step | Idle | None:
+def _grow(picture: ClusterModel, wants: Goal) -> Step | Idle | None:
     owners, spares = picture.owners, picture.spares
     if not owners or len(owners) >= wants.shards or len(spares) < 1 + wants.replicas:
         return None
@@ -166,7 +166,7 @@ def _grow(picture: Picture, wants: Wants) -> Step | Idle | None:
     return None if found is None else _move(found, f"there are {len(owners)} of {wants.shards} shards", wants)
 
 
-def _even_out(picture: Picture, wants: Wants) -> Step | Idle | None:
+def _even_out(picture: ClusterModel, wants: Goal) -> Step | Idle | None:
     found = None if picture.costs is None else shift(picture.owners, picture.costs, wants.tolerance)
     return (
         None
@@ -175,13 +175,13 @@ def _even_out(picture: Picture, wants: Wants) -> Step | Idle | None:
     )
 
 
-def _move(found: Shift, why: str, wants: Wants) -> Step | Idle:
+def _move(found: Shift, why: str, wants: Goal) -> Step | Idle:
     if wants.slots < 1:
         return Idle(f"{why}; the limit of slots per minute is reached")
     return MoveSlots(found.slots[: wants.slots], found.source, found.target, why)
 
 
-def _lack(picture: Picture, wants: Wants) -> str:
+def _lack(picture: ClusterModel, wants: Goal) -> str:
     """What cannot be done because spares are missing."""
     for owner in picture.owners:
         count = len(picture.replicas_of(owner))
@@ -193,6 +193,6 @@ def _lack(picture: Picture, wants: Wants) -> str:
     return ""
 
 
-def milder(wants: Wants) -> Wants:
+def milder(wants: Goal) -> Goal:
     """The goal with a tighter tolerance, used during rebalancing so that it does not start again soon."""
     return replace(wants, tolerance=wants.tolerance / 2)

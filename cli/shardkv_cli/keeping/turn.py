@@ -15,7 +15,7 @@ from ..exits import Failure
 NAME: Final = "shardkv-keeper"
 
 
-class Turn:
+class KeeperElection:
     """A place in the queue: a connection to the node with the smallest id. A context manager."""
 
     def __init__(self, access: Access) -> None:
@@ -23,7 +23,7 @@ class Turn:
         self._stack = AsyncExitStack()
         self._client: Client | None = None
 
-    async def __aenter__(self) -> Turn:
+    async def __aenter__(self) -> KeeperElection:
         return self
 
     async def __aexit__(self, *exc: object) -> None:

@@ -17,11 +17,11 @@ from ..cluster.plan import FEWEST_PRIMARIES
 from ..exits import run
 from ..launcher.launch import NODE_COMMAND, start
 from ..numbers import FloatRange
-from ..render import told_as_json
+from ..render import errors_as_json
 from .beside import Companion, keep_alone, refuse_no_cluster
-from .foresight import foresee
+from .foresight import show_dry_run
 from .forming import form
-from .home import COUNTING, Shape, furnish, options_of, plan_home
+from .home import COUNTING, Shape, create_files, options_of, plan_home
 from .keeper import Keeper, wants_like
 from .keeping_options import Keeping, keeping_options
 
@@ -116,7 +116,7 @@ def up(
         raise click.UsageError("--hosts is for the first host; the others join it by --seed")
     shape = Shape(shards or FEWEST_PRIMARIES, 1 if replicas is None else replicas, spares, hosts)
     command = tuple(shlex.split(node_command)) if node_command else NODE_COMMAND
-    with told_as_json(as_json, command="up", result="failed"):
+    with errors_as_json(as_json, command="up", result="failed"):
         if seed is not None:
             run(lambda: refuse_no_cluster(seed, access))
         try:
@@ -130,12 +130,14 @@ def up(
             return Keeper(places, access, keeping.limits, wants, own)
 
         if dry_run:
-            foresee(home, None if seed is None else keeper_of([seed], list), as_json)
+            show_dry_run(home, None if seed is None else keeper_of([seed], list), as_json)
         elif home.roles:
             gather = partial(form, shape=shape, patience=wait, access=access) if hosts > 1 else None
             companion = Companion(keeper_of, gather, seed, home.plan.folder, keeping.on, as_json)
             sys.exit(
-                start(home.plan, as_json, partial(furnish, home=home, access=access, seed=seed), companion.go_along)
+                start(
+                    home.plan, as_json, partial(create_files, home=home, access=access, seed=seed), companion.go_along
+                )
             )
         elif seed is not None:
             run(lambda: keep_alone(keeper_of([seed], list), as_json))

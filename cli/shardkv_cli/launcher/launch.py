@@ -19,7 +19,7 @@ from ..access import json_option
 from ..address import HIGHEST_PORT, Address
 from ..cluster.view import BUS_OFFSET
 from ..exits import Failure, run
-from ..render import emit, show, told_as_json
+from ..render import emit, errors_as_json, show
 from .processes import read_record, remove_record, write_record
 from .secret import SECRET_FILE, cluster_secret, write_private
 from .supervise import LOG, Launcher, NodeSpec
@@ -215,19 +215,19 @@ def launch(
     if dry_run:
         show_plan(plan, as_json)
         return
-    with told_as_json(as_json, command="launch"):
+    with errors_as_json(as_json, command="launch"):
         sys.exit(start(plan, as_json))
 
 
 def start(
     plan: LaunchPlan,
     as_json: bool,
-    furnish: Callable[[LaunchPlan], None] = prepare,
+    create_files: Callable[[LaunchPlan], None] = prepare,
     beside: Callable[[Launcher], Awaitable[None]] | None = None,
 ) -> int:
     """Runs the plan to its end; gives the exit code. Raises Failure when a node cannot be started at all.
 
-    ``furnish`` creates the nodes' files. ``beside`` runs alongside the nodes, which keep running when it returns.
+    ``create_files`` creates the nodes' files. ``beside`` runs alongside the nodes, which keep running when it returns.
     """
     earlier = read_record(plan.folder)
     if earlier is not None and earlier.living:
@@ -236,7 +236,7 @@ def start(
     taken = busy_port(plan)
     if taken is not None:
         raise Failure(f"port {taken} is already in use")
-    furnish(plan)
+    create_files(plan)
 
     async def supervise() -> tuple[int, str | None]:
         launcher = Launcher(plan.nodes, as_json, lambda running: write_record(plan.folder, running))

@@ -16,10 +16,10 @@ from ..module_data import requests_for
 from .changes import Change, Cutter, Name, NotUnderstood, Place, Way, written_by
 from .doubts import Doubts
 from .feed import PAUSE, Feed, Snapshot
-from .primary import Again, Primary
+from .primary import Primary, SourceChanged
 from .reading import Value, repacked, same, steps_for, values_in
-from .sending import agrees, parcel_of, writing
-from .servers import PORTION, Parcel, Servers, error_in, keys_by_database, page_in, passes
+from .sending import agrees, batch_of, writing
+from .servers import PORTION, RequestBatch, Servers, error_in, keys_by_database, page_in, passes
 from .snapshot import Restores
 from .target import Target
 
@@ -32,7 +32,7 @@ READ_BYTES: Final = 4 << 20
 SOON: Final = 5000
 
 
-class Carrier:
+class ShardImporter:
     """``scope``: the primary's slots, None for a standalone server. ``alone``: the target holds only data from the
     source. ``place``: where an earlier run stopped."""
 
@@ -99,7 +99,7 @@ class Carrier:
             while True:
                 try:
                     await self._turn()
-                except Again:
+                except SourceChanged:
                     continue
                 except NotUnderstood as error:
                     raise Failure(str(error)) from None
@@ -149,11 +149,11 @@ class Carrier:
         self._cutter = None
         before = await self._target.names(self.scope)
         restores = Restores(snapshot.file, valkey=self._target.servers.valkey)
-        parcels: list[Parcel] = []
+        parcels: list[RequestBatch] = []
         size = 0
         for name, request in restores:
             before.discard(name)
-            parcels.append(Parcel(key_slot(name[1]), [(name[0], request)]))
+            parcels.append(RequestBatch(key_slot(name[1]), [(name[0], request)]))
             size += len(request[3])
             if len(parcels) >= PORTION or size >= PORTION_BYTES:
                 await self._restore(parcels, snapshot, restores)
@@ -172,9 +172,9 @@ class Carrier:
             await self._apply_apart(change)
         self.copying = False
 
-    async def _restore(self, parcels: list[Parcel], snapshot: Snapshot, restores: Restores) -> None:
+    async def _restore(self, parcels: list[RequestBatch], snapshot: Snapshot, restores: Restores) -> None:
         """Send the snapshot's keys. Keys that the stream changes meanwhile are in doubt."""
-        await self._target.insist(parcels)
+        await self._target.send_with_retries(parcels)
         self.copied += len(parcels)
         if self._cutter is None:
             self._cutter = Cutter(snapshot.offset, restores.selected)
@@ -189,9 +189,9 @@ class Carrier:
     # ---- the stream
 
     def _pull(self) -> None:
-        """Parse the received stream. Raises Again if a new stream has started."""
+        """Parse the received stream. Raises SourceChanged if a new stream has started."""
         if self.feed.snapshot is not None:
-            raise Again
+            raise SourceChanged
         assert self._cutter is not None
         self._changes += self._cutter.feed(self.feed.take())
         if self._cutter.ack_wanted:
@@ -243,7 +243,7 @@ class Carrier:
         doubt."""
         if not changes:
             return
-        parcels = [parcel_of(change) for change in changes]
+        parcels = [batch_of(change) for change in changes]
         answers = await self._target.servers.send(parcels)
         troubled = False
         for change, parcel, answer in zip(changes, parcels, answers, strict=True):
@@ -253,7 +253,7 @@ class Carrier:
                 troubled = troubled or (not sound and passes(answer))
         changes.clear()
         if troubled:
-            await self._target.look_again()
+            await self._target.refresh_topology()
 
     async def _apply_apart(self, change: Change) -> None:
         """Apply a change that is not about individual keys."""
@@ -283,7 +283,7 @@ class Carrier:
 
     async def _read(self, names: list[Name]) -> dict[Name, Value | None]:
         """Read keys from the source and advance the target to the same offset. Keys that changed meanwhile are omitted.
-        Raises Again."""
+        Raises SourceChanged."""
         read = await self._primary.read(names)
         high = max(offset for _, offset in read.values())
         self._watched = dict.fromkeys(names, 0)
@@ -299,7 +299,7 @@ class Carrier:
         """Copy some of the keys in doubt from the source."""
         values = await self._read(self._doubts.first(self._at_once))
         self._judge(values)
-        parcels = [Parcel(key_slot(name[1]), [writing(name, value)]) for name, value in values.items()]
+        parcels = [RequestBatch(key_slot(name[1]), [writing(name, value)]) for name, value in values.items()]
         answers = await self._target.servers.send(parcels)
         for at, (name, value) in enumerate(values.items()):
             if value is not None and error_in(answers[at]).startswith("ERR DUMP payload version"):
@@ -309,7 +309,7 @@ class Carrier:
                 (answers[at],) = await self._target.servers.send([parcels[at]])
             if not error_in(answers[at]):
                 self._doubts.settle(name)
-        await self._target.bear(parcels, answers)
+        await self._target.back_off(parcels, answers)
 
     def _judge(self, values: dict[Name, Value | None]) -> None:
         """Adjust the batch size for the next read."""
@@ -320,7 +320,7 @@ class Carrier:
     # ---- the comparison
 
     async def _compare_on(self) -> None:
-        """Compare the next few of the source's keys. Raises Again."""
+        """Compare the next few of the source's keys. Raises SourceChanged."""
         if self._walk is None:
             (text,) = await self._primary.ask((0, [b"INFO", b"keyspace"]))
             databases = keys_by_database(text.decode() if isinstance(text, bytes) else "")
@@ -345,11 +345,11 @@ class Carrier:
         return self._cutter.offset, self._cutter.database
 
     async def _compare(self, names: list[Name]) -> None:
-        """Compare source and target at the same stream position. Raises Again."""
+        """Compare source and target at the same stream position. Raises SourceChanged."""
         values = await self._read(names)
         self._judge(values)
         certain = [(name, value) for name, value in values.items() if value is not None and name not in self._doubts]
-        parcels = [Parcel(key_slot(name[1]), steps_for([name])) for name, _ in certain]
+        parcels = [RequestBatch(key_slot(name[1]), steps_for([name])) for name, _ in certain]
         soon = time() * 1000 + SOON
         for (name, value), answer in zip(certain, await self._target.servers.send(parcels), strict=True):
             if isinstance(answer, Failure) or error_in(answer):

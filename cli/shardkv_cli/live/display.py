@@ -8,7 +8,7 @@ from types import TracebackType
 from rich.status import Status
 
 from ..render import Progress, console, show, show_bytes
-from .following import Standing
+from .following import ImportProgress
 
 
 class Display:
@@ -30,7 +30,7 @@ class Display:
         if self._status is not None:
             self._status.stop()
 
-    def update(self, seen: Standing) -> None:
+    def update(self, seen: ImportProgress) -> None:
         """Show the current progress."""
         if self._status is not None:
             self._status.update(lag_line(seen))
@@ -63,7 +63,7 @@ class Display:
             self._progress = None
 
 
-def lag_line(seen: Standing) -> str:
+def lag_line(seen: ImportProgress) -> str:
     """The target's current lag, as text."""
     if seen.age is None or not seen.in_step:
         return f"behind by {show_bytes(seen.lag)}" + (f", {seen.in_doubt} key(s) to reread" if seen.in_doubt else "")

@@ -104,7 +104,7 @@ class Feed:
         """The target has everything up to here."""
         self.applied = offset
 
-    async def dial_anew(self) -> None:
+    async def reconnect(self) -> None:
         """Reconnect, because the primary may have changed."""
         if self._stream is not None:
             await trio.aclose_forcefully(self._stream)  # the next read detects the loss

@@ -15,9 +15,9 @@ import trio
 
 from ..access import Access
 from ..client import Client, connect, each
-from ..cluster.whole import so
+from ..cluster.whole import condition
 from ..exits import Failure
-from .carrier import Carrier
+from .carrier import ShardImporter
 from .position import Part, Position, write_position
 from .reading import place_in
 from .source import Shard
@@ -33,7 +33,7 @@ LET_GO_SECONDS: Final = 5.0
 
 
 @dataclass(frozen=True, slots=True)
-class Standing:
+class ImportProgress:
     """An import's progress over all shards. ``lag``: stream bytes that the target lacks. ``age``: seconds since the
     source wrote the oldest of them, or None if unknown."""
 
@@ -54,10 +54,10 @@ class Standing:
         return self.whole and self.age is not None and self.age < IN_STEP_SECONDS
 
 
-class Gauge:
+class LagMeter:
     """Polls one primary's offset to measure the target's lag."""
 
-    def __init__(self, shard: Shard, carrier: Carrier) -> None:
+    def __init__(self, shard: Shard, carrier: ShardImporter) -> None:
         self.shard = shard
         self.carrier = carrier
         self.lag = 0
@@ -82,21 +82,21 @@ class Following:
 
     def __init__(
         self,
-        carriers: Sequence[tuple[Shard, Carrier]],
+        carriers: Sequence[tuple[Shard, ShardImporter]],
         access: Access,
         position: Position,
         path: Path,
-        show: Callable[[Standing], None],
+        show: Callable[[ImportProgress], None],
     ) -> None:
-        self._gauges = [Gauge(shard, carrier) for shard, carrier in carriers]
+        self._gauges = [LagMeter(shard, carrier) for shard, carrier in carriers]
         self._access = access
         self.position = position
         self._path = path
         self._show = show
-        self.standing: Standing | None = None
+        self.standing: ImportProgress | None = None
         self.held = False  #: the source's writes are paused, and the target has all of them
 
-    async def run(self, *, wait: bool, hold: float | None, in_step: Callable[[Standing], None]) -> None:
+    async def run(self, *, wait: bool, hold: float | None, in_step: Callable[[ImportProgress], None]) -> None:
         """Follow until cancelled; with ``wait``, until the target is in sync; with ``hold``, until it has the last
         writes after pausing the source for that many seconds. ``in_step`` is called once. Raises Failure."""
         self.save()  # from here on the target may have data
@@ -107,7 +107,7 @@ class Following:
                     nursery.start_soon(gauge.carrier.run)
                     nursery.start_soon(self._measure, gauge)
                 nursery.start_soon(self._save_on)
-                nursery.start_soon(self._heed, nursery.cancel_scope)
+                nursery.start_soon(self._stop_on_signal, nursery.cancel_scope)
                 standing = await self._until(lambda seen: seen.in_step)
                 self.position = replace(self.position, followed=True)
                 for gauge in self._gauges:
@@ -121,7 +121,7 @@ class Following:
             finally:
                 self.save()
 
-    async def _heed(self, scope: trio.CancelScope) -> None:
+    async def _stop_on_signal(self, scope: trio.CancelScope) -> None:
         """Stop gracefully on a signal, so that the position is saved."""
         with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
             async for _ in signals:
@@ -146,7 +146,7 @@ class Following:
 
     # ---- progress
 
-    async def _until(self, holds: Callable[[Standing], bool]) -> Standing:
+    async def _until(self, holds: Callable[[ImportProgress], bool]) -> ImportProgress:
         """Poll until a condition holds."""
         while True:
             self.standing = standing = self._sum()
@@ -155,7 +155,7 @@ class Following:
                 return standing
             await trio.sleep(LOOK_SECONDS)
 
-    async def _measure(self, gauge: Gauge) -> None:
+    async def _measure(self, gauge: LagMeter) -> None:
         """Poll a primary's offset, following address changes."""
         feed = gauge.carrier.feed
         while True:
@@ -169,12 +169,12 @@ class Following:
                             await trio.sleep(LOOK_SECONDS)
             await trio.sleep(LOOK_SECONDS)
 
-    def _sum(self) -> Standing:
+    def _sum(self) -> ImportProgress:
         carriers = [gauge.carrier for gauge in self._gauges]
         now = trio.current_time()
         ages = [gauge.age(now) for gauge in self._gauges]
         sizes = [carrier.feed.size for carrier in carriers]
-        return Standing(
+        return ImportProgress(
             received=sum(carrier.feed.read for carrier in carriers),
             size=None if None in sizes else sum(size or 0 for size in sizes),
             copied=sum(carrier.copied for carrier in carriers),
@@ -206,17 +206,17 @@ class Following:
                         await client.ask("CLIENT", "PAUSE", int(seconds * 1000), "WRITE")
                     for gauge, client in zip(self._gauges, clients, strict=True):
                         _, last = place_in(await client.ask("INFO", "replication"), client.address)
-                        await so(partial(gauge.carrier.has, last))
+                        await condition(partial(gauge.carrier.has, last))
                 self.held = True
             except (trio.TooSlowError, Failure) as error:
                 reason = error.message if isinstance(error, Failure) else "the last writes took too long to arrive"
                 raise Failure(f"{reason}; writes on the source have resumed, and no cutover took place") from None
             finally:
                 if not self.held:
-                    await _let_go(clients)
+                    await _unpause(clients)
 
 
-async def _let_go(clients: Sequence[Client]) -> None:
+async def _unpause(clients: Sequence[Client]) -> None:
     """Unpause the source's writes, even during cancellation."""
     with trio.CancelScope(shield=True, deadline=trio.current_time() + LET_GO_SECONDS):
         await each(clients, lambda client: client.call("CLIENT", "UNPAUSE"))

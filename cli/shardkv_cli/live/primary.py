@@ -15,12 +15,12 @@ from ..exits import Failure
 from .changes import Name, Step
 from .feed import PATIENCE, PAUSE, Feed
 from .reading import Value, place_in, steps_for, values_in
-from .servers import Answer, Parcel, Servers, error_in, passes
+from .servers import Answer, RequestBatch, Servers, error_in, passes
 
 _INFO: Final[Step] = (0, [b"INFO", b"replication"])
 
 
-class Again(Exception):
+class SourceChanged(Exception):
     """The operation must be restarted because of a new snapshot or a new primary."""
 
 
@@ -38,18 +38,18 @@ class Primary:
     async def ask(self, step: Step) -> list[Reply]:
         """Its reply, the only one in the list. Raises as ``_sound`` does."""
         server = await self._found()
-        (answer,) = await server.send([Parcel(None, [step])])
+        (answer,) = await server.send([RequestBatch(None, [step])])
         return await self._sound(answer)
 
     async def offset(self) -> int:
-        """Its replication offset. Raises Again."""
+        """Its replication offset. Raises SourceChanged."""
         (info,) = await self.ask(_INFO)
         return place_in(info, self._feed.address)[1]
 
     async def read(self, names: Sequence[Name]) -> dict[Name, tuple[Value | None, int]]:
-        """The values of keys, each with the offset at which the primary had it. Raises Again."""
+        """The values of keys, each with the offset at which the primary had it. Raises SourceChanged."""
         groups = self._groups(names)
-        parcels = [Parcel(None, [_INFO, *steps_for(group)], together=True) for group in groups]
+        parcels = [RequestBatch(None, [_INFO, *steps_for(group)], together=True) for group in groups]
         found: dict[Name, tuple[Value | None, int]] = {}
         server = await self._found()
         for group, answer in zip(groups, await server.send(parcels), strict=True):
@@ -57,7 +57,7 @@ class Primary:
             history, offset = place_in(info, self._feed.address)
             if history != self._feed.history:
                 await self._feed.more(PAUSE)  # the primary is another one now, or begins a new history
-                raise Again
+                raise SourceChanged
             found.update((name, (value, offset)) for name, value in values_in(replies, group).items())
         return found
 
@@ -85,15 +85,15 @@ class Primary:
         return self._server
 
     async def _sound(self, answer: Answer) -> list[Reply]:
-        """The primary's reply. Raises Again for a temporary error and Failure for a permanent one."""
+        """The primary's reply. Raises SourceChanged for a temporary error and Failure for a permanent one."""
         error = error_in(answer)
         if error.startswith(("MOVED", "ASK")):
             await self._look_for_slots()
-            raise Again
+            raise SourceChanged
         self._astray_since = None
         if isinstance(answer, Failure) or passes(answer):
             await trio.sleep(PAUSE)
-            raise Again
+            raise SourceChanged
         if error:
             raise Failure(f"{self._feed.address} answered: {error}")
         return answer
@@ -106,5 +106,5 @@ class Primary:
             raise Failure(
                 "slots of the source moved during the copy: run the import again when resharding has finished"
             )
-        await self._feed.dial_anew()
+        await self._feed.reconnect()
         await trio.sleep(PAUSE)

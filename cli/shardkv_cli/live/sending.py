@@ -10,7 +10,7 @@ from shardkv.values.stream_producers import content_id
 from ..exits import Failure
 from .changes import Change, Name, Step
 from .reading import Value
-from .servers import Answer, Parcel, error_in
+from .servers import Answer, RequestBatch, error_in
 
 #: Commands that can extend a TTL. The key may have expired on the target before they arrive.
 _PROLONG: Final = frozenset((b"EXPIRE", b"PEXPIRE", b"EXPIREAT", b"PEXPIREAT", b"PERSIST"))
@@ -25,7 +25,7 @@ _XADD_OPTIONS: Final = {
 }
 
 
-def parcel_of(change: Change) -> Parcel:
+def batch_of(change: Change) -> RequestBatch:
     """A change as requests for the target. A TTL extension is preceded by a query of the current TTL."""
     steps: list[Step] = []
     for database, words in change.steps:
@@ -33,7 +33,7 @@ def parcel_of(change: Change) -> Parcel:
             steps.append((database, [b"PTTL", words[1]]))
         steps += [(database, request) for request in _for_clients(words)]
     slot = key_slot(change.names[0][1]) if change.names else 0
-    return Parcel(slot, steps, together=len(change.steps) > 1)
+    return RequestBatch(slot, steps, together=len(change.steps) > 1)
 
 
 def _for_clients(words: list[bytes]) -> list[list[bytes]]:
@@ -56,7 +56,7 @@ def _for_clients(words: list[bytes]) -> list[list[bytes]]:
     return [words[: option.start] + words[option.stop :], record]
 
 
-def agrees(parcel: Parcel, answer: Answer) -> bool:
+def agrees(parcel: RequestBatch, answer: Answer) -> bool:
     """Whether the target executed the requests and had their keys."""
     if isinstance(answer, Failure) or error_in(answer):
         return False
@@ -70,7 +70,7 @@ def agrees(parcel: Parcel, answer: Answer) -> bool:
     return True
 
 
-def over_the_old(words: list[bytes]) -> list[bytes]:
+def with_replace(words: list[bytes]) -> list[bytes]:
     """Make a FUNCTION request idempotent by replacing existing libraries."""
     match [word.upper() for word in words[1:]]:
         case [b"LOAD", first, *_] if first != b"REPLACE":

@@ -32,7 +32,7 @@ Answer: TypeAlias = "list[Reply] | Failure"
 
 
 @dataclass(slots=True)
-class Parcel:
+class RequestBatch:
     """Requests that run in order on the owner of ``slot``, or on any node if it is None."""
 
     slot: int | None
@@ -40,7 +40,7 @@ class Parcel:
     together: bool = False  #: as a transaction
 
 
-class Unfit(Failure):
+class IncompatibleTarget(Failure):
     """The target can never accept this data."""
 
 
@@ -94,7 +94,7 @@ class Servers:
     valkey: bool = field(default=False, kw_only=True)  #: it stores hashes with field expiry in Valkey's format
     _lines: dict[Address, _Line] = field(default_factory=dict)
 
-    async def send(self, parcels: Sequence[Parcel]) -> list[Answer]:
+    async def send(self, parcels: Sequence[RequestBatch]) -> list[Answer]:
         """Send the batches, in order per node and to all nodes concurrently. Each result has a reply per step, or is a
         Failure if the outcome is unknown."""
         answers: list[Answer] = [[] for _ in parcels]
@@ -110,7 +110,7 @@ class Servers:
             chosen = heaps[place]
             try:
                 replies = await self._deliver(place, [parcels[at] for at in chosen])
-            except Unfit:
+            except IncompatibleTarget:
                 raise
             except Failure as failure:
                 await self._drop(place)
@@ -126,11 +126,13 @@ class Servers:
                     nursery.start_soon(deliver, place)
         return answers
 
-    async def _deliver(self, place: Address, parcels: Sequence[Parcel]) -> list[Answer]:
+    async def _deliver(self, place: Address, parcels: Sequence[RequestBatch]) -> list[Answer]:
         line = await self._line(place)
         for database in {database for parcel in parcels for database, _ in parcel.steps} - line.databases:
             if isinstance(reply := await line.client.call("SELECT", database), ReplyError):
-                raise Unfit(f"{place} has no database {database}, in which the source has keys: {reply.text}")
+                raise IncompatibleTarget(
+                    f"{place} has no database {database}, in which the source has keys: {reply.text}"
+                )
             line.databases.add(database)
             line.database = database
         requests: list[Sequence[bytes]] = []
@@ -171,13 +173,13 @@ class Servers:
         answers: list[Answer] = []
         for place in self.places:
             try:
-                answers += await self._deliver(place, [Parcel(None, list(steps))])
+                answers += await self._deliver(place, [RequestBatch(None, list(steps))])
             except Failure as failure:
                 await self._drop(place)
                 answers.append(failure)
         return answers
 
-    async def look_again(self) -> None:
+    async def refresh_topology(self) -> None:
         """Refresh the slot map. The old one is kept if the cluster is unreachable."""
         if not self.clustered:
             return
@@ -197,7 +199,7 @@ class Servers:
 
     async def databases_at(self, place: Address) -> list[int]:
         """The databases in which a primary has keys. Raises Failure."""
-        (answer,) = await self._deliver(place, [Parcel(None, [(0, [b"INFO", b"keyspace"])])])
+        (answer,) = await self._deliver(place, [RequestBatch(None, [(0, [b"INFO", b"keyspace"])])])
         if error := error_in(answer):
             raise Failure(f"{place} answered INFO with: {error}")
         assert isinstance(answer, list)
@@ -207,7 +209,7 @@ class Servers:
     async def scan(self, place: Address, cursor: bytes, database: int) -> tuple[bytes, list[Name]]:
         """A page of the keys that one primary has. Raises Failure."""
         (answer,) = await self._deliver(
-            place, [Parcel(None, [(database, [b"SCAN", cursor, b"COUNT", b"%d" % SCAN_COUNT])])]
+            place, [RequestBatch(None, [(database, [b"SCAN", cursor, b"COUNT", b"%d" % SCAN_COUNT])])]
         )
         return page_in(answer, database, place)
 

@@ -14,8 +14,8 @@ from shardkv.keyspace.slots import key_slot
 from ..exits import Failure
 from .changes import Name, Step
 from .feed import PATIENCE, PAUSE
-from .sending import over_the_old
-from .servers import Answer, Parcel, Servers, error_in, passes
+from .sending import with_replace
+from .servers import Answer, RequestBatch, Servers, error_in, passes
 
 T = TypeVar("T")
 
@@ -39,19 +39,19 @@ class Target:
         self.distrusted = False
         self._trouble_since: float | None = None
 
-    async def look_again(self) -> None:
+    async def refresh_topology(self) -> None:
         """Refresh the topology after a node failed or slots moved."""
         self.distrusted = True
-        await self.servers.look_again()
+        await self.servers.refresh_topology()
 
-    async def insist(self, parcels: Sequence[Parcel]) -> None:
+    async def send_with_retries(self, parcels: Sequence[RequestBatch]) -> None:
         """Retry idempotent requests until they succeed. Raises Failure on a permanent error."""
         while parcels:
             answers = await self.servers.send(parcels)
-            await self.bear(parcels, answers)
+            await self.back_off(parcels, answers)
             parcels = [parcel for parcel, answer in zip(parcels, answers, strict=True) if error_in(answer)]
 
-    async def bear(self, parcels: Sequence[Parcel], answers: Sequence[Answer]) -> None:
+    async def back_off(self, parcels: Sequence[RequestBatch], answers: Sequence[Answer]) -> None:
         """Wait briefly after an error. Raises Failure if it is permanent or has lasted too long."""
         for parcel, answer in zip(parcels, answers, strict=True):
             if error_in(answer):
@@ -67,12 +67,12 @@ class Target:
             raise Failure(f"the target answered {step[1][0].decode()} with: {error_in(answer)}{_about_key(step)}")
         self.distrusted = True
         await trio.sleep(PAUSE)
-        await self.servers.look_again()
+        await self.servers.refresh_topology()
 
     async def everywhere(self, step: Step) -> None:
         """Send a change of functions or of search indexes to every primary."""
         if step[1][0].upper() == b"FUNCTION":
-            step = step[0], over_the_old(step[1])
+            step = step[0], with_replace(step[1])
         while True:
             answers = await self.servers.everywhere([step])
             wrong = [answer for answer in answers if error_in(answer) and not _REPEATED.search(error_in(answer))]
@@ -85,14 +85,16 @@ class Target:
         """The keys that it has in these slots, or in all."""
         found: set[Name] = set()
         for place in self.servers.places:
-            for database in await self._patiently(partial(self.servers.databases_at, place)):
+            for database in await self._with_retries(partial(self.servers.databases_at, place)):
                 cursor = b""
                 while cursor != b"0":
-                    cursor, names = await self._patiently(partial(self.servers.scan, place, cursor or b"0", database))
+                    cursor, names = await self._with_retries(
+                        partial(self.servers.scan, place, cursor or b"0", database)
+                    )
                     found.update(name for name in names if scope is None or key_slot(name[1]) in scope)
         return found
 
-    async def _patiently(self, ask: Callable[[], Awaitable[T]]) -> T:
+    async def _with_retries(self, ask: Callable[[], Awaitable[T]]) -> T:
         """Send with retries. Raises Failure on timeout."""
         while True:
             try:

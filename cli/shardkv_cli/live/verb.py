@@ -11,10 +11,10 @@ from ..address import Address
 from ..cluster.change_options import confirmed, tell
 from ..cluster.members import finish
 from ..exits import Failure, run
-from .carrier import Carrier
+from .carrier import ShardImporter
 from .display import Display
 from .feed import Feed
-from .following import Following, Standing
+from .following import Following, ImportProgress
 from .plan import Plan, plan_import
 from .position import locked, usual_path
 from .servers import reach
@@ -25,7 +25,7 @@ ANSWER_SECONDS: Final = 60.0
 
 
 @dataclass(frozen=True, slots=True)
-class Wishes:
+class ImportOptions:
     """The command-line options of a live import."""
 
     replace: bool
@@ -37,9 +37,9 @@ class Wishes:
     as_json: bool
 
 
-def import_live(source: Address, outside: Access, to: Address, access: Access, wishes: Wishes) -> None:
+def import_live(source: Address, outside: Access, to: Address, access: Access, wishes: ImportOptions) -> None:
     """Copy a server or cluster into another one, and follow it. Raises Failure."""
-    access, outside = _patient(access), _patient(outside)
+    access, outside = _with_long_timeout(access), _with_long_timeout(outside)
     path = wishes.position or usual_path(to)
     plan = run(lambda: plan_import(source, outside, to, access, path, replace=wishes.replace))
     tell(wishes.as_json, *_described(plan, source, to))
@@ -53,7 +53,7 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, w
         carriers = await _carriers(plan, outside, access, replace=wishes.replace)
         following = Following(carriers, outside, plan.position, path, display.update)
 
-        def in_step(seen: Standing) -> None:
+        def in_step(seen: ImportProgress) -> None:
             display.in_step(_moment(seen, source, to, wishes), follows=not wishes.wait and wishes.hold is None)
 
         await following.run(wait=wishes.wait, hold=wishes.hold, in_step=in_step)
@@ -68,7 +68,7 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, w
         lock.release()
 
 
-def _conclude(following: Following, source: Address, to: Address, path: Path, wishes: Wishes) -> None:
+def _conclude(following: Following, source: Address, to: Address, path: Path, wishes: ImportOptions) -> None:
     """Print the outcome. Raises Failure if the target is incomplete."""
     standing = following.standing
     complete = following.held if wishes.hold is not None else standing is not None and standing.in_step
@@ -91,7 +91,7 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, wi
     )
 
 
-def _patient(access: Access) -> Access:
+def _with_long_timeout(access: Access) -> Access:
     """The same access settings with a longer timeout."""
     return Access(access.password, access.user, max(access.timeout, ANSWER_SECONDS), access.tls)
 
@@ -117,7 +117,7 @@ def _question(plan: Plan, source: Address, to: Address) -> str:
     return f"Copy everything into {to}, overwriting keys of the same names there, and follow {source}?"
 
 
-def _moment(seen: Standing, source: Address, to: Address, wishes: Wishes) -> list[str]:
+def _moment(seen: ImportProgress, source: Address, to: Address, wishes: ImportOptions) -> list[str]:
     """The message and cutover instructions for when the target has caught up."""
     equal = f"{seen.compared} key(s) compared"
     if seen.differed:
@@ -131,14 +131,14 @@ def _moment(seen: Standing, source: Address, to: Address, wishes: Wishes) -> lis
     return lines
 
 
-async def _carriers(plan: Plan, outside: Access, access: Access, *, replace: bool) -> list[tuple[Shard, Carrier]]:
+async def _carriers(plan: Plan, outside: Access, access: Access, *, replace: bool) -> list[tuple[Shard, ShardImporter]]:
     """One for each primary of the source, each with connections of its own."""
     position = plan.position
     carriers = []
     for shard in plan.source.shards:
         part = position.part(shard.slots)
         feed = Feed(shard.find, outside, (part.history, part.offset) if part else None)
-        carrier = Carrier(
+        carrier = ShardImporter(
             feed,
             await reach(plan.target.address, access),
             outside,

@@ -17,7 +17,7 @@ from ..exits import PROBLEM, Failure, run
 from ..files.rdb_list import key_fields
 from ..files.rdb_walk import readable
 from ..fitting import Column, FittingTable
-from ..render import emit, show, show_bytes, told_as_json
+from ..render import emit, errors_as_json, show, show_bytes
 from .walk import Page, Route, answered, nodes_to_walk, walk, walk_options
 
 #: The length command for each type.
@@ -76,7 +76,7 @@ class Total:
 
 
 @dataclass(slots=True)
-class Census:
+class KeyStatistics:
     """What ``bigkeys`` has found."""
 
     largest: Highest
@@ -113,7 +113,7 @@ def bigkeys(address: Address, limit: int, samples: int, access: Access, as_json:
 
     Scans all keys, no faster than --rate. Exit code 1 if a node could not be scanned completely.
     """
-    census = Census(Highest(limit))
+    census = KeyStatistics(Highest(limit))
 
     async def go() -> tuple[dict[Address, int | Failure], dict[Found, int | None]]:
         async def look(client: Client, page: Page) -> None:
@@ -123,7 +123,7 @@ def bigkeys(address: Address, limit: int, samples: int, access: Access, as_json:
         walked = await walk(nodes, access, Route(**route), lambda *_: None, look, quiet=as_json)
         return walked, await lengths(census.largest.ranked(), access)
 
-    with told_as_json(as_json, command="bigkeys", address=str(address)):
+    with errors_as_json(as_json, command="bigkeys", address=str(address)):
         walked, elements = run(go)
         refuse_if_none(walked)
     totals = sorted(census.totals.items(), key=lambda item: -item[1].memory)
@@ -160,7 +160,7 @@ def bigkeys(address: Address, limit: int, samples: int, access: Access, as_json:
                 ]
             )
         )
-    tell_failures(walked, as_json)
+    exit_on_failures(walked, as_json)
 
 
 async def lengths(found: Sequence[Found], access: Access) -> dict[Found, int | None]:
@@ -194,7 +194,7 @@ def hotkeys(address: Address, limit: int, access: Access, as_json: bool, **route
     Needs an LFU maxmemory-policy. Shows the LFU counter, which grows logarithmically with use, up to 255, and decays
     over time. Scans all keys, no faster than --rate. Exit code 1 if a node could not be scanned completely.
     """
-    with told_as_json(as_json, command="hotkeys", address=str(address)):
+    with errors_as_json(as_json, command="hotkeys", address=str(address)):
         found, walked = run(lambda: most_used(address, access, Route(**route), limit, quiet=as_json))
         refuse_if_none(walked)
     if as_json:
@@ -208,7 +208,7 @@ def hotkeys(address: Address, limit: int, access: Access, as_json: bool, **route
         )
     else:
         show(keys_table(found, Column("frequency", [str(one.rank) for one in found], right=True)))
-    tell_failures(walked, as_json)
+    exit_on_failures(walked, as_json)
 
 
 async def most_used(
@@ -279,7 +279,7 @@ def refuse_if_none(walked: dict[Address, int | Failure]) -> None:
         raise failures(walked)[0]
 
 
-def tell_failures(walked: dict[Address, int | Failure], as_json: bool) -> None:
+def exit_on_failures(walked: dict[Address, int | Failure], as_json: bool) -> None:
     """Ends the command with the exit code of a problem if a node is missing from what was shown."""
     if wrong := failures(walked):
         if not as_json:

@@ -61,7 +61,7 @@ class Node:
 
 
 @dataclass(frozen=True, slots=True)
-class Sight:
+class ClusterSample:
     """All nodes at one moment. ``state``: that of the cluster, empty where there is none."""
 
     nodes: tuple[Node, ...]
@@ -79,14 +79,14 @@ class Observer:
         self._clients: dict[Address, tuple[Client, AsyncExitStack]] = {}
         self._lines: dict[Address, NodeLine | None] = {address: None}
 
-    async def look(self) -> Sight:
+    async def look(self) -> ClusterSample:
         """Poll all nodes. Raises Failure if none of them answers."""
         state = await self._meet()
         addresses = list(self._lines)
         for address in self._clients.keys() - self._lines:  # it has left, or goes by another name
             await self._forget(address)
         told = await each(addresses, self._read)
-        return Sight(
+        return ClusterSample(
             tuple(Node(address, self._lines[address], answer) for address, answer in zip(addresses, told, strict=True)),
             state,
         )

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from ..address import Address
 from ..cluster.view import SLOTS, keys_in, show_ranges, to_ranges
 from ..exits import Failure
-from .observing import Node, Reading, Sight, SlowCommand
+from .observing import ClusterSample, Node, Reading, SlowCommand
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +70,7 @@ class Overview:
         return sum(shard.slots for shard in self.shards if shard.primary.trouble != "failed")
 
 
-def overview(before: Sight, now: Sight) -> Overview:
+def overview(before: ClusterSample, now: ClusterSample) -> Overview:
     """What has happened between two polls."""
     earlier = {node.address: node.told for node in before.nodes}
     offsets = {
@@ -152,7 +152,7 @@ def _shards(rates: list[NodeRates]) -> Iterator[Shard]:
         yield Shard(head, tuple(followers), 0 if line is None else line.slot_count)
 
 
-def _commands(earlier: Mapping[Address, Reading | Failure], now: Sight) -> list[CommandRates]:
+def _commands(earlier: Mapping[Address, Reading | Failure], now: ClusterSample) -> list[CommandRates]:
     calls: dict[str, float] = defaultdict(float)
     spent: dict[str, float] = defaultdict(float)
     for node in now.nodes:
@@ -171,12 +171,12 @@ def _commands(earlier: Mapping[Address, Reading | Failure], now: Sight) -> list[
     return sorted(found, key=lambda command: (-command.share, command.name))
 
 
-def _slow(now: Sight) -> list[tuple[Node, SlowCommand]]:
+def _slow(now: ClusterSample) -> list[tuple[Node, SlowCommand]]:
     found = [(node, entry) for node in now.nodes if isinstance(node.told, Reading) for entry in node.told.slow]
     return sorted(found, key=lambda pair: (-pair[1].at, -pair[1].microseconds))
 
 
-def _moves(now: Sight) -> Iterator[str]:
+def _moves(now: ClusterSample) -> Iterator[str]:
     """The running migrations, as reported by their sources."""
     names = {node.line.id: str(node.address) for node in now.nodes if node.line is not None}
     for node in now.nodes:

@@ -12,12 +12,12 @@ from ..access import Access, access_options, json_option
 from ..address import Address, address_word
 from ..exits import Failure, run
 from ..numbers import FloatRange
-from ..render import console, emit, show, told_as_json
+from ..render import console, emit, errors_as_json, show
 from .keys import most_used, refuse_if_none
-from .observing import Observer, Sight
+from .observing import ClusterSample, Observer
 from .overview import Overview, overview
 from .terminal import QUIT, Terminal
-from .top_view import LISTED, ORDERS, Wishes, body, document, head, lines
+from .top_view import LISTED, ORDERS, DisplayOptions, body, document, head, lines
 from .walk import Route
 
 HOT_KEYS = "h"
@@ -43,7 +43,7 @@ def top(address: Address, interval: float, once: bool, access: Access, as_json: 
     The letters s, o, m and k sort the shards by slots, operations, memory or keys; h looks for the keys that are used
     the most, as hotkeys does; q quits.
     """
-    with told_as_json(as_json, command="top", address=str(address)):
+    with errors_as_json(as_json, command="top", address=str(address)):
         if once or as_json or not sys.stdout.isatty():
             seen = run(lambda: look_once(address, access, interval))
         else:
@@ -53,7 +53,7 @@ def top(address: Address, interval: float, once: bool, access: Access, as_json: 
         emit({"command": "top", "address": str(address), **document(seen)})
     else:
         width = console(sys.stdout).width
-        show(*head(seen, width), *body(seen, Wishes(), len(seen.shards), LISTED, width))
+        show(*head(seen, width), *body(seen, DisplayOptions(), len(seen.shards), LISTED, width))
 
 
 async def look_once(address: Address, access: Access, interval: float) -> Overview:
@@ -76,7 +76,7 @@ class Watch:
         self._observer = Observer(address, access, max(1.0, interval))
         self._interval = interval
         self._terminal = Terminal()
-        self._wishes = Wishes()
+        self._wishes = DisplayOptions()
         self._walking = trio.CancelScope()
         self._no_hot_keys = ""  #: why there are none to see
         self._seen: Overview
@@ -95,7 +95,7 @@ class Watch:
         finally:
             await self._observer.aclose()
 
-    async def _look(self, before: Sight) -> None:
+    async def _look(self, before: ClusterSample) -> None:
         while True:
             await trio.sleep(self._interval)
             try:

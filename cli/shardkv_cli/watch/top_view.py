@@ -31,7 +31,7 @@ LISTED: Final = 5
 
 
 @dataclass(slots=True)
-class Wishes:
+class DisplayOptions:
     """Display settings: the shard order, the hot keys (None: hidden), and an extra message (``remark``)."""
 
     order: str = "s"
@@ -39,7 +39,7 @@ class Wishes:
     remark: str = ""
 
 
-def lines(seen: Overview, width: int, height: int, wishes: Wishes) -> list[str]:
+def lines(seen: Overview, width: int, height: int, wishes: DisplayOptions) -> list[str]:
     """The screen's lines, limited to its height."""
     tables = 2 if wishes.hot is None else 3
     listed = max(1, min(LISTED, (height - 12) // (tables + 1)))
@@ -86,7 +86,7 @@ def head(seen: Overview, width: int) -> list[Text]:
     return [cut(first, width), cut(second, width)]
 
 
-def body(seen: Overview, wishes: Wishes, room: int, listed: int, width: int) -> list[RenderableType]:
+def body(seen: Overview, wishes: DisplayOptions, room: int, listed: int, width: int) -> list[RenderableType]:
     """The shards that fit, migrations, commands, hot keys and the slow log."""
     shards = sorted(seen.shards, key=ORDERS[wishes.order][1])
     shown = shards if len(shards) <= room else shards[: room - 1]

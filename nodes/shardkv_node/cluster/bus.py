@@ -26,7 +26,7 @@ from shardkv_node.cluster.bus_links import SENDBUF_CEILING, TOGETHER, BusLimits,
 
 RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall clients
 QUIET = 10.0  # seconds before the same warning about the same address is logged again
-TELLINGS_MAX = 256  # warnings remembered for that
+WARNINGS_MAX = 256  # warnings remembered for that
 
 # Out of descriptors or buffers: wait and keep the listener.
 _SHORTAGE = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS})
@@ -319,7 +319,7 @@ class Bus:
         now = self._clock()
         if now - self._tellings.get(line, -QUIET) < QUIET:
             return
-        while len(self._tellings) >= TELLINGS_MAX:
+        while len(self._tellings) >= WARNINGS_MAX:
             del self._tellings[next(iter(self._tellings))]
         self._tellings.pop(line, None)
         self._tellings[line] = now

@@ -23,7 +23,7 @@ from shardkv.cluster.orders import Order, ResetNode
 from shardkv.cluster.orphan_slots import claims_of
 from shardkv.cluster.routing import exported_slots, imported_slots, readable_bitmap, served_bitmap
 from shardkv.cluster.settings import Endpoint, Settings
-from shardkv.cluster.validation import sound_name
+from shardkv.cluster.validation import valid_name
 from shardkv.cluster.view import ClusterView
 from shardkv.config.texts import read_text
 from shardkv.engine.engine import Engine
@@ -43,7 +43,7 @@ from .name_servers import NameServers
 from .nodes_file import NodesFile, NodesFileFault
 from .proxy import RequestForwarder
 from .search_definitions import SearchDefinitions
-from .slot_deletion import Dropping
+from .slot_deletion import SlotDeleter
 from .slot_imports import SlotImports
 from .slot_migration import SlotJob, SlotJobs
 
@@ -152,7 +152,7 @@ class ClusterNode:
         self._imports = SlotImports(self, self._jobs, self._engine.config)
         if view.newborn:
             self._file.write(self.machine.view, urgent=True)  # the newborn mark applies to the first start only
-        self._dropping = Dropping(self._engine, self.hide)
+        self._dropping = SlotDeleter(self._engine, self.hide)
         self._forwarder = RequestForwarder(
             self._reactor,
             self._config,
@@ -423,7 +423,7 @@ class ClusterNode:
             announce_hostname=config.cluster_announce_hostname,
             announce_human_nodename=config.cluster_announce_human_nodename,
             seeds=tuple((seed.host, seed.bus_port) for seed in config.cluster_seeds),
-            zone=config.availability_zone if sound_name(config.availability_zone) else "",
+            zone=config.availability_zone if valid_name(config.availability_zone) else "",
             forget_ttl=config.cluster_blacklist_ttl,
             quorum=config.durability == "quorum",
             manual_failover_timeout=config.cluster_manual_failover_timeout / 1000,

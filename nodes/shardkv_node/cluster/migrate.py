@@ -15,7 +15,7 @@ from hiredis import ReplyError
 
 from shardkv.commands.keys.migrate import Outcome, Shipment
 
-from .migrate_connections import KeptRoutes, Landed, Route, outcome_of
+from .migrate_connections import ConnectionCache, Landed, Route, outcome_of
 
 if TYPE_CHECKING:
     from ..clients.reactor import Reactor
@@ -36,14 +36,14 @@ def refusal_of(answers: Sequence[Any]) -> Outcome | None:
     return next((Outcome(refused=str(reply)) for reply in answers if isinstance(reply, ReplyError)), None)
 
 
-class Shipping:
+class MigrateSender:
     """Sends shipments (the requests of one MIGRATE), sequentially per target."""
 
     def __init__(self, reactor: Reactor, tls: Callable[[], Tls | None]) -> None:
         """``tls``: the TLS setup for connecting to targets, if the cluster uses TLS."""
         self._reactor = reactor
         self._tls = tls
-        self._kept = KeptRoutes(reactor, self._begin)
+        self._kept = ConnectionCache(reactor, self._begin)
         self._nursery: trio.Nursery | None = None
         self._under_way = 0
 

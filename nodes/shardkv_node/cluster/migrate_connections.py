@@ -98,7 +98,7 @@ class _Waiting:
     answers: list[Any] = field(default_factory=list)
 
 
-class KeptRoutes:
+class ConnectionCache:
     """The cached connections: idle ones by target, and those awaiting replies."""
 
     def __init__(self, reactor: Reactor, anew: Callable[[Shipment, Landed], None]) -> None:

@@ -229,7 +229,7 @@ class RequestForwarder:
         asked, delivery.to, delivery.asking = delivery.to, "", False
         if replies is None:
             if delivery.refused_for:
-                self._end(job, _not_let_in(delivery.refused_for))
+                self._end(job, _connection_refused(delivery.refused_for))
             elif delivery.left and not remote.repeatable:
                 self._end(job, None)
             else:
@@ -318,7 +318,7 @@ class RequestForwarder:
         self._flush()
 
 
-def _not_let_in(reply: bytes) -> bytes:
+def _connection_refused(reply: bytes) -> bytes:
     """The client's error when another node has refused this node's connection."""
     if reply.startswith(b"-ERR max number of clients"):
         return b"-ERR cluster-proxy: another node takes no more connections: " + reply[1:]

@@ -16,7 +16,7 @@ from shardkv.engine.engine import Engine
 PORTION = 200
 
 
-class Dropping:
+class SlotDeleter:
     """The slots that are still to be emptied."""
 
     def __init__(self, engine: Engine, changed: Callable[[], None]) -> None:

@@ -305,7 +305,7 @@ class AppendOnly:
             engine.time.begin(now)
         engine.readiness.snapshots.settled = engine.keys.databases.changes
 
-    def say_farewell(self, order: Shutdown) -> None:
+    def before_shutdown(self, order: Shutdown) -> None:
         """Flush and fsync before shutdown. Raises OSError if the node must not exit now."""
         state = self.state
         running = self._children.running

@@ -22,7 +22,7 @@ from shardkv.state.ports import DataPlane
 
 from ..process import clock
 from .durable_files import Disk
-from .loading import STEP_BYTES, LoadFault, database_finder, feed_steps, restore_definitions, tell_repairs
+from .loading import STEP_BYTES, LoadFault, database_finder, feed_steps, log_repairs, restore_definitions
 
 if TYPE_CHECKING:
     from .aof_files import AofFolder
@@ -96,7 +96,7 @@ class AofLoader:
             restore_definitions(engine, loader)
         except RdbFault as fault:
             raise LoadFault(f"The snapshot that the AOF file {path} begins with cannot be loaded: {fault}") from None
-        tell_repairs(loader, f"The snapshot that the AOF file {path} begins with", self._log)
+        log_repairs(loader, f"The snapshot that the AOF file {path} begins with", self._log)
         engine.keys.services.loaded()  # the commands that follow may use them
         self.keys += loader.keys
         return loader.offset, loader.reader.rest

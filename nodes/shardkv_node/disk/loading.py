@@ -60,7 +60,7 @@ def load_steps(file: BinaryIO, loader: RdbLoader, path: Path, step: int = STEP_B
         raise LoadFault(f"The snapshot {path} cannot be read: {error.strerror}") from error
 
 
-def tell_repairs(loader: RdbLoader, what: str, log: Callable[[str, str], None]) -> None:
+def log_repairs(loader: RdbLoader, what: str, log: Callable[[str, str], None]) -> None:
     """Log the inconsistent keys of a snapshot (``what``) that were repaired."""
     for line in loader.repairs:
         log("warning", f"{what}: {line}")

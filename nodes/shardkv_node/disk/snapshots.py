@@ -32,10 +32,10 @@ from .loading import (
     database_finder,
     load_aside,
     load_steps,
+    log_repairs,
     open_snapshot,
     restore_definitions,
     size_of,
-    tell_repairs,
 )
 from .saving_child import Children, Outcome, Report
 from .snapshot_files import temporary_path, write_file
@@ -201,7 +201,7 @@ class Snapshots:
         except OSError:
             pass  # it is in the log and in INFO, and will be tried again
 
-    def say_farewell(self, order: Shutdown) -> None:
+    def before_shutdown(self, order: Shutdown) -> None:
         """Save the final snapshot at shutdown, if one is required. Raises OSError."""
         child = self._children.running
         if child is not None:
@@ -212,9 +212,9 @@ class Snapshots:
             return
         self._log("notice", "Saving the final RDB snapshot before exiting.")
         try:
-            with process.insistence(heard=self._engine.replication.stopping.by_signal):
+            with process.forced_exit_on_sigint(heard=self._engine.replication.stopping.by_signal):
                 self.save()
-        except process.Insisted:
+        except process.ForcedExit:
             self._log("warning", "You insist... exiting now.")
             os._exit(1)
         except OSError:
@@ -321,7 +321,7 @@ class Snapshots:
         state.settled = self._engine.keys.databases.changes
         self.remarks = remarks
         self.left_out = loader.left_out
-        tell_repairs(loader, f"The snapshot {self.path}", self._log)
+        log_repairs(loader, f"The snapshot {self.path}", self._log)
         version = remarks.get(b"redis-ver", b"?").decode("utf-8", "backslashreplace")
         self._log("notice", f"Loading RDB produced by version {version}")
         if (made := number(remarks.get(b"ctime"))) is not None:

@@ -20,7 +20,7 @@ from shardkv.engine.engine import Engine
 from ..process import clock
 from .documents import DOCUMENTS
 from .history import STEP_SECONDS, History
-from .http import WHO_ASKS, Answer, credentials, refusal
+from .http import UNAUTHORIZED, Answer, credentials, refusal
 from .page import page
 
 #: The query string allowed for a document.
@@ -57,7 +57,7 @@ class Dashboard:
         path, _, query = request.target.partition(b"?")
         if path != b"/" and path not in DOCUMENTS:
             return None
-        if not self._called_by_its_name(request):
+        if not self._host_is_allowed(request):
             return refusal(
                 403,
                 "Without a password the dashboard is only served as localhost or by IP address. Use one of "
@@ -65,7 +65,7 @@ class Dashboard:
             )
         who = credentials(request)
         if not self._engine.clients.access.admits(who, TABLE["info"], [b"INFO"]):
-            return WHO_ASKS
+            return UNAUTHORIZED
         if path == b"/":
             return await _page()
         document, command, words = DOCUMENTS[path]
@@ -81,7 +81,7 @@ class Dashboard:
             await trio.lowlevel.checkpoint()
         return Answer(b"".join(pieces), _JSON, headers=_CAREFUL)
 
-    def _called_by_its_name(self, request: h11.Request) -> bool:
+    def _host_is_allowed(self, request: h11.Request) -> bool:
         """Whether the Host header names this machine, which rules out DNS rebinding."""
         if not self._engine.config.protected_mode or not self._engine.clients.access.users.default.lets_everybody_in:
             return True

@@ -42,7 +42,7 @@ def refusal(status: int, text: str, *headers: tuple[str, str], last: bool = Fals
 
 
 #: The response that requests authentication.
-WHO_ASKS: Final = refusal(
+UNAUTHORIZED: Final = refusal(
     401,
     "Basic authentication is required, as a user who may run INFO.",
     ("WWW-Authenticate", 'Basic realm="shardkv metrics", charset="UTF-8"'),

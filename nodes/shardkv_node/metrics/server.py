@@ -20,7 +20,7 @@ from shardkv.commands import TABLE
 from shardkv.engine.engine import Engine
 
 from ..process import clock
-from .http import WHO_ASKS, Answer, credentials, refusal, serve
+from .http import UNAUTHORIZED, Answer, credentials, refusal, serve
 
 if TYPE_CHECKING:
     from .dashboard import Dashboard
@@ -112,7 +112,7 @@ class MetricsServer:
 
     async def _metrics(self, request: h11.Request) -> Answer:
         if not self._engine.clients.access.admits(credentials(request), TABLE["info"], [b"INFO"]):
-            return WHO_ASKS
+            return UNAUTHORIZED
         metrics = await _imported("shardkv_node.metrics.metrics")
         self._engine.time.begin(clock.unix_ms())
         pieces = []

@@ -122,17 +122,17 @@ def write_pid_file(path: Path) -> bool:
     return True
 
 
-class Insisted(BaseException):
+class ForcedExit(BaseException):
     """A repeated signal demands an immediate exit."""
 
 
 @contextmanager
-def insistence(*, heard: bool) -> Iterator[None]:
-    """If enabled, make SIGINT raise ``Insisted`` in this block. The signal task cannot run while the node is
+def forced_exit_on_sigint(*, heard: bool) -> Iterator[None]:
+    """If enabled, make SIGINT raise ``ForcedExit`` in this block. The signal task cannot run while the node is
     blocked."""
 
     def insist(number: int, frame: object) -> NoReturn:
-        raise Insisted
+        raise ForcedExit
 
     if not heard:
         yield

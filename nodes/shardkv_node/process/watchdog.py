@@ -33,7 +33,7 @@ class Watchdog:
         """Apply the current options at once, since the very next command may be slow."""
         if "watchdog-period" in changed:
             self._keep_lowest()
-            self._all_is_well()
+            self._reset_timer()
             self._changed.set()
 
     def _keep_lowest(self) -> None:
@@ -44,7 +44,7 @@ class Watchdog:
 
     async def run(self) -> None:
         """Watch until cancelled."""
-        self._all_is_well()
+        self._reset_timer()
         try:
             while True:
                 period = self._config.watchdog_period / 1000 or inf
@@ -52,13 +52,13 @@ class Watchdog:
                     await self._changed.wait()
                     self._changed = trio.Event()
                 self._report()
-                self._all_is_well()
+                self._reset_timer()
         finally:
             faulthandler.cancel_dump_traceback_later()
             if self._stacks is not None:
                 self._stacks.close()
 
-    def _all_is_well(self) -> None:
+    def _reset_timer(self) -> None:
         """Reset the timer, if a period is set."""
         period = self._config.watchdog_period / 1000
         if not period:

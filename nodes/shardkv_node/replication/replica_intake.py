@@ -24,7 +24,7 @@ from shardkv.persist.rdb.proof import RdbProof
 from shardkv.persist.rdb.reader import RdbReader
 
 from ..disk.durable_files import TempFile
-from ..disk.loading import STEP_BYTES, database_finder, feed_steps, restore_definitions, size_of, tell_repairs
+from ..disk.loading import STEP_BYTES, database_finder, feed_steps, log_repairs, restore_definitions, size_of
 from ..process import clock
 
 #: The size of the trailing checksum, present since RDB version 5.
@@ -175,7 +175,7 @@ class FileIntake:
                 yield from self._load(file)
         except OSError as error:
             raise self._unreadable(error) from error
-        tell_repairs(self.loader, "The snapshot of the primary", self._log)
+        log_repairs(self.loader, "The snapshot of the primary", self._log)
         self._keep()
 
     def _load(self, file: BinaryIO) -> Iterator[None]:

@@ -120,7 +120,7 @@ class AofReader:
             raise self._fault
         if not self._rest:
             return True
-        later = whole_commands_behind(self._rest)
+        later = complete_commands_after(self._rest)
         if later is not None:
             raise AofFault(
                 self.offset,
@@ -196,7 +196,7 @@ def _header(data: bytes, at: int, sign: int, least: int, most: int) -> tuple[int
     return int(digits), end + 2
 
 
-def whole_commands_behind(data: bytes) -> int | None:
+def complete_commands_after(data: bytes) -> int | None:
     """The offset in ``data``, which starts with a torn command, from which valid commands run to its end; or None."""
     if len(data) > _LOOK_BYTES:
         return None

@@ -6,7 +6,7 @@ from enum import Enum
 from typing import Any
 
 from ...cluster.proxy.plans import OF_ALL_SHARDS
-from ...cluster.routing import Asker, refuse_waiting, route
+from ...cluster.routing import RequestTraits, refuse_waiting, route
 from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
@@ -81,7 +81,7 @@ class Routes:
         """None if a client may go on waiting for its keys, which have one slot; or why not."""
         assert self._sharding.cluster is not None
         cluster = self._sharding.cluster
-        asker = Asker(write=blocked.command.is_write, readonly=session.readonly, tls=session.secure)
+        asker = RequestTraits(write=blocked.command.is_write, readonly=session.readonly, tls=session.secure)
         return refuse_waiting(cluster.view, cluster.machine.settings, key_slot(next(iter(blocked.keys))), asker)
 
     def _redirect(
@@ -96,7 +96,7 @@ class Routes:
             slot = slots[0]  # it is asked only where all keys have one
             return database.values[slot].get(key) is None or database.expired(key, slot)
 
-        asker = Asker(
+        asker = RequestTraits(
             write=self._store.writes(session, command, words),
             readonly=session.readonly,
             asking=session.asking or command.asks,
