@@ -6,11 +6,11 @@ import itertools
 from collections import Counter
 
 import pytest
+from shardkv_cli.cluster.atomic_moves import groups
 from shardkv_cli.cluster.fix import repairs
 from shardkv_cli.cluster.moves import Move, MoveError, empty_out, rebalance, reshard, shares_of, slots_of
 from shardkv_cli.cluster.survey import NodeReport, Survey
 from shardkv_cli.cluster.view import NodeLine
-from shardkv_cli.cluster.whole import groups
 
 ONES = dict.fromkeys(range(16384), 1.0)
 

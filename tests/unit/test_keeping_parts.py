@@ -15,16 +15,16 @@ from shardkv_cli.address import Address
 from shardkv_cli.cluster.survey import NodeReport, Survey
 from shardkv_cli.cluster.view import NodeLine
 from shardkv_cli.exits import Failure
-from shardkv_cli.keeping.carrying import carry_out
+from shardkv_cli.keeping.assessment import Silence, model_of
 from shardkv_cli.keeping.costs import Meter
-from shardkv_cli.keeping.diary import KeeperLog
+from shardkv_cli.keeping.election import KeeperElection, keepers_in
+from shardkv_cli.keeping.execution import carry_out
 from shardkv_cli.keeping.forming import form
 from shardkv_cli.keeping.home import Shape, create_files, plan_home
 from shardkv_cli.keeping.keeper import Keeper, Limits, wants_like
-from shardkv_cli.keeping.looking import Silence, model_of
-from shardkv_cli.keeping.picture import Attach, Member, Release, Step
+from shardkv_cli.keeping.keeper_log import KeeperLog
+from shardkv_cli.keeping.model import Attach, Member, Release, Step
 from shardkv_cli.keeping.planner import Goal
-from shardkv_cli.keeping.turn import KeeperElection, keepers_in
 from shardkv_cli.keeping.up import up
 from trio.testing import MockClock
 
@@ -159,7 +159,7 @@ def test_a_replica_that_takes_too_long_to_become_a_spare_is_a_failure(monkeypatc
     async def dismiss(*_: object) -> None:
         await trio.sleep_forever()
 
-    monkeypatch.setattr("shardkv_cli.keeping.carrying.dismiss", dismiss)
+    monkeypatch.setattr("shardkv_cli.keeping.execution.dismiss", dismiss)
     whole = seen(A, B, C, *REPLICAS)
     members = {member.id: member for member in model_of(whole).members}
     with pytest.raises(Failure, match="was not a spare after 15 s"):

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 from shardkv_cli.address import Address
-from shardkv_cli.keeping.picture import Attach, ClusterModel, Cost, Forget, Join, Member, MoveSlots, Release, Step
+from shardkv_cli.keeping.model import Attach, ClusterModel, Cost, Forget, Join, Member, MoveSlots, Release, Step
 from shardkv_cli.keeping.planner import Goal, Idle, milder, next_step, plan
 
 SLOTS = 512  # fewer than there are: the rules don't know how many there should be

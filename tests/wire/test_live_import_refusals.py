@@ -12,7 +12,7 @@ import pytest
 import trio
 from click.testing import CliRunner, Result
 from shardkv_cli.admin import main
-from shardkv_cli.live.carrier import ShardImporter
+from shardkv_cli.live.shard_importer import ShardImporter
 
 from tests.laws.test_backup import lone_cluster
 from tests.support.certificates import Authority

@@ -19,7 +19,7 @@ from ..access import Access, access_options, json_option, tls_context
 from ..address import USUAL_PORT, Address, Place, address_word, name_place, place_word
 from ..client import Reply, connect, each
 from ..exits import PROBLEM, Failure, run
-from ..live.verb import ImportOptions, import_live
+from ..live.command import ImportOptions, import_live
 from ..module_data import requests_of_server
 from ..numbers import FloatRange
 from ..render import Progress, emit, errors_as_json, show

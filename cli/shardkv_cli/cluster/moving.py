@@ -1,4 +1,4 @@
-"""Moves slots between primaries: atomically if both support it (``whole``), otherwise key by key like redis-cli.
+"""Moves slots: atomically if both support it (``atomic_moves``), otherwise key by key like redis-cli.
 
 Key by key: set the slot to importing on the target and migrating on the source, MIGRATE its keys in batches, then
 announce the new owner to target, source and the rest. The slot is served at every step. An interruption leaves an open
@@ -20,10 +20,10 @@ from ..access import Access
 from ..client import Client, connect, is_loading
 from ..exits import Failure
 from ..render import Progress
+from .atomic_moves import groups, keys_by_slot, move_whole, understood, wait_until
 from .moves import Move
 from .survey import NodeReport
 from .view import parse_nodes
-from .whole import groups, keys_by_slot, move_whole, understood, wait_until
 
 BATCH = 100
 #: The timeout of one MIGRATE, in milliseconds.

@@ -13,7 +13,7 @@ from ..client import Client, all_or_first_failure, connect, each
 from ..cluster.reshard import memory_per_key
 from ..cluster.survey import NodeReport
 from ..cluster.view import to_ranges
-from .picture import Cost
+from .model import Cost
 
 #: Slots asked for at once, so that no client of the node waits for long.
 PORTION: Final = 512

@@ -12,17 +12,17 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import connect, each
+from ..cluster.atomic_moves import GROUP
 from ..cluster.survey import Survey, survey
 from ..cluster.view import SLOTS
-from ..cluster.whole import GROUP
 from ..exits import Failure
-from .carrying import admit, carry_out
+from .assessment import Silence, is_inside, model_of
 from .costs import Meter, costs_now
-from .diary import KeeperLog
-from .looking import Silence, is_inside, model_of
-from .picture import ClusterModel, Join, MoveSlots, Release, Step
+from .election import KeeperElection
+from .execution import admit, carry_out
+from .keeper_log import KeeperLog
+from .model import ClusterModel, Join, MoveSlots, Release, Step
 from .planner import Goal, Idle, milder, next_step, plan
-from .turn import KeeperElection
 
 MINUTE: Final = 60.0
 #: The minimum seconds between the two readings of a load.

@@ -22,9 +22,9 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from ..cluster.whole import GROUP
-from .evening import Shift, first_share, shift
-from .picture import Attach, ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Release, Step
+from ..cluster.atomic_moves import GROUP
+from .balancing import Shift, first_share, shift
+from .model import Attach, ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Release, Step
 
 #: The most steps in a displayed plan.
 LONGEST_PLAN = 1000

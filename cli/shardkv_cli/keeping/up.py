@@ -18,8 +18,8 @@ from ..exits import run
 from ..launcher.launch import NODE_COMMAND, start
 from ..numbers import FloatRange
 from ..render import errors_as_json
-from .beside import Companion, keep_alone, refuse_no_cluster
-from .foresight import show_dry_run
+from .companion import Companion, keep_alone, refuse_no_cluster
+from .dry_run import show_dry_run
 from .forming import form
 from .home import COUNTING, Shape, create_files, options_of, plan_home
 from .keeper import Keeper, wants_like

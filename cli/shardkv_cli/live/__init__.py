@@ -14,6 +14,6 @@ A key is in doubt if it changed during the restore or since an interrupted run's
 or did not answer its change; if the command spans several target nodes; or if it may have expired on only one side. So
 no failure applies a change twice, and recovery rereads single keys instead of copying everything.
 
-The same two offsets make a comparison exact while clients write: ``carrier`` compares what the source had between them
-with what the target has there.
+The same two offsets make a comparison exact while clients write: ``shard_importer`` compares what the source had
+between them with what the target has there.
 """

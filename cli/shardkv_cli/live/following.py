@@ -15,11 +15,11 @@ import trio
 
 from ..access import Access
 from ..client import Client, connect, each
-from ..cluster.whole import condition
+from ..cluster.atomic_moves import wait_until
 from ..exits import Failure
-from .carrier import ShardImporter
 from .position import Part, Position, write_position
 from .reading import place_in
+from .shard_importer import ShardImporter
 from .source import Shard
 
 LOOK_SECONDS: Final = 0.2
@@ -206,7 +206,7 @@ class Following:
                         await client.ask("CLIENT", "PAUSE", int(seconds * 1000), "WRITE")
                     for gauge, client in zip(self._gauges, clients, strict=True):
                         _, last = place_in(await client.ask("INFO", "replication"), client.address)
-                        await condition(partial(gauge.carrier.has, last))
+                        await wait_until(partial(gauge.carrier.has, last))
                 self.held = True
             except (trio.TooSlowError, Failure) as error:
                 reason = error.message if isinstance(error, Failure) else "the last writes took too long to arrive"

@@ -14,9 +14,9 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import Client, Refused, Reply, connect, each
+from ..cluster.atomic_moves import ENDED, Job, jobs_in
 from ..cluster.survey import read_view
 from ..cluster.view import NodeLine, parse_info, parse_nodes
-from ..cluster.whole import ENDED, Job, jobs_in
 from ..exits import Failure
 
 T = TypeVar("T")

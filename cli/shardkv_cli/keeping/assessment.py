@@ -8,7 +8,7 @@ from ..address import Address
 from ..cluster.check import examine
 from ..cluster.moves import slots_of
 from ..cluster.survey import NodeReport, Survey
-from .picture import ClusterModel, Member
+from .model import ClusterModel, Member
 
 #: Findings of ``check`` that are no reason to wait: too few replicas is what a keeper is for.
 HARMLESS = frozenset({"no-replica"})

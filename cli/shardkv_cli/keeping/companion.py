@@ -19,8 +19,8 @@ from ..cluster.view import parse_info
 from ..exits import Failure
 from ..launcher.board import Board
 from ..launcher.supervise import Launcher
-from .diary import KeeperLog
 from .keeper import Keeper
+from .keeper_log import KeeperLog
 
 LOG: Final = "keeper.log"
 POLL_SECONDS: Final = 0.1

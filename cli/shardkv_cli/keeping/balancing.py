@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from .picture import NOTHING, Cost, Member
+from .model import NOTHING, Cost, Member
 
 #: Bytes added to each slot's size, so that a nearly empty cluster is balanced by slot count.
 BYTES_OF_A_SLOT: Final = 16 * 1024

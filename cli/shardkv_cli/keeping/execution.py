@@ -17,7 +17,7 @@ from ..cluster.survey import Survey, read_view
 from ..cluster.view import SLOTS
 from ..exits import Failure
 from ..render import Progress
-from .picture import Attach, Forget, HandOver, Join, MoveSlots, Release, Step
+from .model import Attach, Forget, HandOver, Join, MoveSlots, Release, Step
 
 #: Seconds allowed for re-adding a removed node, even if the keeper is being stopped.
 FINISHING_SECONDS: Final = 15.0

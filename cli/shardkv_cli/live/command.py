@@ -11,13 +11,13 @@ from ..address import Address
 from ..cluster.change_options import confirmed, tell
 from ..cluster.members import finish
 from ..exits import Failure, run
-from .carrier import ShardImporter
 from .display import Display
 from .feed import Feed
 from .following import Following, ImportProgress
 from .plan import Plan, plan_import
 from .position import locked, usual_path
 from .servers import reach
+from .shard_importer import ShardImporter
 from .source import Shard
 
 #: Values may be large, and servers busy.

@@ -9,9 +9,9 @@ import click
 
 from ..exits import run
 from ..render import emit, show
-from .diary import step_document
 from .home import Home
 from .keeper import Keeper
+from .keeper_log import step_document
 
 
 def show_dry_run(home: Home, keeper: Keeper | None, as_json: bool) -> None:

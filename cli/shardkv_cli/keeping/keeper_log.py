@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from ..address import Address
-from .picture import Step
+from .model import Step
 
 
 def step_document(step: Step, friend: Address) -> dict[str, Any]:
