@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class NoWorld:
-    """A ``shardkv.state.world.World`` for an engine that has none: what needs a process is refused."""
+    """The ``World`` of an embedded engine. Operations that need a process or files are refused."""
 
     def __init__(self) -> None:
         self.engine: Engine
@@ -44,7 +44,7 @@ class NoWorld:
         self.engine.clients.leave(session)
 
     def wake(self, session: Session) -> None:
-        """It goes on when the running request has ended."""
+        """Resume the session after the running request."""
         self.woken.append(session)
 
     def purge_memory(self) -> None:
@@ -84,21 +84,21 @@ class NoWorld:
         return False
 
     def serve_others(self) -> None:
-        """There is nobody else."""
+        """Other clients cannot send requests meanwhile."""
 
     def debug_script(self, session: Session, work: Callable[[Conversation], bytes], *, forked: bool) -> bytes | None:
-        """There is no connection to talk through."""
+        """The debugger needs a connection."""
         raise ReplyError("ERR Scripts of an embedded engine cannot be debugged")
 
     def sleep(self, seconds: float) -> None:
-        """Nobody waits."""
+        """Return at once."""
 
     def part_from(self, nodes: frozenset[str]) -> None:
         """There are no other nodes."""
         raise ReplyError("ERR This instance has cluster support disabled")
 
     def delay_clients(self, seconds: float) -> None:
-        """Requests are calls."""
+        """Requests are function calls and cannot be delayed."""
         raise ReplyError("ERR Clients of an embedded engine cannot be delayed")
 
     def microseconds(self) -> int:
@@ -106,10 +106,10 @@ class NoWorld:
         return self.engine.time.now * 1000
 
     def log(self, level: str, text: str) -> None:
-        """Nobody reads it."""
+        """Discard the line."""
 
     def secret(self, count: int) -> bytes:
-        """From the engine's own dice, which a caller may have loaded."""
+        """Bytes from the engine's random generator, which may be seeded."""
         return self.engine.rng.randbytes(count)
 
     def read_users(self) -> str:
@@ -117,7 +117,7 @@ class NoWorld:
         raise ReplyError("ERR there is no ACL file for an embedded engine")
 
     def write_users(self, text: str) -> None:
-        """Nor to write to."""
+        """There is no file to write to."""
         raise ReplyError("ERR there is no ACL file for an embedded engine")
 
     def panic(self, text: str) -> None:
@@ -125,15 +125,15 @@ class NoWorld:
         raise AssertionError(text)
 
     def ship(self, shipment: Shipment, landed: Callable[[Outcome], None]) -> None:
-        """There is no way to another node."""
+        """Fail: there is no network."""
         landed(self.ship_now(shipment))
 
     def ship_now(self, shipment: Shipment) -> Outcome:
-        """The same for those that can't wait."""
+        """Fail: there is no network."""
         return Outcome(fault="connecting to the client")
 
     def facts(self) -> Facts:
-        """An embedded engine knows nothing of the process that it lives in."""
+        """Zeros: the embedding process is not measured."""
         started = self.engine.time.now
         return Facts(
             pid=0, os="", python="", compiler="", executable="", config_file="", supervised="no", multiplexing="none",
@@ -199,4 +199,4 @@ class Embedded:
             while world.woken:
                 self.engine.resume(world.woken.pop(0))
             self.engine.observers.messages.end_round()
-        self.engine.keys.databases.free(lambda: False)  # there is no later in which it could be done bit by bit
+        self.engine.keys.databases.free(lambda: False)  # there is no idle time for lazy freeing

@@ -1,12 +1,7 @@
-"""The engine: turns requests into replies.
+"""The engine turns parsed requests into replies. It does no I/O and reads no clock.
 
-``run(session, requests)`` is the whole of the data plane's interface: replies gather in ``session.out``. Nothing here
-does I/O or reads a clock; the node calls ``begin(now)`` once a batch, and ``tick(now)`` when a deadline of the engine
-has come. A batch sees one time, but for a command in it that takes long: what follows sees what the world says then.
-
-There are two ways through. A *plain* session on a *calm* node (nothing that a gate could object to) goes straight to
-the command (``ungated.py``); any other session meets the gates in Redis's order. ``calm`` and ``plain``
-are set anew whenever one of the things that they summarise changes.
+``run`` looks up each command, passes it through the gates (``gates.py``), runs it (``state/dispatch.py``) and appends
+the encoded reply to ``session.out``. A *plain* session on a *calm* node skips the gates, because none could refuse it.
 """
 
 from __future__ import annotations
@@ -39,7 +34,7 @@ if TYPE_CHECKING:
 
 
 class Engine:
-    """Sessions, databases and commands. ``stopwatch`` returns seconds that only ever grow, for durations."""
+    """Runs requests on the parts that ``assemble`` builds. ``stopwatch`` returns monotonic seconds."""
 
     #: For a subclass that must be cheap to create: its databases are sparse.
     short_lived = False
@@ -77,8 +72,7 @@ class Engine:
     # ---- requests
 
     def run(self, session: Session, requests: list[list[bytes]]) -> None:
-        """Carry out requests in order; replies are appended to ``session.out``. What has to wait stays in
-        ``session.waiting``."""
+        """Run requests in order. Those behind a blocked or postponed one stay in ``session.waiting``."""
         session.last_seen = self.time.now
         if session.waiting:
             self.hold_back(session, requests)
@@ -86,13 +80,13 @@ class Engine:
             self._carry_out(session, requests, 0)
 
     def hold_back(self, session: Session, requests: list[list[bytes]]) -> None:
-        """Let requests wait behind one that waits, within limits."""
+        """Queue requests behind a waiting one, subject to the query buffer limit."""
         session.waiting.extend(requests)
         self.clients.limits.hold(session, requests)
         self.clients.limits.bound_input(session)
 
     def resume(self, session: Session, most: int = 1 << 30) -> None:
-        """Go on with at most ``most`` requests of a session that waited."""
+        """Run at most ``most`` of a session's waiting requests."""
         waiting = session.waiting
         if waiting and not session.held and not session.closed:
             self._carry_out(session, [waiting.popleft() for _ in range(min(most, len(waiting)))], 0)
@@ -100,7 +94,7 @@ class Engine:
                 session.waiting_bytes = 0
 
     def _carry_out(self, session: Session, requests: list[list[bytes]], at: int) -> None:
-        """Go on from ``at`` by whichever way is open; what has to wait stays in the session."""
+        """Run requests from index ``at``, with or without the gates."""
         end = len(requests)
         while True:
             if not session.plain:
@@ -164,13 +158,13 @@ class Engine:
 
     @staticmethod
     def _keep(session: Session, requests: list[list[bytes]]) -> None:
-        """Requests wait behind the one that waits: that one stands in front already if it was held back."""
+        """Put requests at the front of ``session.waiting``, but behind a postponed one."""
         waiting = session.waiting
         first = [waiting.popleft()] if session.postponed else []
         waiting.extendleft(reversed(first + requests))
 
     def perform(self, session: Session, words: list[bytes]) -> None:
-        """One request through all that stands before it; its reply is queued for sending."""
+        """Run one request through the gates and append its encoded reply."""
         queue, carried_out = session.queue, session.commands
         reply = self.answer(session, words)
         if reply is POSTPONED:
@@ -196,13 +190,13 @@ class Engine:
             session.refresh()
         tracking = session.tracking
         if tracking is not None and tracking.caching and session.queue is None:
-            # CLIENT CACHING is for one command, or a whole transaction; other words of CLIENT may stand between.
+            # CLIENT CACHING covers the next command or transaction; other CLIENT subcommands do not use it up.
             command = self.commands.look_up(words)
             if command is None or command.parent != "client":
                 tracking.caching = False
 
     def answer(self, session: Session, words: list[bytes]) -> Any:
-        """The same, and its reply as a plain value (POSTPONED if it has to wait)."""
+        """Run one request through the gates. Returns the unencoded reply, or POSTPONED."""
         command = self.commands.look_up(words)
         if command is None:
             session.last_command = "NULL"
@@ -234,8 +228,7 @@ class Engine:
 
     @property
     def deadline(self) -> float | None:
-        """When ``tick`` wants to be called (Unix milliseconds), or None: for a pause or a wait that ends, or because
-        room must be made."""
+        """When ``tick`` is next needed (Unix milliseconds), or None."""
         times = [
             at
             for at in (self.readiness.pausing.until, self.observers.waiting.deadline, self.keys.memory.deadline)
@@ -245,7 +238,7 @@ class Engine:
         return min(times) if times else None
 
     def tick(self, now: int) -> None:
-        """End what has lasted long enough."""
+        """Handle timeouts and continue background work."""
         self.time.begin(now)
         self.readiness.time_out(now)
         self.observers.waiting.time_out(now)
@@ -254,7 +247,7 @@ class Engine:
         self.keys.services.tick()
 
     def begin_loading(self, progress: LoadProgress) -> None:
-        """From now on most commands are answered LOADING."""
+        """Answer most commands with LOADING until ``end_loading``."""
         self.readiness.set_loading(progress)
         self.keys.services.configure_feed()
         self.keys.memory.configure()
@@ -266,8 +259,7 @@ class Engine:
         self.keys.services.loaded()
 
     def end_shard_channels(self, serves: Callable[[int], bool]) -> None:
-        """Slots have changed hands: subscriptions to shard channels whose slot this node (or the primary it follows)
-        serves no longer end, and so do waits for keys that it doesn't serve."""
+        """End the shard subscriptions and unblock the clients of slots that this shard no longer serves."""
         self.context.client = None
         self.observers.messages.end_shards(lambda channel: serves(key_slot(channel)))
         if self.statistics.slot_counts is not None:

@@ -1,9 +1,8 @@
 """The checks before a command runs, in Redis's order (processCommand).
 
-Each gate is a small function that lets a request pass (None) or answers it: with a ``ReplyError``, or with
-``POSTPONED`` or ``QUEUED``. The order is the truth; ``Engine.run`` may skip the whole tuple only for a *plain* session
-on a *calm* node, which is to say: where none of them could fire. Gates that ask about the command alone are left out of
-a command's own tuple when they can never apply to it (``gates_of``).
+A gate returns None to let a request pass, or else its answer: a ``ReplyError``, ``POSTPONED`` or ``QUEUED``. A *plain*
+session on a *calm* node is only routed. So a new gate's condition must also raise an ``Objection`` or clear
+``Session.plain``.
 """
 
 from __future__ import annotations
@@ -27,31 +26,31 @@ from ..state.session import Session
 Gate: TypeAlias = Callable[[Context, Session, Command, list[bytes]], Any]
 
 OUT_OF_MEMORY: Final = OutOfMemory()
-#: What the cluster answers in EXEC's place reaches the client as it is, for clients act on it.
+#: Errors that are not wrapped in EXECABORT, because clients act on them.
 REDIRECTIONS: Final = frozenset({"MOVED", "ASK", "CROSSSLOT", "CLUSTERDOWN", "TRYAGAIN", "REDIRECT"})
 
 
 def protected(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """DEBUG and MODULE need an option: they can take the node down."""
+    """DEBUG and MODULE must be enabled by an option."""
     return refusal_of(command.name.partition("|")[0], ctx.config, session)
 
 
 def authenticated(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """A password comes before everything that could tell a stranger something."""
+    """NOAUTH for a client that has to log in first."""
     if session.authenticated or ctx.clients.access.knows(session):
         return None
     return ReplyError("NOAUTH Authentication required.")
 
 
 def outside_transactions(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """Some commands make no sense to queue."""
+    """Refuse commands that cannot be queued in MULTI."""
     if session.queue is None:
         return None
     return ReplyError("ERR Command not allowed inside a transaction")
 
 
 def permitted(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """What the client's user may not do is refused before the cluster tells where the keys are."""
+    """NOPERM. It precedes routing, which would reveal where keys are."""
     if session.user is None or session.user.unrestricted:
         return None
     return ctx.clients.access.refuse(session, command, words)
@@ -65,8 +64,7 @@ def routed(ctx: Context, session: Session, command: Command, words: list[bytes])
 
 
 def redirected(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """Outside of clusters a replica sends those to its primary who said that they can be sent. While it is being made
-    one they wait for how that ends."""
+    """REDIRECT from a standalone replica, for clients with that capability. During FAILOVER they wait."""
     if not session.redirects or not ctx.readiness.following or ctx.sharding.cluster is not None or session.is_primary:
         return None
     primary = ctx.replication.address
@@ -79,14 +77,14 @@ def redirected(ctx: Context, session: Session, command: Command, words: list[byt
 
 
 def affordable(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """Where memory is limited keys are given up first, whatever the command; if none can be, nothing is taken in."""
+    """Evict keys if ``maxmemory`` is exceeded. If that fails, OOM for commands that need memory."""
     if not ctx.keys.memory.pressed or ctx.keys.memory.relieve() or session.is_primary:
         return None
     return OUT_OF_MEMORY if ctx.scripts.store.takes_memory(session, command, words) else None
 
 
 def durable(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """While what is written cannot be made to last, nothing is written; PING tells so, for those who watch the node."""
+    """MISCONF for writes while persistence fails, and for PING so that monitoring notices."""
     if ctx.readiness.disk_fault is None or session.is_primary:
         return None
     if command.name != "ping" and not ctx.scripts.store.writes(session, command, words):
@@ -95,19 +93,19 @@ def durable(ctx: Context, session: Session, command: Command, words: list[bytes]
 
 
 def enough_replicas(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """``min-replicas-to-write``: what too few replicas would have is not accepted."""
+    """NOREPLICAS for writes while ``min-replicas-to-write`` is not met."""
     if not ctx.readiness.lacks_replicas or session.is_primary or not ctx.scripts.store.writes(session, command, words):
         return None
     return ReplyError(NO_REPLICAS)
 
 
 def agreed(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """``durability quorum``: without agreement on who has what, a write may be lost and a read may be stale."""
+    """NOREPLICAS while ``durability quorum`` cannot rule out lost writes and stale reads."""
     return None if session.is_primary else ctx.replication.downstream.quorum_refusal()
 
 
 def writable_here(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """A replica takes writes from its primary only, unless ``replica-read-only no``."""
+    """READONLY for a client's write on a replica, unless ``replica-read-only`` is off."""
     if not ctx.readiness.following or session.is_primary or not ctx.config.replica_read_only:
         return None
     if not ctx.scripts.store.writes(session, command, words):
@@ -116,8 +114,7 @@ def writable_here(ctx: Context, session: Session, command: Command, words: list[
 
 
 def fresh_enough(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """A replica that has lost its primary may know old things only: ``replica-serve-stale-data`` says whether they
-    are told."""
+    """MASTERDOWN on a replica without a link to its primary, if ``replica-serve-stale-data`` is off."""
     if not ctx.readiness.following or ctx.config.replica_serve_stale_data or not ctx.replication.stale:
         return None
     stale = command.flags & Flags.STALE and not (
@@ -132,15 +129,14 @@ _NOT_FOR_REPLICAS: Final = Flags.WRITE | Flags.READONLY | Flags.MAY_REPLICATE | 
 
 
 def not_from_replicas(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """What a replica's connection asks for must not touch keys, nor have answers that come later: these would stand in
-    its stream."""
+    """A replica's connection may not access keys or block: replies would corrupt its stream."""
     if not session.is_replica or not command.flags & _NOT_FOR_REPLICAS:
         return None
     return ReplyError("ERR Replica can't interact with the keyspace")
 
 
 def in_subscriber_mode(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """A RESP2 connection with subscriptions cannot tell replies from messages, so few commands are left to it."""
+    """A subscribed RESP2 connection may send only a few commands."""
     if session.resp3 or not session.subscribed or command.name in _SUBSCRIBER_COMMANDS:
         return None
     name = command.name
@@ -156,28 +152,28 @@ _SUBSCRIBER_COMMANDS: Final = frozenset(
 
 
 def loaded(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """While the data set is loading there is nothing true to answer."""
+    """LOADING while the data set is incomplete."""
     if not ctx.readiness.loading or command.flags & Flags.LOADING:
         return None
     return Loading()
 
 
 def not_busy(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """While a script runs too long, others are told so; what may end it gets through."""
+    """BUSY while a script exceeds its time limit, except for the commands that can stop it."""
     if command.flags & Flags.ALLOW_BUSY:
         return None
     return ctx.readiness.busy
 
 
 def not_only_looking(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """Who looks on (MONITOR) or follows leaves the keys alone: its connection is one way."""
+    """A MONITOR client may not access keys."""
     if session.monitoring and command.flags & (Flags.READONLY | Flags.WRITE | Flags.MAY_REPLICATE):
         return ReplyError("ERR Replica can't interact with the keyspace")
     return None
 
 
 def not_paused(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """CLIENT PAUSE holds requests back, CLIENT UNPAUSE among them; with WRITE only those that may change something."""
+    """Postpone requests during CLIENT PAUSE: all of them, or only writes."""
     if not ctx.readiness.pausing.covers(ctx.scripts.store, session, command, words):
         return None
     ctx.readiness.pausing.hold(session, words)
@@ -185,11 +181,11 @@ def not_paused(ctx: Context, session: Session, command: Command, words: list[byt
 
 
 def queued(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """Inside MULTI everything but what ends or guards the transaction waits for EXEC."""
+    """Queue commands between MULTI and EXEC."""
     if session.queue is None or command.name in NOT_QUEUED:
         return None
     if not (session.queue_broken or session.watch_broken):
-        # Else it can't run any more, and its keys have no say in where EXEC is routed.
+        # An aborted transaction queues nothing, so that its keys do not affect the routing of EXEC.
         session.queue.append((command, words))
         session.queue_bytes += sum(map(len, words))
         ctx.clients.limits.bound_input(session)
@@ -197,7 +193,7 @@ def queued(ctx: Context, session: Session, command: Command, words: list[bytes])
 
 
 GATES: Final[tuple[Gate, ...]] = (
-    protected,  # before authentication, as Redis has it
+    protected,  # before authentication, as in Redis
     authenticated,
     outside_transactions,
     permitted,
@@ -246,14 +242,14 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
 
 
 def reject(ctx: Context, session: Session, command: Command | None, error: ReplyError) -> ReplyError:
-    """Answer a request that does not run. A transaction that is being queued is spoilt."""
+    """Count a refused request and abort its transaction. Returns the error to reply with."""
     if command is not None:
         ctx.statistics.stats.by_command[command.name].rejected += 1
     if session.asking and session.queue is None:
-        session.asking = False  # it covered this request, for all the good that did
+        session.asking = False  # a refused request uses it up as well
         session.refresh()
     if command is not None and command.name == "exec":
-        # Even outside MULTI, where only watches end.
+        # Outside MULTI this only removes the watches.
         ctx.clients.transactions.end(session)
         if error.code not in REDIRECTIONS:
             error = ReplyError(f"EXECABORT Transaction discarded because of: {error.text.removeprefix('ERR ')}")

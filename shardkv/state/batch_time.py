@@ -25,8 +25,8 @@ class BatchTime:
         self.on_lease_over: Callable[[], None] = lambda: None
 
     def begin(self, now: int, *, obeying: bool = False) -> None:
-        """A new batch: every request until the next call sees this time (Unix milliseconds). ``obeying``: what comes is
-        a log, or a primary's stream, and a key's time is over when that says so, and not before."""
+        """Set the time for the next requests. With ``obeying`` they come from an AOF or a primary, and no key counts as
+        expired."""
         self.now = now
         self.horizon = horizon = 0 if obeying else now
         if self._readiness.lane is not None:
@@ -37,16 +37,16 @@ class BatchTime:
             database.now = horizon
             database.clock = now // 1000
         if now >= self.lease:
-            self.on_lease_over()  # a process that was stopped for a while must not serve before it knows more
+            self.on_lease_over()  # a process that was suspended must not serve with an outdated view
 
     def catch_up(self) -> None:
-        """A command took its time: what follows in the same batch, and whoever it woke, finds that time passed."""
+        """Advance the time within a batch, after a slow command."""
         running = self._call.client
         self.begin(max(self.now, self._world.microseconds() // 1000), obeying=not self.horizon)
         self._call.client = running
 
     def set_horizon(self, horizon: int) -> None:
-        """Only what should have ended before this has expired."""
+        """Treat only keys with an expiry before this time as expired."""
         self.horizon = horizon
         for database in self.databases:
             database.now = horizon

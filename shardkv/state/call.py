@@ -49,8 +49,8 @@ class Call:
 
     @property
     def obeying(self) -> bool:
-        """Whether this is from a log or a primary's stream, whose word is law: what it says is exact, and nothing has
-        expired before it says so."""
+        """Whether the command comes from an AOF or a primary. It must then be applied exactly, and no key is
+        expired."""
         return not self.db.now
 
     @property

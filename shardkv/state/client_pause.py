@@ -1,7 +1,4 @@
-"""CLIENT PAUSE, and what else holds requests back for a while, all of them or only those that may change something.
-
-Each reason for a pause has an end of its own; as long as any is left, requests wait.
-"""
+"""Pausing all requests, or only writes. Each reason for a pause has its own end time."""
 
 from __future__ import annotations
 
@@ -12,9 +9,9 @@ from ..declaration.spec import Command
 from .scripting.store import ScriptStore
 from .session import Session
 
-#: The answer to a request that is held back: it is tried again later.
+#: The answer to a request that will be retried later.
 POSTPONED: Final = object()
-#: Later than any pause ends by itself, in Unix milliseconds.
+#: The end time of a pause without a timeout, in Unix milliseconds.
 FOREVER: Final = 2**62
 
 
@@ -23,12 +20,11 @@ class Reason(Enum):
 
     CLIENT = 1  #: CLIENT PAUSE
     FAILOVER = 2  #: a replica is about to take over
-    SHUTDOWN = 3  #: the node is about to end
+    SHUTDOWN = 3  #: the node is shutting down
 
 
 class Pause:
-    """The pauses that are on, if any, and whom they hold back. ``until`` is when the next of them ends, None without
-    any. Times are Unix milliseconds."""
+    """The active pauses and the postponed clients. ``until`` is the earliest end in Unix milliseconds, or None."""
 
     __slots__ = ("_ends", "held", "until", "writes_only")
 
@@ -47,12 +43,12 @@ class Pause:
         self._sum_up()
 
     def end(self, reason: Reason) -> list[Session]:
-        """End the pause for a reason; the sessions that are to be tried again."""
+        """End the pause for a reason. Returns the sessions to retry."""
         self._ends.pop(reason, None)
         return self._release()
 
     def time_out(self, now: int) -> list[Session]:
-        """End the pauses whose time is over; the sessions that are to be tried again."""
+        """End the expired pauses. Returns the sessions to retry."""
         self._ends = {reason: end for reason, end in self._ends.items() if end[0] > now}
         return self._release()
 
@@ -75,13 +71,13 @@ class Pause:
         return not self.writes_only or scripts.may_write(session, command, words)
 
     def hold(self, session: Session, words: list[bytes]) -> None:
-        """Hold a request back; it is the first to be carried out when the pause ends."""
+        """Postpone a request. It is the client's first to run after the pause."""
         session.waiting.appendleft(words)
         session.postponed = True
         session.refresh()
         self.held.append(session)
 
     def forget(self, session: Session) -> None:
-        """A client is gone."""
+        """Drop a disconnected client."""
         if session.postponed and session in self.held:
             self.held.remove(session)

@@ -1,7 +1,6 @@
-"""From the words of a request to its command.
+"""Finds the command of a request.
 
-Clients spell names as they like. The table starts with lower and upper case; any other spelling is learned when it is
-first met, up to a bound that keeps a hostile client from filling it.
+The table starts with lower-case and upper-case names. Other spellings are cached on first use, up to a limit.
 """
 
 from __future__ import annotations
@@ -13,19 +12,19 @@ from ..declaration.spec import Command
 from ..declaration.table import CommandTable
 from ..errors import ReplyError
 
-#: Spellings beyond the usual two that are remembered.
+#: The most mixed-case spellings that are cached.
 SPELLINGS_MAX: Final = 4096
-#: Words of an unknown command that are told back, in bytes.
+#: How many bytes of an unknown command its error quotes.
 TOLD_MAX: Final = 128
 
 
 class Names:
-    """All names under which this node's commands go, ``rename-command`` included."""
+    """The command names of one engine, after ``rename-command``."""
 
     __slots__ = ("_learned", "_renames", "commands", "table")
 
     def __init__(self, table: CommandTable, renames: Iterable[tuple[str, str]]) -> None:
-        """``renames``: pairs of old and new name, an empty one takes the command away."""
+        """``renames`` are pairs of old and new name. An empty new name disables the command."""
         self.commands: dict[bytes, Command] = {}
         self._learned = 0
         self._renames = {old.lower().encode(): new.lower().encode() for old, new in renames}
@@ -60,7 +59,7 @@ class Names:
         return command
 
     def unknown(self, words: list[bytes]) -> ReplyError:
-        """The error for a name that is no command, or a container's word that is no subcommand."""
+        """The error for an unknown command or subcommand."""
         container = self.commands.get(words[0].lower())
         if container is not None:
             return ReplyError(f"ERR unknown subcommand '{_shown(words[1])}'. Try {container.name.upper()} HELP.")

@@ -66,7 +66,7 @@ class Commands:
         self._behind = False  #: a command took so long that the batch time is out of date
 
     def call(self, session: Session, command: Command, words: list[bytes]) -> Any:
-        """Run a command that passed the gates; its effects are propagated and waiting clients served."""
+        """Run a command, propagate its effects and serve the clients that it has unblocked. Returns its reply."""
         ctx = self._call
         ctx.session = session
         ctx.db = session.db
@@ -86,7 +86,7 @@ class Commands:
         return reply
 
     def _import(self, ctx: Call, command: Command, words: list[bytes]) -> Any:
-        """Run a command for a client that brings data in: it meets what has expired as if it had not."""
+        """Run a command for an importing client, for which no key counts as expired."""
         if not self._config.import_mode or self._readiness.following or not self._time.horizon:
             return self._invoke(ctx, command, words)
         self._time.set_horizon(1)
@@ -96,7 +96,7 @@ class Commands:
             self._time.set_horizon(self._time.now)
 
     def _invoke(self, ctx: Call, command: Command, words: list[bytes]) -> Any:
-        """The body itself, timed and counted."""
+        """Call the command's function, and record its statistics."""
         ctx.command = command
         ctx.words = words
         session = ctx.session
@@ -131,7 +131,7 @@ class Commands:
             if seconds >= instruments.slow:
                 instruments.took(session, command, words, seconds)
         else:
-            session.blocked.spent = seconds  # it counts when the wait is over
+            session.blocked.spent = seconds  # counted when the client is unblocked
         if seconds >= EXACT_SECONDS:
             self._behind = True
         if monitors.sessions and not scripted:
@@ -141,14 +141,14 @@ class Commands:
         return reply
 
     def run_inside(self, words: list[bytes]) -> Any:
-        """Run a request inside the one that is running; the reply as a plain value."""
+        """Run a request inside the running command. Returns the unencoded reply."""
         command = self.look_up(words)
         if command is None:
             return self.names.unknown(words)
         return self.call_inside(command, words)
 
     def call_inside(self, command: Command, words: list[bytes]) -> Any:
-        """The same for a command that was looked up and checked already (EXEC)."""
+        """``run_inside`` for a command that has been looked up and checked."""
         ctx = self._call
         kept = (ctx.command, ctx.words, ctx.effects, ctx.dirty)
         ctx.effects = None
@@ -162,11 +162,12 @@ class Commands:
         ctx.command, ctx.words, ctx.effects, ctx.dirty = kept
         if dirty:
             ctx.dirty += dirty
-            ctx.effects = ctx.effects or []  # what ran inside has spoken for itself
+            ctx.effects = ctx.effects or []  # the outer request is not propagated itself
         return reply
 
     def apart(self, database: Database, words: list[bytes], body: Callable[[], Any]) -> Any:
-        """Run something that no client has just asked for, with all consequences; its result, or a ReplyError."""
+        """Run ``body`` outside any client's request as if it were ``words``, and propagate its effects. Returns its
+        result or its ReplyError."""
         self._time.begin(self._time.now)
         ctx = self._call
         session = Session(id=0, db=database, created=self._time.now)

@@ -1,8 +1,4 @@
-"""One client connection as the engine knows it: who it is, what it has asked for, and the replies that wait for it.
-
-No socket in here. The node (``shardkv_node.clients.reactor``) owns one of these beside each connection, hands it
-requests, and sends what has gathered in ``out``.
-"""
+"""The state of one client connection, without its socket. The node sends what collects in ``out``."""
 
 from __future__ import annotations
 
@@ -19,19 +15,17 @@ if TYPE_CHECKING:
     from ..pubsub.tracking import Tracking
     from ..replication.primary import Replica
 
-#: What a name costs beside its own bytes that a session watches, listens to or has invalidations for: its places in the
-#: tables of both sides.
+#: The overhead in bytes of one watched key, subscription or tracking prefix.
 NAME_BYTES: Final = 400
-#: So much for names is part of what every session costs: whoever watches a few keys is not weighed for that.
+#: Up to this many bytes of such names are not accounted separately.
 FEW_NAMES_BYTES: Final = 4096
-#: What a session costs beside its buffers, in bytes: about what the object and its containers take.
+#: The approximate size of a session without its buffers, in bytes.
 SESSION_BYTES: Final = 1600
 
 
 @dataclass(slots=True)
 class Blocked:
-    """A client that waits. ``attempt`` is tried when one of ``keys`` was touched; a value other than None is its
-    reply."""
+    """A blocked command. ``attempt`` runs when one of ``keys`` was touched, and returns the reply or None."""
 
     keys: tuple[bytes, ...]
     deadline: int | None  #: Unix milliseconds, None: for ever
@@ -43,9 +37,9 @@ class Blocked:
     since: int
     propagate: bool = True
     woken_by: bytes = b""  #: the key that was touched last
-    spent: float = 0.0  #: seconds in which it did not wait
+    spent: float = 0.0  #: execution time in seconds, excluding the wait
     again: int | None = None  #: when to try although no key was touched, in Unix milliseconds
-    elsewhere: bool = False  #: another node has what it waits for
+    elsewhere: bool = False  #: it was forwarded to another node
 
 
 @dataclass(slots=True, eq=False)
@@ -64,20 +58,18 @@ class Session:
     resp3: bool = False
     user: User | None = None  #: None: this node itself, which may do everything
     authenticated: bool = True
-    plain: bool = (
-        True  #: nothing about this client asks for the gates: all rights, no MULTI, no subscription, replies on ...
-    )
-    reader: bool = True  #: the same, but for READONLY
+    plain: bool = True  #: no gate applies to this client; see ``refresh``
+    reader: bool = True  #: plain, except that it may have sent READONLY
     plain_but_for_queue: bool = True  #: it is plain, or will be as soon as its transaction ends
-    bulky: bool = False  #: a part of a large request has come
+    bulky: bool = False  #: a large request is partly received
     unix_socket: bool = False
-    secure: bool = False  #: came by TLS
+    secure: bool = False  #: connected over TLS
     # ---- transactions
     queue: list[tuple[Command, list[bytes]]] | None = None
     queue_bytes: int = 0
     queue_broken: bool = False  #: a command was refused while queueing
     watching: dict[tuple[int, bytes], bool] = field(default_factory=dict)  #: (db, key) -> was expired when watched
-    watched_bytes: int = 0  #: the memory that those take
+    watched_bytes: int = 0  #: the memory of ``watching``
     watch_broken: bool = False
     # ---- cluster
     asking: bool = False
@@ -90,14 +82,14 @@ class Session:
     no_evict: bool = False
     no_touch: bool = False
     monitoring: bool = False
-    redirects: bool = False  #: can be sent from a replica to its primary (CLIENT CAPA)
-    knows_cluster: bool = False  #: asks each node for what that has (CLIENT CAPA)
-    imports: bool = False  #: brings data in: nothing has expired for it while ``import-mode`` is on
+    redirects: bool = False  #: follows REDIRECT (CLIENT CAPA)
+    knows_cluster: bool = False  #: routes its own requests (CLIENT CAPA)
+    imports: bool = False  #: sees expired keys while ``import-mode`` is on
     script_debug: str = ""  #: how its scripts run under the debugger: YES (in a fork), SYNC, or not at all
     is_replica: bool = False
     is_primary: bool = False
-    replica: Replica | None = None  #: what it has told of itself as one (REPLCONF), or is
-    written: int = 0  #: the offset of the replication stream behind its last write
+    replica: Replica | None = None  #: set by REPLCONF or PSYNC
+    written: int = 0  #: the replication offset after its last write
     # ---- pub/sub and tracking: ordered sets
     channels: dict[bytes, None] = field(default_factory=dict)
     patterns: dict[bytes, None] = field(default_factory=dict)
@@ -108,15 +100,15 @@ class Session:
     blocked: Blocked | None = None
     postponed: bool = False  #: held back by CLIENT PAUSE
     waiting: deque[list[bytes]] = field(default_factory=deque)  #: requests behind one that waits
-    waiting_bytes: int = 0  #: the memory of those that came while it waited
-    # ---- what goes out
+    waiting_bytes: int = 0  #: the memory of ``waiting``
+    # ---- output
     out: list[bytes] = field(default_factory=list)
     unsent: int = 0  #: bytes that the node holds for a slow reader
     unsent_peak: int = 0
     soft_limit_since: float | None = None
     close_after_reply: bool = False
     closed: bool = False
-    # ---- what CLIENT LIST tells
+    # ---- CLIENT LIST
     last_seen: int = 0
     last_command: str = "NULL"
     commands: int = 0
@@ -132,7 +124,7 @@ class Session:
 
     @property
     def names_bytes(self) -> int:
-        """The memory for the names that it watches, listens to or has invalidations for; 0 for a few."""
+        """The memory of watched keys, subscriptions and tracking prefixes; 0 if it is small."""
         size = self.watched_bytes + self.subscribed_bytes + self.fieldsets_bytes
         tracking = self.tracking
         if tracking is not None:
@@ -156,7 +148,7 @@ class Session:
         return "normal"
 
     def refresh(self) -> None:
-        """Set ``plain`` and its kin anew after one of the things that they summarise has changed."""
+        """Recompute ``plain`` and its variants after one of their inputs has changed."""
         free = (
             self.authenticated
             and not self.bulky

@@ -1,7 +1,6 @@
-"""Which Redis this is compatible with, and which shardkv it is.
+"""The compatible Redis version, and shardkv's own.
 
-Clients switch features on by the server's name and version (redis-py's client-side cache wants 7.4.0), so both stand
-for Redis; our own version has a field beside them in INFO.
+Clients enable features by the server's name and version, so both report Redis. INFO has a separate field for shardkv.
 """
 
 from __future__ import annotations

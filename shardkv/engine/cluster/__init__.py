@@ -1,1 +1,1 @@
-"""Where a request is served in a cluster: MOVED, ASK, slots that are being migrated."""
+"""Request handling that only cluster nodes need: the proxy, importing keys and deleting slots."""

@@ -1,4 +1,4 @@
-"""Which plan a client's request gets where other nodes are asked (``cluster-proxy``), or a whole transaction."""
+"""Chooses the plan by which ``cluster-proxy`` forwards a request or a transaction."""
 
 from __future__ import annotations
 
@@ -29,14 +29,14 @@ if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
     from ...cluster.view import ClusterView
 
-#: What works on this very connection, or on this very node.
+#: Commands that apply to this connection or this node, and are never forwarded.
 STAYS: Final = frozenset({"migrate", "restore-asking", "ssubscribe", "sunsubscribe"})
-#: What takes from one list and puts into another.
+#: Commands that move an element between two lists.
 _MOVES: Final = frozenset({"lmove", "blmove", "rpoplpush", "brpoplpush"})
 
 
 class Planner:
-    """Knows the cluster as this node sees it, and its options."""
+    """Builds plans from the current cluster view and options."""
 
     __slots__ = ("_ctx",)
 
@@ -44,7 +44,7 @@ class Planner:
         self._ctx = ctx
 
     def view(self) -> ClusterView:
-        """The cluster as it is now."""
+        """The current cluster view."""
         assert self._ctx.sharding.cluster is not None
         view: ClusterView = self._ctx.sharding.cluster.view
         return view
@@ -54,8 +54,8 @@ class Planner:
     def request(
         self, session: Session, command: Command, words: list[bytes], watched: Callable[[NodeId], None]
     ) -> Plan | None:
-        """What gets its reply; None: that is to be had nowhere else. ``watched`` is told which nodes watch keys. Raises
-        ReplyError."""
+        """The plan for a request, or None if it cannot be forwarded. ``watched`` is called with each node that watches
+        keys for it. Raises ReplyError."""
         name = command.name
         if name in OF_ALL_SHARDS:
             return self._of_all_shards(command, words) if self.view().size else None
@@ -111,7 +111,7 @@ class Planner:
         keys: list[bytes],
         watched: Callable[[NodeId], None],
     ) -> Plan | None:
-        """Keys of several slots: those commands whose parts mean together what the whole does."""
+        """The plan for keys in several slots, if the command can be split."""
         name = command.name
         if name == "mset" and not len(words) % 2:
             raise command.miscounted()
@@ -119,7 +119,7 @@ class Planner:
         if division is not None:
             return divided(division, repeatable=not command.is_write)
         if name in POPS:
-            deadline_of(self._ctx, words[-1])  # no owner sees it
+            deadline_of(self._ctx, words[-1])  # validated here, because it is not forwarded
             timeout = Timeout(name, words, self._ctx.time.stopwatch)
             return first_of(POPS[name], keys, timeout, _nothing(session))
         if not self._ctx.config.cluster_proxy_cross_slot:
@@ -129,7 +129,7 @@ class Planner:
         return self._move(session, command, words)
 
     def _move(self, session: Session, command: Command, words: list[bytes]) -> Plan | None:
-        """From one list to another."""
+        """The plan for LMOVE and its variants across slots."""
         name = command.name
         if name not in _MOVES:
             return None
@@ -151,8 +151,8 @@ class Planner:
     def transaction(
         self, session: Session, queue: list[tuple[Command, list[bytes]]], watched: list[NodeId]
     ) -> Plan | None:
-        """What is queued, as a whole if it has one slot and nothing is watched but by its owner; else in parts if that
-        may be."""
+        """The plan for EXEC. It is forwarded whole if its keys have one slot and only that slot's owner has watches.
+        Otherwise it is split, if ``cluster-proxy-cross-slot`` allows that."""
         slots = {key_slot(words[position]) for command, words in queue for position in command.key_positions(words)}
         requests = [words for _, words in queue]
         if len(slots) <= 1 and not session.watching:
@@ -165,7 +165,7 @@ class Planner:
             return None
         parts: list[Division] = []
         last = min(slots, default=0)
-        for command, words in queue:  # what names no key goes with what stands before it
+        for command, words in queue:  # a keyless command follows the previous one
             division = self._division(command, words, last)
             if division is None:
                 return None
@@ -175,7 +175,7 @@ class Planner:
 
     @staticmethod
     def _division(command: Command, words: list[bytes], last: int) -> Division | None:
-        """A queued request by slots; ``last``: the slot of one that names no key."""
+        """Split a queued request by slot. A keyless one gets the slot ``last``."""
         slots = {key_slot(words[position]) for position in command.key_positions(words)}
         if len(slots) > 1:
             return divide(command.name, words)
@@ -183,5 +183,5 @@ class Planner:
 
 
 def _nothing(session: Session) -> bytes:
-    """The answer when time is up, or a watch is broken."""
+    """The reply after a timeout or an invalidated watch."""
     return NULL3 if session.resp3 else NULL_ARRAY2

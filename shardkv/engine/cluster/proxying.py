@@ -1,8 +1,8 @@
-"""``cluster-proxy``: what clients ask for that is not here, this node gets for them.
+"""``cluster-proxy``: forwards requests for other nodes' keys, for clients that do not support clusters.
 
-Only clients that know nothing of clusters are served so. Who says READONLY, ASKING or CLIENT CAPA can be sent on; who
-caches keys has to hear of their changes from the node that has them; and scripts (and SORT) of a limited user may touch
-only what that user may, which only this node knows. All these are answered as without the option.
+Some clients are redirected as usual. Those that sent READONLY, ASKING or CLIENT CAPA can follow redirections. Those
+with client-side caching need invalidations from the owner of the keys. Scripts and SORT of a restricted user need ACL
+checks that only this node can make.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
     from ...state.context import Context
 
-#: Requests of one pipeline that are asked for at the same time, and their bytes.
+#: The most requests, and bytes, of one pipeline that are forwarded together.
 RUN_MAX: Final = 256
 RUN_BYTES: Final = 1024 * 1024
 _WAITS: Final = frozenset({"wait", "waitaof"})
@@ -42,7 +42,7 @@ _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the sam
 
 
 class Proxying:
-    """The engine's side of it."""
+    """Decides which requests are forwarded, and blocks their clients until the replies arrive."""
 
     __slots__ = ("_ctx", "_planner", "forwarder")
 
@@ -63,8 +63,8 @@ class Proxying:
         return self.take(session, command, words, None if refusal is Elsewhere.TOO else refusal)
 
     def take_plain(self, session: Session, command: Command, words: list[bytes]) -> bool:
-        """The same, in short, for what most requests are: a plain client's, for one key of a slot that is settled
-        elsewhere. False for any other."""
+        """Forward the common case: a plain client's request for one key in a stable slot of another node. Returns False
+        for any other request."""
         if not command.simple_range or command.first != 1 or command.last != 1 or follows_redirects(session):
             return False
         ctx = self._ctx
@@ -79,8 +79,8 @@ class Proxying:
         return True
 
     def take(self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None) -> Any:
-        """A request that is not served here (``refusal`` says why), or that speaks of all shards: NO_REPLY if its reply
-        comes from elsewhere, QUEUED in a transaction; else what it is answered without a proxy."""
+        """Forward a request that routing refused, or that concerns all shards. Returns NO_REPLY if it was forwarded,
+        QUEUED in a transaction, and otherwise the error."""
         if not may_forward(session, command):
             return refusal
         for gate in (in_subscriber_mode, not_from_replicas, not_only_looking, not_paused):
@@ -103,7 +103,7 @@ class Proxying:
         return NO_REPLY
 
     def _queue(self, session: Session, command: Command, words: list[bytes]) -> Any:
-        """A transaction goes where its keys are, once it is complete; so they need one slot, and no more than keys."""
+        """Queue a command for a forwarded transaction. Its keys must have one slot, unless it can be split."""
         slots = {key_slot(words[position]) for position in command.key_positions(words)}
         splits = self._ctx.config.cluster_proxy_cross_slot and divide(command.name, words) is not None
         if command.name in STAYS or (len(slots) != 1 and not splits):
@@ -113,16 +113,15 @@ class Proxying:
         return queued(self._ctx, session, command, words)
 
     def take_run(self, session: Session, requests: list[list[bytes]], at: int) -> int:
-        """A plain client's pipeline from ``at`` on, where a request is not served here: as many as can be asked for at
-        the same time, the next ones that wait in the session among them. How far that goes in ``requests``; ``at`` if
-        it is one request and no more. What is served here is carried out at once."""
+        """Forward a plain client's pipeline from index ``at``, continuing into ``session.waiting``. Local requests
+        among them run at once. Returns the next index, which is ``at`` if there is only one such request."""
         if follows_redirects(session):
             return at
         ctx, waiting = self._ctx, session.waiting
         replies: list[bytes] = []
         groups: dict[int, list[Piped]] = {}
         end, size, first = len(requests), 0, at
-        last: tuple[Command, list[bytes]] | None = None  #: that which the wait is noted for, a write if there is one
+        last: tuple[Command, list[bytes]] | None = None  #: what the client blocks on, preferably a write
         while len(replies) < RUN_MAX and size < RUN_BYTES:
             words = requests[at] if at < end else waiting[0] if waiting else None
             if words is None:
@@ -132,7 +131,7 @@ class Proxying:
             if command is None or slot < 0 or not ctx.readiness.calm:
                 break
             if at == first:
-                # The first alone is no run, and nothing may have happened then.
+                # A single request is left to the caller, unchanged.
                 following = requests[at + 1] if at + 1 < end else waiting[0] if waiting else None
                 if following is None or self._only_slot(ctx.commands.look_up(following), following) < 0:
                     return at
@@ -160,7 +159,7 @@ class Proxying:
         return at
 
     def _only_slot(self, command: Command | None, words: list[bytes]) -> int:
-        """The slot of a request that is answered by who has that, in no time and whoever asks; -1 for any other."""
+        """The slot of a non-blocking request that its owner can answer for any client; otherwise -1."""
         if command is None or _repeatable(command) is None or not command.fewest <= len(words) <= command.most:
             return -1
         if command.first == command.last == 1 and command.simple_range:
@@ -172,7 +171,7 @@ class Proxying:
     # ---- transactions
 
     def _execute(self, session: Session, command: Command, words: list[bytes]) -> Any:
-        """EXEC of what is elsewhere. What can't run any more is for the engine to refuse."""
+        """Forward EXEC. Returns None for an aborted transaction, which the local EXEC refuses."""
         ctx, queue = self._ctx, session.queue
         if queue is None or session.queue_broken or ctx.clients.transactions.is_watch_broken(session):
             return None
@@ -185,7 +184,7 @@ class Proxying:
         if not all(self.forwarder.remembers(session, node) for node in watched):
             ctx.clients.transactions.end(session)
             return NullArray
-        self.forwarder.watching.pop(session, None)  # EXEC ends it there
+        self.forwarder.watching.pop(session, None)  # the remote EXEC removes the watches
         plan = self._planner.transaction(session, queue, watched)
         if plan is None:
             self._forget(session, watched)
@@ -201,7 +200,7 @@ class Proxying:
         for node in nodes:
             self.forwarder.forget(session, node)
 
-    # ---- the client meanwhile
+    # ---- waiting for the reply
 
     def _send_off(self, session: Session, command: Command, words: list[bytes], plan: Plan) -> None:
         ctx = self._ctx

@@ -9,8 +9,7 @@ from ...state.context import Context
 
 
 def drop_slots(ctx: Context, slots: Iterable[int], most: int | None = None) -> None:
-    """Delete the keys of slots that belong to another node now, with all consequences; ``most`` a slot and
-    database."""
+    """Delete the keys of these slots, at most ``most`` per slot and database, and propagate the deletions."""
 
     def drop() -> None:
         for slot in slots:

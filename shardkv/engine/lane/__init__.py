@@ -1,4 +1,4 @@
-"""The compiled data plane: it answers by itself what it can prove, and calls the plain commands for the rest."""
+"""The compiled data plane. It answers common requests itself and calls the plain commands for the rest."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from .core import Lane
     from .inside import Inside
 
-#: Modules with the paths of commands, and what goes before them.
+#: The modules that install command paths and prefetching.
 PATHS: Final = (
     "keys",
     "strings",
@@ -44,7 +44,8 @@ PATHS: Final = (
 
 
 def make_lane(engine: Engine, host: Any, stopwatch: Callable[[], float] | None = None) -> Lane | None:
-    """The engine's lane, None where it is not compiled. ``host``: see ``Lane``. ``stopwatch`` None: the machine's."""
+    """Attach a lane to the engine; None if it is not compiled. ``host``: see ``Lane``. ``stopwatch`` defaults to the
+    system's monotonic clock."""
     try:
         from .core import Lane
     except ImportError:

@@ -1,1 +1,1 @@
-"""The engine as a primary and as a replica: propagation, full synchronisation, failover."""
+"""Running requests that come from a primary or from the AOF."""

@@ -1,8 +1,7 @@
-"""Carrying out a log: every command as it stands there, with no gate before it and nothing propagated.
+"""Replays an AOF, without gates, replies or propagation.
 
-A transaction is carried out when its EXEC has come, or not at all. Replies go nowhere. A command that is refused is
-counted and passed over, as Redis does it; but what cannot be meant as it stands (no such command, no such database)
-ends the replay: going on would make something else than what was logged.
+A transaction runs only once its EXEC has been read. A command that fails is counted and skipped, as in Redis. An
+unknown command or database ends the replay, because continuing would produce different data.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class ReplayFault(ValueError):
-    """A command that cannot be carried out. ``index``: which of those that were given."""
+    """A command that cannot be replayed; ``index`` is its position in the batch."""
 
     def __init__(self, index: int, reason: str) -> None:
         super().__init__(reason)
@@ -29,15 +28,15 @@ class ReplayFault(ValueError):
 
 
 class Replay:
-    """Carries out the commands of one log on an engine that obeys (``begin(now, obeying=True)``)."""
+    """Replays one AOF. The caller sets the time with ``obeying=True``."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        # The log's word is the truth, as a primary's is: no check of what a script calls may stand against it.
+        # Marked as a primary, so that commands in scripts are not checked either.
         self._session = Session(id=0, db=engine.keys.databases.open(0), created=engine.time.now, is_primary=True)
         self._session.refresh()
         self._queue: list[list[bytes]] | None = None
-        self.commands = 0  #: carried out
+        self.commands = 0  #: replayed so far
         self.refused: list[tuple[list[bytes], str]] = []  #: the first few that were answered with an error
         self.refusals = 0
 
@@ -47,9 +46,9 @@ class Replay:
         return self._queue is not None
 
     def feed(self, commands: list[list[bytes]]) -> int | None:
-        """Carry commands out, in order. The index of the transaction that begins among them and does not end, or None.
-        Raises ReplayFault."""
-        ctx = self._engine.context  # that of DEBUG LOADAOF, perhaps, and the one in which scripts call
+        """Run commands in order. Returns the index of an unfinished transaction that starts among them, or None. Raises
+        ReplayFault."""
+        ctx = self._engine.context  # DEBUG LOADAOF may be running in it
         saved = save_call(ctx)
         try:
             return self._feed(commands)
@@ -57,8 +56,8 @@ class Replay:
             restore_call(ctx, saved)
 
     def feed_bytes(self, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
-        """Have the compiled data plane carry out the log's own bytes: how far that was, and where the command ends that
-        is for ``feed`` (see ``Lane.obey``). No command may be running."""
+        """Let the lane replay raw bytes. Returns how far it got, and the end of the next command, which is for ``feed``
+        (see ``Lane.obey``). No command may be running."""
         lane.replaying = True
         try:
             return lane.obey(self._session, data, begin, self._disagree)
@@ -89,7 +88,7 @@ class Replay:
         return begun
 
     def forget_transaction(self) -> None:
-        """The log ends inside a transaction: it never happened."""
+        """Discard the unfinished transaction at the end of the AOF."""
         self._queue = None
 
     @staticmethod
@@ -103,7 +102,7 @@ class Replay:
         ctx = self._engine.context
         ctx.session, ctx.db = session, session.db
         ctx.dirty, ctx.effects = 0, None
-        ctx.inside = 1  # nothing waits
+        ctx.inside = 1  # nothing may block
         ctx.command, ctx.words = command, words
         reply: Any
         try:

@@ -1,14 +1,12 @@
-"""The stream of a primary on its way into the databases of a replica.
+"""Applies a primary's replication stream on a replica.
 
-What is applied is applied whole: a transaction waits until its EXEC is there, so that a link which breaks in the middle
-leaves nothing half done, and the offset always stands between two commands or transactions. The bytes themselves go on
-to the node's own replicas as they came. During a pause (CLIENT PAUSE) nothing is applied: what comes waits.
+A transaction is applied only once its EXEC has arrived, so the offset is always between commands or transactions.
+Applied bytes are passed on unchanged to sub-replicas. Nothing is applied during CLIENT PAUSE.
 
-A command that is not known here, or not in this form, is one of a newer version: what it changed there is lost here.
-From then on the copy is none any more, and all data are asked for anew.
+An unknown command or option means that the primary is newer and the data have diverged. The replica then requests a
+full synchronization.
 
-While the stream is applied nothing counts as expired (the primary says what goes, and when), every slot counts as
-served, and no gate asks: the primary's word is the truth.
+While the stream is applied, no key counts as expired, all slots count as served, and the gates refuse nothing.
 """
 
 from __future__ import annotations
@@ -25,11 +23,11 @@ if TYPE_CHECKING:
     from ..engine import Engine
 
 _ALL_SERVED: Final = bytearray(b"\x01" * SLOT_COUNT)
-#: Bytes of half a request that wait to be applied with the rest: they are copied each time that more of it comes.
+#: The longest incomplete request that is kept for the lane. It is copied each time more of it arrives.
 _HALF_MOST: Final = 1 << 16
 _MULTI: Final = b"MULTI"
 _ENDS: Final = frozenset((b"EXEC", b"DISCARD"))
-#: How errors begin that say that a command is not understood, rather than that it does not fit the data.
+#: Prefixes of errors for a command that is not understood, as opposed to one that does not fit the data.
 _NOT_UNDERSTOOD: Final = (
     "ERR unknown command",
     "ERR unknown subcommand",
@@ -38,20 +36,20 @@ _NOT_UNDERSTOOD: Final = (
     "ERR Unsupported option",
     "ERR DB index is out of range",
 )
-#: Commands that may fail so and change no data, or that failed on the primary just as well.
+#: Commands whose failure changes no data, or happened on the primary too.
 _NO_MATTER: Final = frozenset((b"REPLCONF", b"EVAL", b"EVALSHA"))
 
 
 class StreamFault(Exception):
-    """The primary has sent what is no stream of commands; ``str()`` is the reason."""
+    """The replication stream is malformed; ``str()`` is the reason."""
 
 
 class LostTrack(StreamFault):
-    """A command of the primary is not understood here: this node cannot follow it; ``str()`` says so."""
+    """The primary has sent a command that this node does not understand."""
 
 
 class PrimaryFeed:
-    """Applies one primary's stream. ``session`` is the primary as a client: its database outlives the link."""
+    """Applies received bytes. All state between two calls is in ``Upstream``."""
 
     def __init__(self, engine: Engine, upstream: Upstream) -> None:
         self._engine = engine
@@ -59,8 +57,8 @@ class PrimaryFeed:
         self.session = upstream.session
 
     def feed(self, data: bytes) -> None:
-        """Apply what the primary has sent, as far as it is complete; not during a pause. Raises StreamFault, and
-        LostTrack once what stood before the command that is not understood was applied."""
+        """Apply the complete commands and transactions. Raises StreamFault, or LostTrack after applying everything
+        before the unknown command."""
         self._upstream.received += len(data)
         data = self._upstream.half + data
         self._upstream.half = b""
@@ -79,7 +77,7 @@ class PrimaryFeed:
             if end <= 0:
                 at = done
                 break
-            self._take(data[done:end])  # the compiled data plane leaves this one out
+            self._take(data[done:end])  # the lane does not handle this request
             at = end
         if at < len(data) or not data:
             self._take(data[at:])
@@ -129,7 +127,7 @@ class PrimaryFeed:
             self._apply(requests, self._upstream.raw_size - rest)
 
     def _apply(self, requests: list[list[bytes]], size: int) -> None:
-        """Run requests that took ``size`` bytes, and let the bytes go on."""
+        """Run requests that were encoded in ``size`` bytes, and pass those bytes on."""
         replication = self._engine.replication
         served = self._obey()
         try:
@@ -142,8 +140,7 @@ class PrimaryFeed:
         replication.pass_on(data[:size])
 
     def _obey(self) -> bytearray:
-        """What is done from now on is the primary's word. Gives the slots that are served by this node's own, for
-        ``_rule``."""
+        """Disable expiration and slot checks. Returns the served slots for ``_rule`` to restore."""
         engine = self._engine
         if engine.readiness.disk_fault is not None and not engine.config.replica_ignore_disk_write_errors:
             engine.world.panic("Replica was unable to write command to disk.")

@@ -1,6 +1,6 @@
-"""Access control of one engine: who is who, what is refused and noted, and what happens to clients whose user changes.
+"""Authentication, permission checks, the ACL log, and the effect of changed users on their clients.
 
-A request asks nothing of this if its user may do everything (``User.unrestricted``, part of ``Session.plain``).
+Requests of an unrestricted user skip all of this (``User.unrestricted`` is part of ``Session.plain``).
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from ...config import Config
     from ..session import Session
 
-#: What EXEC says of a command that was allowed when it was queued.
+#: EXEC's error for a command that was permitted when it was queued.
 _NO_LONGER: Final = (
     "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. "
     "This command is no longer allowed for the following reason: "
@@ -38,10 +38,10 @@ _WHY: Final = {
 
 
 class Access:
-    """Implements ``shardkv.state.ports.AccessPort``."""
+    """The users and the ACL log of one engine."""
 
     def __init__(self, config: Config, call: Call, time: BatchTime, sessions: Sessions, users: Users) -> None:
-        """The users of ``user`` lines; raises RuleFault for one that makes none."""
+        """Adds the users of the ``user`` directives. Raises RuleFault for an invalid one."""
         self._config = config
         self._call = call
         self._time = time
@@ -59,11 +59,11 @@ class Access:
         """CONFIG RESETSTAT."""
         self.denied = dict.fromkeys(self.denied, 0)
 
-    # ---- coming in
+    # ---- authentication
 
     def greet(self, session: Session) -> None:
-        """Make a client what a new one is: the default user, if that one needs no password. A primary is nobody's
-        client and may do everything."""
+        """Reset a client to the default user, authenticated if that needs no password. A primary has no
+        restrictions."""
         if session.is_primary:
             session.user, session.authenticated = None, True
             session.refresh()
@@ -73,7 +73,7 @@ class Access:
         session.refresh()
 
     def log_in(self, session: Session, name: bytes, password: bytes) -> bool:
-        """Let a client in as another user; a wrong name or password is noted."""
+        """Authenticate a client. Returns False, and logs it, for a wrong name or password."""
         user = self.users.authenticated(name, password)
         if user is None:
             self._note(session, Reason.AUTH, self._call.words[0], name)
@@ -95,12 +95,12 @@ class Access:
             self._note(session, Reason.TLS_CERT, b"", names[0])
 
     def knows(self, session: Session) -> bool:
-        """Whether a client needs no password: it has given one, or the default user asks for none (any more)."""
+        """Whether a client is authenticated, or the default user needs no password."""
         return session.authenticated or self.users.default.lets_everybody_in
 
     def admits(self, who: tuple[bytes, bytes] | None, command: Command, words: list[bytes]) -> bool:
-        """Whether somebody without a session (who asks for metrics) may say this: as the user of this name and
-        password, or as the default user. What is refused is counted."""
+        """Whether a caller without a session, such as a metrics scraper, may run a request. ``who`` is a name and a
+        password, or None for the default user. Denials are counted."""
         if who is None:
             user = self.users.default if self.users.default.lets_everybody_in else None
         else:
@@ -112,10 +112,10 @@ class Access:
         self.denied[Reason.COMMAND] += not allowed
         return allowed
 
-    # ---- what a user may
+    # ---- permissions
 
     def refusal(self, user: User, command: Command, words: list[bytes]) -> tuple[Reason, int] | None:
-        """Why a user may not carry out a request and the word that is to blame, or None."""
+        """Why a user may not run a request, with the index of the offending argument; or None."""
         return user.refuses(
             command.name,
             command.no_auth and not command.module,
@@ -125,7 +125,7 @@ class Access:
         )
 
     def refuse(self, session: Session, command: Command, words: list[bytes], script: bool = False) -> ReplyError | None:
-        """The error for a request that the client's user may not carry out, which is noted; None if they may."""
+        """The NOPERM error for a request, or None. A denial is logged."""
         refused = self._refused(session, command, words, "lua" if script else "toplevel")
         if refused is None or session.user is None:
             return None
@@ -133,7 +133,7 @@ class Access:
         return ReplyError(f"NOPERM ACL failure in script: {text}" if script else f"NOPERM {text}")
 
     def refuse_queued(self, session: Session, command: Command, words: list[bytes]) -> ReplyError | None:
-        """The same for a command of a transaction: rights may have gone since it was queued."""
+        """``refuse`` for a queued command, since permissions may have changed before EXEC."""
         refused = self._refused(session, command, words, "multi")
         return None if refused is None else ReplyError(_NO_LONGER + _WHY[refused[0]])
 
@@ -165,20 +165,20 @@ class Access:
     # ---- changes of users
 
     def settle(self, planned: User) -> None:
-        """Make a changed user true. Subscribers whose channels are not all allowed any more are closed."""
+        """Store a new or changed user, and close its subscribers that have lost a channel."""
         user = self.users.settle(planned)
         self._end_subscribers([session for session in self._connected() if session.user is user], user)
         self._refresh()
 
     def remove(self, names: Iterable[bytes]) -> int:
-        """Delete users and close their clients; how many users there were."""
+        """Delete users and close their clients. Returns how many were deleted."""
         removed = [user for user in map(self.users.remove, names) if user is not None]
         self._expel([session for session in self._connected() if session.user in removed])
         return len(removed)
 
     def replace(self, users: Iterable[User]) -> None:
-        """Have these users instead. Clients whose user is gone, and subscribers who have lost a channel, are closed;
-        the others go on as the new user of the same name."""
+        """Replace all users. Clients of deleted users and subscribers that have lost a channel are closed. Other
+        clients continue as the new user of the same name."""
         self.users.replace(users)
         for session in self._connected():
             if session.user is None:

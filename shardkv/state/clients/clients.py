@@ -48,7 +48,7 @@ class Clients:
         self.on_leave: Callable[[Session], None] = lambda session: None  #: called before a session is removed
 
     def open(self, **facts: Any) -> Session:
-        """A new client. ``facts`` are fields of Session (addresses, fd)."""
+        """Register a new client. ``facts`` are fields of ``Session``, such as addresses."""
         session = Session(id=self.next_session, db=self._databases.open(0), created=self._time.now, **facts)
         self.next_session += 1
         session.last_seen = self._time.now
@@ -58,7 +58,7 @@ class Clients:
         return session
 
     def leave(self, session: Session) -> None:
-        """A client is gone: its watches, waits and subscriptions go with it."""
+        """Remove a disconnected client with its watches, blocking state and subscriptions."""
         session.closed = True
         self.on_leave(session)
         self.sessions.pop(session.id, None)
@@ -73,6 +73,6 @@ class Clients:
             self.forget_messages(session)
 
     def forget_messages(self, session: Session) -> None:
-        """End a session's subscriptions and its tracking, without a word to it."""
+        """End a session's subscriptions and tracking without notifying it."""
         self._observers.messages.leave(session)
         self.limits.weigh(session)

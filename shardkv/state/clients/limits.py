@@ -1,8 +1,6 @@
-"""How much of the node's memory clients may take: what they leave unread, what they leave unfinished, and all of it
-together.
+"""Limits on client memory: output buffers, query buffers and ``maxmemory-clients``.
 
-The node tells of every change of a buffer (``weigh``) and asks that whoever has gone too far be closed. All sizes are
-bytes.
+The node calls ``weigh`` whenever a buffer changes. All sizes are bytes.
 """
 
 from __future__ import annotations
@@ -18,12 +16,12 @@ if TYPE_CHECKING:
     from ..statistics.stats import Stats
     from ..world import World
 
-#: What a request that waits costs beside its bytes, and each of its words.
+#: The overhead of a queued request, and of each argument.
 _REQUEST_BYTES: Final = 90
 _WORD_BYTES: Final = 40
-#: A stranger may leave no more than this unfinished.
+#: The query buffer limit before authentication.
 _STRANGER_BYTES: Final = 2**20
-#: ``maxmemory-clients`` is never understood as less.
+#: The effective minimum of ``maxmemory-clients``.
 _LEAST: Final = 128 * 1024
 
 
@@ -37,7 +35,7 @@ class ClientLimits:
         self._world = world
         self._stats = stats
         self._sessions = sessions
-        self._weights: dict[Session, int] = {}  #: those that have something in their buffers
+        self._weights: dict[Session, int] = {}  #: only clients with non-empty buffers
         self.total = 0  #: of all buffers
 
     # ---- one client
@@ -60,12 +58,12 @@ class ClientLimits:
         kind = "normal" if session.kind == "master" else session.kind
         hard, soft, seconds = self._config.client_output_buffer_limit[kind]
         if hard and kind == "replica":
-            hard = max(hard, self._config.repl_backlog_size)  # else no replica could take what the backlog holds
+            hard = max(hard, self._config.repl_backlog_size)  # a partial resynchronization must fit
         return hard, soft, seconds
 
     def admits(self, session: Session, size: int) -> bool:
-        """Whether a client may be sent so much at once; if not, it is closed, whether it reads or not. What a replica
-        is sent counts when it stays unread."""
+        """Whether this much more output stays below the hard limit. If not, the client is closed. Replicas are checked
+        only on unsent output."""
         hard = self._output_limits(session)[0]
         if not hard or session.unsent + size < hard or session.kind == "replica":
             return True
@@ -73,7 +71,7 @@ class ClientLimits:
         return False
 
     def cut_off(self, session: Session) -> None:
-        """Close a client because of what would have to be kept for it."""
+        """Close a client that exceeds its output buffer limit."""
         self._stats.output_limit_disconnections += 1
         self._world.log(
             "warning",
@@ -83,21 +81,21 @@ class ClientLimits:
         self._world.close(session)
 
     def input_exceeded(self, session: Session) -> bool:
-        """Whether a client has left too much with us: requests that are not whole, or wait for their turn or EXEC."""
+        """Whether a client's incomplete, waiting and queued requests exceed the query buffer limit."""
         held = session.query_pending + session.waiting_bytes + session.queue_bytes
-        if held <= _STRANGER_BYTES:  # the least that the option can be
+        if held <= _STRANGER_BYTES:  # also the option's minimum
             return False
         return not session.is_primary and (held > self._config.client_query_buffer_limit or not session.authenticated)
 
     @staticmethod
     def hold(session: Session, requests: Iterable[list[bytes]]) -> None:
-        """Requests have joined those that wait."""
+        """Account for requests added to ``session.waiting``."""
         session.waiting_bytes += sum(
             _REQUEST_BYTES + sum(map(len, words)) + _WORD_BYTES * len(words) for words in requests
         )
 
     def bound_input(self, session: Session) -> bool:
-        """Close a client that has left too much with us; whether it was."""
+        """Close a client that exceeds the query buffer limit. Returns whether it is closed."""
         self.weigh(session)
         if session.closed or not self.input_exceeded(session):
             return session.closed
@@ -108,10 +106,10 @@ class ClientLimits:
         self._world.close(session)
         return True
 
-    # ---- all together
+    # ---- all clients
 
     def weigh(self, session: Session) -> None:
-        """A client's buffers have changed."""
+        """Update the total after a client's buffers have changed."""
         if session.closed:
             return
         weight = session.unsent + session.query_pending + session.waiting_bytes + session.queue_bytes
@@ -123,19 +121,19 @@ class ClientLimits:
             self._weights.pop(session, None)
 
     def forget(self, session: Session) -> None:
-        """A client is gone."""
+        """Drop a disconnected client."""
         self.total -= self._weights.pop(session, 0)
 
     @property
     def most(self) -> int:
-        """What all clients may take together; 0: there is no limit."""
+        """The limit for all clients together, or 0 for none."""
         limit = self._config.maxmemory_clients
         if limit < 0:
             limit = self._config.maxmemory * -limit // 100
         return max(limit, _LEAST) if limit else 0
 
     def evicted(self) -> Session | None:
-        """The client to close for want of memory: the largest of those that may be, or None if there is room."""
+        """The largest evictable client if the limit is exceeded, or None."""
         most = self.most
         if not most or self.total + SESSION_BYTES * len(self._sessions) <= most:
             return None

@@ -1,4 +1,4 @@
-"""MULTI's end: what EXEC runs, when it does not, and the watches that decide."""
+"""Queueing and running transactions (MULTI, EXEC, WATCH)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class Transactions:
-    """The transactions of one engine's sessions; each holds its own queue and what it watches."""
+    """Each session holds its own queue and watched keys."""
 
     __slots__ = ("_access", "_commands", "_databases", "_inside", "_instruments", "_limits", "_sharding", "_watches")
 
@@ -47,7 +47,7 @@ class Transactions:
         self._access = access
         self._watches = watches
         self._commands = commands
-        self._inside: NestedCalls | None = None  #: the queue's way to the compiled data plane
+        self._inside: NestedCalls | None = None  #: created at the first EXEC, if there is a lane
 
     def watch(self, session: Session, keys: Iterable[bytes]) -> None:
         """Watch keys of the session's database until EXEC, DISCARD or UNWATCH."""
@@ -66,7 +66,7 @@ class Transactions:
         self._sharding.unwatch(session)
 
     def enqueue(self, session: Session, requests: list[list[bytes]], at: int) -> int:
-        """Queue requests from ``at`` on to which no gate could object, on a calm node; how far that goes."""
+        """On a calm node, queue requests from index ``at`` that need no gates. Returns the next index."""
         queue = session.queue
         if queue is None or session.queue_broken or session.watch_broken or not session.plain_but_for_queue:
             return at
@@ -93,7 +93,7 @@ class Transactions:
         return at
 
     def execute(self, session: Session) -> Any:
-        """EXEC: run the queue as one; the replies, or a null array if a watch is broken. Raises ReplyError."""
+        """EXEC. Returns the replies, or a null array if a watched key has changed. Raises ReplyError."""
         queue = session.queue
         if queue is None:
             raise ReplyError("ERR EXEC without MULTI")
@@ -109,14 +109,14 @@ class Transactions:
             replies = self._inside.execute(session, queue, self._carry_out)
         else:
             replies = [self._carry_out(session, command, words) for command, words in queue]
-        if session.is_primary:  # nobody reads them, but errors are a matter between the two
+        if session.is_primary:  # only errors matter: they show that the data have diverged
             return [ReplyError(reply[1:-2].decode(errors="replace")) for reply in replies if reply.startswith(b"-")]
         if sum(map(len, replies)) >= self._instruments.large_reply:
-            return list(map(Encoded, replies))  # the observer looks at each
+            return list(map(Encoded, replies))  # COMMANDLOG measures each reply
         return Encoded(b"*%d\r\n%b" % (len(replies), b"".join(replies)))
 
     def _carry_out(self, session: Session, command: Command, words: list[bytes]) -> bytes:
-        """One of the queue, unless the right to it has gone since; its reply in the protocol that is spoken then."""
+        """Run one queued command if it is still permitted. Returns its reply in the client's current protocol."""
         reply = self._access.refuse_queued(session, command, words) or self._commands.call_inside(command, words)
         return encode(reply, session.resp3)
 

@@ -1,4 +1,4 @@
-"""The numbered databases of a node, and what happens to several of them at once."""
+"""The numbered databases of a node."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..sharding.sharding import Sharding
 
 
 class Databases(list[Database | None]):
-    """The databases by number; None stands for one that nobody has used yet."""
+    """The databases by number; None for one that has not been used yet."""
 
     __slots__ = ("_sharding", "_sparse", "_time", "attended", "feed", "on_open", "opened")
 
@@ -20,7 +20,7 @@ class Databases(list[Database | None]):
         super().__init__([None] * count)
         self._time = time
         self._sharding = sharding
-        self.attended = False  #: somebody watches keys, waits for them, or caches them
+        self.attended = False  #: changes of keys must be reported; see ``Interests``
         self.opened = time.databases  #: those that have been used
         self.on_open: list[Callable[[Database], None]] = []
         self.feed = ChangeFeed()  #: changed keys, for the services of modules
@@ -43,14 +43,14 @@ class Databases(list[Database | None]):
         return database
 
     def attend(self, attended: bool) -> None:
-        """From now on somebody watches keys, waits for them or caches them, or nobody does."""
+        """Set whether changes of keys must be reported."""
         if attended != self.attended:
             self.attended = attended
             for database in self.opened:
                 database.attended = attended
 
     def free(self, spent: Callable[[], bool]) -> bool:
-        """Give back memory of large values that are gone until ``spent()``, or all of it. True if there is more."""
+        """Free deleted large values until ``spent()``. Returns whether more are left."""
         more = False
         for database in self.opened:
             if database.freeing:

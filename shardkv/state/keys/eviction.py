@@ -1,4 +1,4 @@
-"""Giving up keys: those that the policy chooses, until there is room again, with all that follows for others."""
+"""Evicts the keys that the policy chooses, and reports and propagates their deletion."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ if TYPE_CHECKING:
     from ...keyspace.database import Database
     from ...keyspace.memory_accounting import MemoryAccounting
 
-#: About so many keys are looked at, to give up some of them, between two looks at the clock.
+#: About how many keys are sampled between two time checks.
 LOOKED_AT: Final = 1024
-#: Draws that yield no key in a row, until there is none.
+#: After this many empty samples in a row, nothing counts as evictable.
 FRUITLESS: Final = 32
 
 
 class Evicting:
-    """Gives up keys of one engine by ``policy``."""
+    """Evicts keys by ``policy``."""
 
     def __init__(
         self,
@@ -51,14 +51,14 @@ class Evicting:
         self._eviction = eviction(self.policy, rng)
 
     def obey(self, policy: Policy) -> None:
-        """From now on, choose by this policy."""
+        """Switch to this policy."""
         if policy != self.policy:
             self.policy = policy
             self._eviction = eviction(policy, self._rng)
 
     def make_room(self, accounting: MemoryAccounting, target: float) -> bool:
-        """Give up keys until there are no more than ``target`` bytes in the accounting, or for as long as
-        ``maxmemory-eviction-tenacity`` says. False if there is nothing left to give up."""
+        """Evict until at most ``target`` bytes are accounted, or the time of ``maxmemory-eviction-tenacity`` is spent.
+        Returns False if nothing is left to evict."""
         stopwatch = self._time.stopwatch
         started = stopwatch()
         until = started + _patience(self._config.maxmemory_eviction_tenacity)
@@ -73,13 +73,13 @@ class Evicting:
         return fruitless < FRUITLESS
 
     def _portion(self, accounting: MemoryAccounting, target: float) -> int:
-        """Choose about as many keys as have to go, and give them up; how many have gone."""
+        """Evict one batch. Returns the number of evicted keys."""
         keys = sum(database.size for database in self._databases.opened)
         if not keys:
             return 0
         samples = self._config.maxmemory_samples
-        wanted = int((accounting.used - target) * keys / accounting.used) + 1  # if they weigh as much as others do
-        wanted += wanted // 4  # and some more, lest the last few are chosen apart
+        wanted = int((accounting.used - target) * keys / accounting.used) + 1  # assuming keys of average size
+        wanted += wanted // 4  # a margin, to avoid a tiny last batch
         found = 0
         for database, chosen in self._eviction.choose(
             self._databases.opened, samples, min(wanted, -(-LOOKED_AT // samples))
@@ -91,7 +91,7 @@ class Evicting:
         return found
 
     def _give_up(self, database: Database, accounting: MemoryAccounting, keys: Sequence[bytes]) -> Sequence[bytes]:
-        """Delete keys: those that were there."""
+        """Delete keys. Returns those that existed."""
         observer = self._statistics.instruments
         if not observer.watches_latency:
             return give_up(database, accounting, keys)
@@ -111,7 +111,7 @@ class Evicting:
 
 
 def _patience(tenacity: int) -> float:
-    """Seconds that giving up may take at once: up to 10 a straight line, then a steep curve, and at last for ever."""
+    """The time limit of an eviction cycle in seconds: linear up to 10, then exponential, and unlimited at 100."""
     if tenacity <= 10:
         return 50e-6 * tenacity
     return 500e-6 * 1.15 ** (tenacity - 10) if tenacity < 100 else inf

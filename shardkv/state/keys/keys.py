@@ -36,8 +36,7 @@ class Keys:
         databases.on_open += [memory.adopt, expiring.opened]
 
     def swap(self, first: int, second: int) -> None:
-        """Exchange two databases: every client sees the other one's keys under its number. Raises ReplyError out of
-        range."""
+        """SWAPDB. Clients keep their database number. Raises ReplyError if an index is out of range."""
         one, two = self.databases.open(first), self.databases.open(second)
         if one is two:
             return
@@ -55,7 +54,7 @@ class Keys:
             self._observers.waiting.exchanged(one, two)
 
     def flushed(self, database: Database | None) -> None:
-        """All keys of a database (None: of all) are about to go: break their watches and have caches forget them."""
+        """Notify watches, blocked clients, caches and services before a database (None: all) is emptied."""
         self._observers.messages.flushed()
         for held in self.databases.opened if database is None else [database]:
             self._observers.watches.flushed(held)
@@ -63,7 +62,7 @@ class Keys:
             self.services.emptied(held.index)
 
     def empty(self) -> None:
-        """Forget all keys of all databases, and tell nobody but the clients of this node."""
+        """Delete all keys without propagating that."""
         self.flushed(None)
         for database in self.databases.opened:
             database.clear()

@@ -1,8 +1,8 @@
-"""Who waits for which key, until when.
+"""Blocked clients, by key and by deadline.
 
-A blocked client is a record, not a suspended stack: the keys it waits for, a deadline, and an ``attempt`` that is tried
-when one of the keys was touched. Clients of one key are served first come, first served; keys in the order in which
-they became ready; all after the command, transaction or script that touched them has ended.
+A blocked client is a record with keys, a deadline and an ``attempt`` that runs when one of the keys was touched. Keys
+are served in the order in which they became ready, and their clients in the order in which they blocked. That happens
+after the command, transaction or script that touched them.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ if TYPE_CHECKING:
     from ...keyspace.database import Database
 
 
-#: Waits that have ended and are still kept for their time to come, at least.
+#: How many obsolete entries the deadline heap may always keep.
 _ENDED_KEPT: Final = 64
 
 
 class Waiting:
-    """All waits of one engine."""
+    """The blocked clients of one engine."""
 
     __slots__ = (
         "_access",
@@ -82,7 +82,7 @@ class Waiting:
         self._access = access
         self._blocked: dict[Session, Blocked] = {}
         self._by_key: dict[tuple[int, bytes], dict[Session, None]] = {}
-        self._begun = 0  #: how many waits with a deadline there have been: of equal ones the first ends first
+        self._begun = 0  #: a sequence number that orders equal deadlines
         self._deadlines: list[tuple[int, int, Session, Blocked]] = []
         self.ready: dict[tuple[int, bytes], None] = {}
 
@@ -91,7 +91,7 @@ class Waiting:
 
     @property
     def keys(self) -> int:
-        """How many keys somebody waits for."""
+        """The number of keys with blocked clients."""
         return len(self._by_key)
 
     @property
@@ -103,7 +103,7 @@ class Waiting:
         return heap[0][0] if heap else None
 
     def add(self, session: Session, blocked: Blocked) -> None:
-        """Let a session wait."""
+        """Block a client."""
         session.blocked = blocked
         session.refresh()
         self._blocked[session] = blocked
@@ -115,13 +115,13 @@ class Waiting:
             self._interests.declare(Interest.BLOCKED_CLIENTS, bool(self._by_key))
 
     def _plan(self, session: Session, blocked: Blocked) -> None:
-        """Note when the wait ends, or is to be looked at before that."""
+        """Schedule the timeout or the next retry."""
         times = [time for time in (blocked.deadline, blocked.again) if time is not None]
         if times:
             self._remember(session, blocked, min(times))
 
     def _remember(self, session: Session, blocked: Blocked, deadline: int) -> None:
-        """When a wait ends. Those that have ended before their time are thrown out when they are the larger part."""
+        """Add a deadline. The heap is rebuilt when most of its entries are obsolete."""
         self._begun += 1
         heappush(self._deadlines, (deadline, self._begun, session, blocked))
         if len(self._deadlines) > 2 * len(self._blocked) + _ENDED_KEPT:
@@ -129,7 +129,7 @@ class Waiting:
             heapify(self._deadlines)
 
     def remove(self, session: Session) -> None:
-        """End a wait, without a reply."""
+        """Unblock a client without a reply."""
         blocked = self._blocked.pop(session, None)
         if blocked is None:
             return
@@ -146,7 +146,7 @@ class Waiting:
             self._interests.declare(Interest.BLOCKED_CLIENTS, bool(self._by_key))
 
     def end(self, session: Session, reply: Any) -> None:
-        """End a wait with a reply; what the client sent meanwhile is carried out next."""
+        """Unblock a client with a reply, and resume its waiting requests."""
         blocked = session.blocked
         self.remove(session)
         if blocked is not None:
@@ -165,8 +165,8 @@ class Waiting:
         self._world.wake(session)
 
     def end_all(self, reply: ReplyError, elsewhere: ReplyError | None = None) -> None:
-        """The node has changed so much that no wait makes sense any more: the clients are told, and their connections
-        closed. ``elsewhere`` is what those are told who can be sent to another node; who only reads here waits on."""
+        """Unblock all clients with an error and close them, after a role change. Clients that follow redirections get
+        ``elsewhere`` instead, or stay blocked if they may read from a replica."""
         for session, blocked in list(self._blocked.items()):
             if blocked.elsewhere or self._goes_on_elsewhere(session, blocked):
                 continue
@@ -179,13 +179,13 @@ class Waiting:
             session.refresh()
 
     def touched(self, database: Database, key: bytes) -> None:
-        """A key was changed: whoever waits for it is tried when the running command has ended."""
+        """Mark a changed key as ready. Its clients are served after the running command."""
         place = (database.index, key)
         if place in self._by_key:
             self.ready[place] = None
 
     def exchanged(self, one: Database, two: Database) -> None:
-        """Two databases have changed places: who waits in a number waits there still, and finds other keys."""
+        """After SWAPDB, clients stay blocked on their database number and are retried."""
         for session, blocked in self._blocked.items():
             if blocked.db is one or blocked.db is two:
                 blocked.db = session.db
@@ -193,7 +193,7 @@ class Waiting:
                     self.ready[(blocked.db.index, key)] = None
 
     def flushed(self, database: Database) -> None:
-        """All keys of a database are about to go: a wait that needs one that is there (a consumer group's) ends."""
+        """Mark the existing keys as ready before a flush, which unblocks XREADGROUP."""
         for index, key in self._by_key:
             if index == database.index and database.get(key) is not None:
                 self.ready[(index, key)] = None
@@ -216,7 +216,7 @@ class Waiting:
         started = self._time.stopwatch()
         reply: Any
         try:
-            # Rights may have gone since it began to wait.
+            # Permissions may have changed while the client was blocked.
             reply = self._access.refuse(session, blocked.command, blocked.words) or blocked.attempt(ctx)
         except ReplyError as error:
             reply = error.as_reply()
@@ -233,7 +233,7 @@ class Waiting:
         restore_call(ctx, saved)
 
     def time_out(self, now: int) -> None:
-        """End the waits whose time is over, and try those that asked for it."""
+        """Handle the timeouts and retries that are due."""
         while (deadline := self.deadline) is not None and deadline <= now:
             _, _, session, blocked = heappop(self._deadlines)
             if blocked.again is None or (blocked.deadline is not None and blocked.deadline <= now):
@@ -249,7 +249,7 @@ class Waiting:
         self.serve()
 
     def refuse(self, why: Callable[[Session, Blocked], ReplyError | None]) -> None:
-        """End the waits for keys for which there is a reason to."""
+        """Unblock the clients for which ``why`` returns an error."""
         for session, blocked in list(self._blocked.items()):
             refusal = why(session, blocked) if blocked.keys else None
             if refusal is not None and not self._goes_on_elsewhere(session, blocked):

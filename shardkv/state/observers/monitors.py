@@ -26,21 +26,21 @@ class Monitors:
         self.sessions: dict[int, Session] = {}
 
     def add(self, session: Session) -> None:
-        """Show a session all requests from now on."""
+        """Start sending all requests to a client."""
         session.monitoring = True
         session.refresh()
         self.sessions[session.id] = session
         self._readiness.object_if(Objection.MONITORED, bool(self.sessions))
 
     def remove(self, session: Session) -> None:
-        """Show it none any more."""
+        """Stop sending requests to a client."""
         if self.sessions.pop(session.id, None) is not None:
             session.monitoring = False
             session.refresh()
             self._readiness.object_if(Objection.MONITORED, bool(self.sessions))
 
     def show(self, session: Session, command: Command, words: Sequence[bytes]) -> None:
-        """Show a request to the monitors, unless it is one of an administrator's."""
+        """Send a request to the monitors, unless it is an administrative command."""
         if command.flags & Flags.ADMIN or self._readiness.loading:
             return
         if self._call.in_script and not command.runs_script:

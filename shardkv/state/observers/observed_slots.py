@@ -1,4 +1,4 @@
-"""Keys of which somebody wants to hear, by their slots: what is there for the compiled data plane to step around."""
+"""The slots with watched or blocking keys. The lane leaves writes to them to the plain commands."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ class ObservedSlots:
         self.slots = bytearray(SLOT_COUNT)  #: 1 for each slot that has such a key
 
     def add(self, key: bytes) -> None:
-        """One more wants to hear of a key."""
+        """Count one more observer of a key."""
         slot = key_slot(key)
         self._counts[slot] = self._counts.get(slot, 0) + 1
         self.slots[slot] = 1
 
     def remove(self, key: bytes) -> None:
-        """One less does."""
+        """Count one observer less."""
         slot = key_slot(key)
         left = self._counts[slot] - 1
         if left:

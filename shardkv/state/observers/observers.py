@@ -37,7 +37,7 @@ class Observers:
         self.waiting = waiting
 
     def attend(self, database: Database, key: bytes, event: str | None, *, wakes: bool = True) -> None:
-        """Tell everybody who cares that a key was changed; who waits for it only if it ``wakes``."""
+        """Report a changed key. Blocked clients are retried only if ``wakes``."""
         if database.accounting is not None:
             database.accounting.changed(database, key_slot(key), key, sum(map(len, self._call.words)))
         if database.feed.prefixes:
@@ -53,12 +53,12 @@ class Observers:
             self.notice(database, key, event)
 
     def notice(self, database: Database, key: bytes, event: str) -> None:
-        """Tell subscribers of keyspace events."""
+        """Publish a keyspace event."""
         if self.messages.wanted is not None:
             self.messages.notice(database.index, key, event)
 
     def awaken(self, database: Database, key: bytes) -> None:
-        """Have those who wait for a key look again, though it was not changed as watchers and caches see it."""
+        """Retry the clients blocked on a key, without invalidating watches or caches."""
         if self.waiting:
             self.waiting.touched(database, key)
 

@@ -1,8 +1,7 @@
-"""What clients are sent that is no reply: messages of channels, keyspace events, invalidations of their caches.
+"""Push messages: pub/sub, keyspace events and invalidations of client-side caches.
 
-Whoever is told gets the bytes behind what waits for it already, and the node is asked to send them. The client whose
-command is running gets them after its reply, however deep inside a transaction they arose, so that they are never taken
-for a part of it.
+A message is appended to the client's output at once. The client whose command is running gets it after the reply
+instead, so that it never appears inside the reply of a transaction.
 """
 
 from __future__ import annotations
@@ -32,9 +31,7 @@ INVALIDATE_CHANNEL: Final = b"__redis__:invalidate"
 
 
 class Messages:
-    """All messages of one engine. ``running`` is the session whose command runs, None where something else goes on (a
-    timer, the cluster bus). While a wait of another client ends, that one's runs, inside the one that brought it
-    about."""
+    """The channels and the tracking table of one engine."""
 
     __slots__ = (
         "_call",
@@ -62,11 +59,12 @@ class Messages:
         self.channels: Channels[Session] = Channels()
         self.tracking = InvalidationTable()
         self.wanted: Wanted | None = None
-        self.held: Session | None = None  #: the running session once there is something for it to get after its reply
+        self.held: Session | None = None  #: the running client, if messages are deferred until after its reply
         self._late: list[bytes] = []
         self._invalid: list[bytes] = []  #: invalidations come last
-        self._outer: Session | None = None  #: whose command brought about the end of a wait
-        self._served: tuple[list[bytes], list[bytes]] | None = None  #: the like of the two for the client that waited
+        self._outer: Session | None = None  #: the client whose command unblocked the one being served
+        #: deferred messages and invalidations of the client being served
+        self._served: tuple[list[bytes], list[bytes]] | None = None
         self._round_open = False  #: keys have changed that are to be broadcast at the end of the round
 
     def configure(self) -> None:
@@ -97,7 +95,7 @@ class Messages:
         return count
 
     def deliver(self, channel: bytes, payload: bytes, sharded: bool) -> None:
-        """A message that another node has published."""
+        """Deliver a message published on another node."""
         self._call.client = None
         self.publish(channel, payload, sharded=sharded)
 
@@ -111,14 +109,14 @@ class Messages:
         return len(sessions)
 
     def end_shards(self, serves: Callable[[bytes], bool]) -> None:
-        """End the subscriptions to shard channels that this node serves no longer, and tell the subscribers."""
+        """Unsubscribe clients from the shard channels that this node no longer serves."""
         for session, channel, left in self.channels.drop_shards(lambda name: not serves(name)):
             session.refresh()
             session.subscribed_bytes -= NAME_BYTES + len(channel)
             self._send(session, encode(Push([b"sunsubscribe", channel, left]), session.resp3))
 
     def notice(self, database: int, key: bytes, event: str) -> None:
-        """Publish a keyspace event, if its class is asked for."""
+        """Publish a keyspace event, if its class is enabled."""
         asked = self.wanted
         if asked is None or not self.channels or not asked.includes(event):
             return
@@ -128,7 +126,7 @@ class Messages:
             self.publish(event_channel(database, event), key)
 
     def notice_fields(self, database: int, key: bytes, event: str, fields: Sequence[bytes]) -> None:
-        """Publish which fields of a hash an event was about, if that is asked for."""
+        """Publish the hash fields that an event concerns, if that is enabled."""
         if self.wanted is not None and event in self.wanted.events and self.channels:
             for message in field_messages(self._config.notify_keyspace_events, database, key, event.encode(), fields):
                 self.publish(*message)
@@ -143,20 +141,18 @@ class Messages:
         self.bound_tracking()
 
     def bound_tracking(self) -> None:
-        """Forget the oldest keys that are remembered beyond ``tracking-table-max-keys``: caches drop them."""
+        """Invalidate the oldest tracked keys beyond ``tracking-table-max-keys``."""
         for key, clients in self.tracking.overflow(self._config.tracking_table_max_keys):
             for client in clients:
                 self._invalidate(client, [key])
 
     def remember_read(self, session: Session, command: Command, words: list[bytes]) -> None:
-        """The same of what a request reads, if it only reads. What a reading script reads is remembered command by
-        command."""
+        """Track the keys of a read-only request. Scripts are tracked command by command."""
         if session.tracking is not None and command.flags & Flags.READONLY and command.group != "scripting":
             self.remember(session, [words[position] for position in command.key_positions(words)])
 
     def changed(self, key: bytes, *, written: bool = True) -> None:
-        """A key has another value or is gone; ``written``: by the command that runs, and not because its time has
-        passed."""
+        """Invalidate a key. ``written`` is False for expiration and eviction."""
         running = 0 if self._call.client is None else self._call.client.id
         clients, first = self.tracking.changed(key, running if written else 0, running)
         for client in clients:
@@ -166,12 +162,12 @@ class Messages:
             self._rouse()
 
     def flushed(self) -> None:
-        """All keys of a database are gone."""
+        """Invalidate all keys."""
         for client in self.tracking.flushed():
             self._invalidate(client, None)
 
     def end_round(self) -> None:
-        """Send what has gathered for the clients in broadcast mode."""
+        """Send the collected invalidations to the clients in broadcast mode."""
         if self._round_open:
             self._round_open = False
             self._call.client = None
@@ -179,8 +175,7 @@ class Messages:
                 self._invalidate(client, keys)
 
     def _rouse(self) -> None:
-        """Have the node come back at the end of its round (``Engine.end_round``), by waking a client that waits for a
-        broadcast."""
+        """Wake a broadcast client, so that the node calls ``end_round``."""
         client = self.tracking.awaiting
         if client is None:
             self._round_open = False
@@ -188,7 +183,7 @@ class Messages:
             self._world.wake(self._sessions[client])
 
     def _invalidate(self, client: int, keys: list[bytes] | None) -> None:
-        """Tell a tracked client, or whom it has named instead, to forget these keys (None: all)."""
+        """Send an invalidation of these keys (None: all) to a client or its redirection target."""
         sessions = self._sessions
         tracking = self.tracking.clients[client]
         session = target = sessions[client]
@@ -209,7 +204,7 @@ class Messages:
     # ---- sending
 
     def tell(self, session: Session, data: bytes) -> None:
-        """Send a client encoded bytes that are no reply of its own: behind the reply, if its command is running."""
+        """Send an encoded push message."""
         self._send(session, data)
 
     def _send(self, session: Session, data: bytes, *, last: bool = False) -> None:
@@ -230,12 +225,12 @@ class Messages:
         (self._invalid if last else self._late).append(data)
 
     def begin_serving(self, session: Session) -> None:
-        """A client that waited carries out its command now."""
+        """Defer messages to a blocked client while its command is retried."""
         self._outer, self._call.client = self._call.client, session
         self._served = ([], [])
 
     def end_serving(self) -> None:
-        """It has its reply, if there was one to have; now come the messages that it was to hear meanwhile."""
+        """Send the messages deferred since ``begin_serving``."""
         assert self._served is not None
         assert self._call.client is not None
         late, invalid = self._served
@@ -244,12 +239,12 @@ class Messages:
         self._call.client, self._outer, self._served = self._outer, None, None
 
     def hasten(self) -> None:
-        """What the session of the running command was to hear behind the reply comes before it."""
+        """Send the deferred messages now, before the reply."""
         if self.held is not None:
             self.replied()
 
     def replied(self) -> None:
-        """The running command has been answered: what its session was to hear meanwhile comes now."""
+        """Send the messages that were deferred until after the reply."""
         session, self.held = self.held, None
         if session is not None:
             session.out.extend(self._late)

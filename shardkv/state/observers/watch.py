@@ -1,4 +1,4 @@
-"""WATCH: which sessions' transactions a change of a key breaks."""
+"""WATCH: aborts the transactions of clients whose watched keys change."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from .observed_slots import ObservedSlots
 
 
 class Watches:
-    """Who watches which key of which database. A session remembers its own in ``session.watching``."""
+    """The watching sessions by database and key. ``Session.watching`` is the reverse index."""
 
     __slots__ = ("_by_key", "_interests", "_observed")
 
@@ -25,7 +25,7 @@ class Watches:
         return len(self._by_key)
 
     def add(self, session: Session, keys: Iterable[bytes]) -> None:
-        """Watch keys of the session's database. A key that has expired already does not count as there."""
+        """Watch keys of the session's database. An expired key counts as missing."""
         db = session.db
         for key in keys:
             place = (db.index, key)
@@ -55,15 +55,14 @@ class Watches:
             session.watch_broken = True
 
     def expired(self, database: Database, key: bytes) -> None:
-        """A key is deleted because its time has passed: no change to those who watched it when it had passed
-        already."""
+        """An expired key is deleted. That is no change for clients that watched it after it had expired."""
         place = (database.index, key)
         for session in self._by_key.get(place, ()):
             if not session.watching.get(place):
                 session.watch_broken = True
 
     def flushed(self, database: Database) -> None:
-        """All keys of a database are about to go."""
+        """A database is about to be flushed."""
         self._replaced(database.index, database, None)
 
     def exchanged(self, one: Database, two: Database) -> None:
@@ -72,8 +71,8 @@ class Watches:
         self._replaced(two.index, two, one)
 
     def _replaced(self, number: int, before: Database, after: Database | None) -> None:
-        """Under a number there will be other keys, or none: that breaks the watches of keys that are in either. A key
-        whose time had passed before is as good as none on both sides."""
+        """A database's content is replaced: invalidate watches on keys that exist before or after. Expired keys count
+        as missing."""
         for (index, key), sessions in self._by_key.items():
             if index != number:
                 continue
@@ -89,5 +88,5 @@ class Watches:
 
 
 def has_expired(database: Database, key: bytes) -> bool:
-    """Whether a key is there and its time has passed."""
+    """Whether a key is stored but expired."""
     return database.get(key) is not None and database.expired(key, key_slot(key))

@@ -1,4 +1,4 @@
-"""How far replicas and logs are, and the clients that wait for it (WAIT, WAITAOF)."""
+"""Acknowledgements from replicas, and the clients that wait for them (WAIT, WAITAOF)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class Acknowledgements:
-    """What one primary has heard of its replicas, as its clients ask for it."""
+    """Handles REPLCONF ACK on a primary."""
 
     __slots__ = ("_downstream", "_failover", "_stats", "_syncs", "_time", "_waiting", "_waits")
 
@@ -36,10 +36,10 @@ class Acknowledgements:
         self._downstream = downstream
         self._syncs = syncs
         self._failover = failover
-        self._waits: dict[Session, tuple[int, int, int]] = {}  #: who waits: for which offset, how many, how many logs
+        self._waits: dict[Session, tuple[int, int, int]] = {}  #: offset, replicas and local AOFs that each client needs
 
     def forget(self, session: Session) -> None:
-        """A client is gone."""
+        """Drop a disconnected client."""
         self._waits.pop(session, None)
 
     def forget_all(self) -> None:
@@ -47,8 +47,7 @@ class Acknowledgements:
         self._waits.clear()
 
     def take(self, session: Session, requests: list[list[bytes]], at: int) -> int:
-        """Hear the acknowledgements among what a replica has sent, from ``at`` on, until there is something else; how
-        far that was. A replica says hardly anything else, and that often."""
+        """Handle consecutive REPLCONF ACK requests from index ``at`` without the gates. Returns the next index."""
         start = at
         for words in requests[at:]:
             match words:
@@ -84,21 +83,21 @@ class Acknowledgements:
             self._failover.look(self._time.now)
 
     def wait(self, session: Session, count: int, logs: int) -> None:
-        """A client waits for replicas (``logs`` -1) or for logs from now on: ask them how far they are."""
+        """Register a client blocked in WAIT (``logs`` is -1) or WAITAOF, and request acknowledgements."""
         self._waits[session] = (session.written, count, logs)
         self._downstream.ask()
 
     def reached(self, session: Session) -> int:
-        """How many replicas have all that a client has written."""
+        """How many replicas have acknowledged a client's last write."""
         return self._downstream.primary.reached(session.written)
 
     def logged(self, session: Session) -> tuple[int, int]:
-        """In how many logs all that a client has written is safe: this node's (0 or 1), and replicas'."""
+        """How many AOFs have fsynced a client's last write: the local one (0 or 1), and those of replicas."""
         here = self._downstream.transport.logged_offset()
         return int(here is not None and here >= session.written), self._downstream.primary.logged(session.written)
 
     def serve_waits(self) -> None:
-        """End the waits whose replicas or logs are far enough."""
+        """Unblock the clients that have enough acknowledgements."""
         for session, (_, count, logs) in list(self._waits.items()):
             blocked = session.blocked
             if blocked is None:

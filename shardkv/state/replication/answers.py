@@ -1,11 +1,10 @@
-"""When clients may be answered, where durability is by quorum.
+"""When replies may be sent under ``durability quorum``.
 
-A reply waits until every copy in sync has acknowledged what was written before it was made (reads may show that), and
-until it is known that no other copy led the shard when it was made (or the read may have been stale). Both only ever
-grow, so replies leave in the order in which they were made. Who is in sync is the cluster's affair
-(``shardkv.cluster.leading``); it says so by ``AwaitCopies``.
+A reply waits until all in-sync replicas have acknowledged the writes before it, since a read may expose them. It also
+waits until this node is known to have been the only primary at that time. Both bounds only grow, so replies keep their
+order. The cluster (``shardkv.cluster.leading``) names the in-sync replicas in ``AwaitCopies``.
 
-Times are seconds of a clock that never jumps.
+Times are monotonic seconds.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ class _Progress:
 
 
 class Answers:
-    """One node's gate. ``written`` is the offset after the last write."""
+    """The acknowledged offsets on one primary. ``written`` is the offset after the last write."""
 
     __slots__ = ("_asked", "_copies", "_last_look", "_order", "released", "written")
 
@@ -38,11 +37,11 @@ class Answers:
         self._last_look = 0
         self._asked = 0  #: up to where copies were asked to acknowledge
         self.written = 0
-        self.released = 0  #: no reply has told of more than was written up to here
+        self.released = 0  #: no reply has exposed writes beyond this offset
 
     @property
     def order(self) -> AwaitCopies:
-        """The last one."""
+        """The latest instruction from the cluster."""
         return self._order
 
     @property
@@ -51,8 +50,7 @@ class Answers:
         return self._order.copies != () or self._order.until != _OPEN.until
 
     def may_ask(self) -> bool:
-        """Whether the copies are to be asked how far they are; then they have been. One question at a time: what is
-        written until the answer comes is asked for together."""
+        """Whether to send GETACK now; if so, it is recorded as sent. Only one is outstanding at a time."""
         if not self._order.copies or self.written <= self._asked or self.safe < self._asked:
             return False
         self._asked = self.written
@@ -63,20 +61,20 @@ class Answers:
         return set(copies) <= set(self._order.copies or ())
 
     def begin(self, offset: int) -> None:
-        """Offsets count anew from here (another history): what is there may have been answered."""
+        """Start a new history at this offset. Earlier writes count as released."""
         self._copies = {}
         self.written = self.released = self._last_look = self._asked = offset
 
     def obey(self, order: AwaitCopies) -> None:
-        """The cluster says whom to wait for."""
+        """Set the replicas to wait for."""
         if not self.waits:
             self.released = self.written  # nothing has waited so far
         if order.copies != self._order.copies:
-            self._asked = -1  # all of them, anew
+            self._asked = -1  # ask the new set at once
         self._order = order
 
     def acknowledged(self, copy: Copy, offset: int, now: float) -> None:
-        """A copy has all up to ``offset``."""
+        """Record a replica's acknowledged offset."""
         known = self._copies.get(copy)
         if known is None:
             self._copies[copy] = _Progress(offset, now)
@@ -84,29 +82,27 @@ class Answers:
             known.acked, known.moved = offset, now
 
     def acknowledged_by(self, copy: Copy) -> int:
-        """How far a copy is, -1 if it has said nothing yet."""
+        """A replica's acknowledged offset, or -1."""
         known = self._copies.get(copy)
         return -1 if known is None else known.acked
 
     @property
     def safe(self) -> int:
-        """Up to where every copy in sync has what was written; -1 while nobody may be answered."""
+        """The lowest offset acknowledged by the in-sync replicas; -1 while no reply may be sent."""
         copies = self._order.copies
         if copies is None:
             return -1
         return min(map(self.acknowledged_by, copies), default=self.written)
 
     def release(self, offset: int, made: float) -> bool:
-        """Whether a reply that was made at this time, after ``offset`` was written, may leave. If so it counts as
-        gone."""
+        """Whether a reply made at this time and offset may be sent. If so, it is recorded as sent."""
         if made >= self._order.until or offset > self.safe:
             return False
         self.released = max(self.released, offset)
         return True
 
     def states(self, linked: Iterable[Copy], now: float) -> tuple[CopyState, ...]:
-        """How far those copies are that are linked to this node, for the cluster; those that are not are forgotten,
-        unless they are waited for."""
+        """The progress of the connected replicas. Disconnected ones are dropped unless they are still awaited."""
         linked = dict.fromkeys(linked)
         awaited = self._order.copies or ()
         self._copies = {copy: known for copy, known in self._copies.items() if copy in linked or copy in awaited}

@@ -62,28 +62,27 @@ class Downstream:
         self._asked = False  #: GETACK was sent after the last write
 
     def new_id(self) -> str:
-        """A name for a history."""
+        """A random replication ID."""
         return self._rng.randbytes(20).hex()
 
     def feed(self, database: Database | None, words: list[bytes]) -> None:
-        """A sink of the engine: a command for whoever follows. It goes out with the next ``flush``."""
+        """Append a command to the stream. It is sent by the next ``flush``."""
         self.history.offset += self.history.stream.feed(database, words)
 
     def _feed_run(self, database: Database, requests: list[list[bytes]]) -> None:
-        """The same for several of one database."""
+        """Append several commands for one database."""
         self.history.offset += self.history.stream.feed_run(database, requests)
 
     def _feed_encoded(self, database: Database, data: bytes) -> None:
-        """The same for several that are encoded already."""
+        """Append encoded commands for one database."""
         self.history.offset += self.history.stream.feed_encoded(database, data)
 
     def feed_raw(self, data: bytes) -> None:
-        """The same for bytes that are a command already."""
+        """Append an encoded command that needs no database."""
         self.history.offset += self.history.stream.add(data)
 
     def flush(self) -> None:
-        """Hand what has gathered to the backlog and the replicas, whatever the number of commands. The node calls it
-        once a round, before the replies of the round leave."""
+        """Pass the appended commands to the backlog and the replicas. Called once a round, before replies are sent."""
         if self.history.stream.pieces:
             self.answers.written = self.history.offset
             if self.answers.may_ask():
@@ -100,7 +99,7 @@ class Downstream:
             self._stats.replication_bytes_out += len(data)
 
     def listen(self) -> None:
-        """Take part in what the engine propagates, or don't: a primary with a backlog does."""
+        """Register as a sink if this is a primary with a backlog, and unregister otherwise."""
         wanted = not self._readiness.following and self.history.backlog is not None
         if wanted and self.feed not in self._propagation.sinks:
             self._propagation.sinks.append(self.feed)
@@ -115,32 +114,32 @@ class Downstream:
             del self._propagation.encoded[self.feed]
 
     def introduce(self, session: Session) -> Replica:
-        """What a client has told of itself as a replica, or will."""
+        """A client's replica record, created on first use."""
         if session.replica is None:
             session.replica = Replica(session.id, session.address.rpartition(":")[0].strip("[]"))
         return session.replica
 
     def answered(self, session: Session) -> None:
-        """A replica has asked for something that has an answer, which would stand in its stream."""
+        """Disconnect a replica whose request produced a reply, which would corrupt its stream."""
         told = f"Replica generated a reply to command '{session.last_command}', disconnecting it: {session.address}"
         self._world.log("warning", told)
         session.close_after_reply = True
 
     def disconnect_replicas(self) -> None:
-        """End the links of all replicas: they come back and are told what has changed."""
+        """Close all replica links, so that the replicas resynchronize."""
         self.flush()
         for replica in list(self.primary.replicas.values()):
             self._world.close(self._sessions[replica.id])
 
     def count_near(self) -> None:
-        """Set ``enough`` anew."""
+        """Check ``min-replicas-to-write`` again."""
         config = self._config
         wanted, lag = config.min_replicas_to_write, config.min_replicas_max_lag
         enough = not wanted or not lag or self.primary.near(self._time.now, lag) >= wanted
         self._readiness.object_if(Objection.MIN_REPLICAS, not enough)
 
     def await_copies(self, order: AwaitCopies) -> None:
-        """The cluster says whose acknowledgement replies wait for."""
+        """Set the replicas whose acknowledgements replies wait for."""
         self.flush()
         before = self.answers.order
         self.answers.obey(order)
@@ -149,19 +148,19 @@ class Downstream:
         self._readiness.object_if(Objection.NO_QUORUM, bool(order.refusal))
 
     def confirmed(self, session: Session, copy: Copy, offset: int) -> None:
-        """A copy has all up to ``offset``: replies may leave."""
+        """Record a replica's acknowledgement, which may release replies."""
         self.answers.acknowledged(copy, offset, self._time.stopwatch())
         self.flush()
         if self.answers.may_ask():
             self.feed_raw(GETACK)
             self.share(self.history.gather())
-        self._world.wake(session)  # so that the round looks at them
+        self._world.wake(session)  # starts a round, which sends them
 
     def copies(self) -> tuple[CopyState, ...]:
-        """How far the replicas are that have said what copies they are."""
+        """The progress of the replicas that have identified their copy."""
         linked = [Copy(*replica.copy) for replica in self.primary.replicas.values() if replica.copy is not None]
         if not self.answers.awaits(linked):
-            self.ask()  # they will be admitted when they have all
+            self.ask()  # a replica joins the in-sync set once it has caught up
         return self.answers.states(linked, self._time.stopwatch())
 
     def rules(self) -> Rules:
@@ -179,7 +178,7 @@ class Downstream:
         )
 
     def _followers(self) -> int:
-        """How many healthy replicas the cluster knows this node to have; nobody else is to be waited for."""
+        """The number of healthy replicas in the cluster view. A diskless sync waits for no more than these."""
         if self._sharding.cluster is None or not self.primary.replicas:
             return 0
         view = self._sharding.cluster.view
@@ -202,7 +201,7 @@ class Downstream:
                 self._world.close(self._sessions[replica.id])
 
     def ask(self) -> None:
-        """REPLCONF GETACK to all, once for all that was written before it."""
+        """Send REPLCONF GETACK, unless one already follows the last write."""
         if self._asked and not self.history.stream.pieces:
             return
         if self.primary.replicas and not self._readiness.following:
@@ -219,5 +218,5 @@ class Downstream:
 
 
 def replica_name(replica: Replica) -> str:
-    """A replica as the log calls it."""
+    """A replica's address, for the log."""
     return f"{replica.shown_address}:{replica.port}"

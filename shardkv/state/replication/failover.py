@@ -1,7 +1,7 @@
-"""FAILOVER: a primary hands its place over to one of its replicas, and follows it.
+"""FAILOVER: a primary exchanges roles with one of its replicas.
 
-Writes are held back until the chosen replica, or any if none was chosen, has everything; then this node becomes its
-replica and asks it, within PSYNC, to take over. As long as that has not happened it can be taken back.
+Writes are paused until the target, or any replica if none was named, has caught up. This node then becomes its replica
+and sends PSYNC FAILOVER. Until that succeeds, the failover can be aborted.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class Failover:
-    """The failover that is going on, if any. Times are Unix milliseconds."""
+    """The state of the current failover. Times are Unix milliseconds."""
 
     def __init__(
         self,
@@ -39,26 +39,26 @@ class Failover:
         self._downstream = downstream
         self._follow = follow
         self._lead = lead
-        self.waiting = False  #: for a replica to have everything
-        self.in_progress = False  #: this node follows the one that is to take over
+        self.waiting = False  #: for a replica to catch up
+        self.in_progress = False  #: this node already replicates from the target
         self._target: Endpoint | None = None
         self._force = False
         self._until: int | None = None
 
     @property
     def state(self) -> str:
-        """What INFO says."""
+        """``master_failover_state`` in INFO."""
         if self.waiting:
             return "waiting-for-sync"
         return "failover-in-progress" if self.in_progress else "no-failover"
 
     @property
     def active(self) -> bool:
-        """Whether one is going on."""
+        """Whether a failover is running."""
         return self.waiting or self.in_progress
 
     def begin(self, target: Endpoint | None, *, force: bool, timeout: int | None) -> None:
-        """Hold writes back, and wait for a replica. Raises ReplyError."""
+        """Pause writes and wait for a replica. Raises ReplyError."""
         if self.active:
             raise ReplyError("ERR FAILOVER already in progress.")
         if self._readiness.following:
@@ -80,7 +80,7 @@ class Failover:
         self._readiness.pause(FOREVER, True, Reason.FAILOVER)
 
     def abort(self, reason: str) -> None:
-        """Take it back. Raises ReplyError if there is none."""
+        """Abort the failover. Raises ReplyError if there is none."""
         if not self.active:
             raise ReplyError("ERR No failover in progress.")
         self._world.log("notice", f"FAILOVER to {_shown(self._target)} aborted: {reason}")
@@ -90,7 +90,7 @@ class Failover:
             self._lead()
 
     def look(self, now: int) -> None:
-        """See whether a replica has everything, or time is up."""
+        """Check whether a replica has caught up or the timeout has passed."""
         if not self.waiting:
             return
         if self._until is not None and now >= self._until:

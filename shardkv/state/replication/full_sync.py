@@ -1,4 +1,4 @@
-"""How replicas come by this node's data: they go on from where they were, or get a snapshot and what followed it."""
+"""Partial and full resynchronization, on the primary's side."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class Synchronizing:
-    """PSYNC as one primary answers it. The counts are since the start or CONFIG RESETSTAT."""
+    """Answers PSYNC and SYNC. The counters are for INFO."""
 
     __slots__ = (
         "_config",
@@ -59,15 +59,15 @@ class Synchronizing:
         self.reset_stats()
 
     def reset_stats(self) -> None:
-        """Count from nought."""
+        """Reset the counters."""
         self.full = self.partial = self.refused = 0
 
     def synchronize(self, session: Session, replication_id: str | None, offset: int) -> Any:
-        """PSYNC, or SYNC (``replication_id`` None): go on from ``offset``, or wait for a snapshot. Raises
+        """PSYNC, or SYNC if ``replication_id`` is None: continue from ``offset`` or wait for a snapshot. Raises
         ReplyError."""
         replica = self._downstream.introduce(session)
         if replica.phase is not None:
-            return NO_REPLY  # it is one already
+            return NO_REPLY  # already a replica
         cluster = self._sharding.cluster
         if cluster is not None and cluster.hesitates:
             raise ReplyError("LOADING This node finds out whether its replicas hold more than it does")
@@ -123,16 +123,16 @@ class Synchronizing:
     # ---- snapshots
 
     def _begin_due_snapshot(self) -> None:
-        """Have a snapshot made, if one is due."""
+        """Request a snapshot if one is due."""
         order = self._downstream.primary.snapshot_due(self._time.now, self._downstream.rules())
         if order is not None:
             self._downstream.transport.snapshot(order)
 
     def snapshot_begins(self, order: Snapshot) -> None:
-        """The content of a snapshot is fixed now: tell its replicas where the stream will go on."""
+        """Send FULLRESYNC with the snapshot's offset to its replicas."""
         self._downstream.flush()
         if not self._readiness.following:
-            self._downstream.history.stream.restart()  # who gets the snapshot does not know the selected database
+            self._downstream.history.stream.restart()  # new replicas need a SELECT
         self._downstream.primary.snapshot_begins(order.replicas, to_file=order.to_file)
         for replica in order.replicas:
             session = self._sessions.get(replica.id)
@@ -146,7 +146,7 @@ class Synchronizing:
             self._world.wake(session)
 
     def snapshot_sent(self, replica: Replica, *, to_file: bool) -> None:
-        """A replica has its snapshot: what has gathered for it follows, at once or behind its acknowledgement."""
+        """A replica has received its snapshot. The stream follows at once, or after its first ACK if diskless."""
         self._downstream.primary.sent(replica, self._time.now, wait_for_ack=not to_file)
         self._world.log("notice", f"Synchronization with replica {replica_name(replica)} succeeded")
         if replica.snapshot_only:
@@ -156,7 +156,7 @@ class Synchronizing:
         self._downstream.count_near()
 
     def start(self, replica: Replica) -> None:
-        """Send a replica what has gathered for it since its snapshot."""
+        """Send a replica the stream buffered since its snapshot."""
         self._downstream.flush()
         session = self._sessions[replica.id]
         session.out += self._downstream.primary.goes_on(replica)

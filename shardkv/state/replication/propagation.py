@@ -1,13 +1,11 @@
-"""What goes to the log and to the replicas, in one place.
+"""Propagates writes to the AOF and the replicas.
 
-A request that changes something is propagated as it came, or as what the command said instead (``Context.replicate``).
-All that one request brings about (keys that it found expired, the requests inside EXEC or a script) gathers in
-``pending`` in the order in which it happened, and leaves together when the request has ended: alone as it is, several
-between MULTI and EXEC, so that nobody who follows ever sees a part of it.
+A write is propagated as it was received, or as given to ``Context.replicate``. All effects of one request, such as
+expired keys and the commands of a script, collect in ``pending``. They are sent when the request ends, wrapped in MULTI
+and EXEC if there are several.
 
-A *sink* gets the words and the database that they are meant for, None for MULTI and EXEC, which belong to none: SELECT
-is the sink's own concern, since each stream stands somewhere else. Whoever takes part in ``listeners`` as well also
-gets what changes no data (PUBLISH): replicas do, the log does not.
+A *sink* gets a command with its database (None for MULTI and EXEC) and emits its own SELECT. Sinks in ``listeners``
+also get commands that change no data, such as PUBLISH: replicas do, the AOF does not.
 """
 
 from __future__ import annotations
@@ -26,7 +24,7 @@ if TYPE_CHECKING:
 
 Sink: TypeAlias = Callable[[Database | None, list[bytes]], None]
 
-#: Who gets something: bits, as redis.set_repl has them.
+#: Propagation targets, as the bits of redis.set_repl.
 LOG, REPLICAS, EVERYBODY = 1, 2, 3
 
 _MULTI: Final = [b"MULTI"]
@@ -34,7 +32,7 @@ _EXEC: Final = [b"EXEC"]
 
 
 class Propagation:
-    """Gathers what a request became. ``sinks`` is the engine's list, which is empty when nobody follows."""
+    """Collects the effects of the running request. ``sinks`` is empty without an AOF or a backlog."""
 
     __slots__ = ("_databases", "_history", "audience", "encoded", "in_one_go", "listeners", "pending", "sinks")
 
@@ -42,13 +40,13 @@ class Propagation:
         self._history = history
         self._databases = databases
         self.sinks: list[Sink] = []
-        self.listeners: list[Sink] = []  #: those of the sinks that get what changes no data, too
-        #: what a sink takes many commands for one database by, if there is something quicker than to be called for each
+        self.listeners: list[Sink] = []  #: the sinks that also get PUBLISH
+        #: optional batch functions of sinks, for many commands in one database
         self.in_one_go: dict[Sink, Callable[[Database, list[list[bytes]]], None]] = {}
         #: the same for commands that are encoded already
         self.encoded: dict[Sink, Callable[[Database, bytes], None]] = {}
-        self.audience = EVERYBODY  #: who gets what changes data; scripts may choose (redis.set_repl)
-        #: number of the database, words, who gets it
+        self.audience = EVERYBODY  #: the current targets; see redis.set_repl
+        #: database number, command and targets
         self.pending: list[tuple[int, list[bytes], int]] = []
 
     def send_run(self, database: Database, requests: list[list[bytes]]) -> None:
@@ -62,7 +60,7 @@ class Propagation:
                     sink(database, words)
 
     def send_encoded(self, database: Database, data: bytes) -> None:
-        """The same for several that are encoded already, each as an array of bulk strings."""
+        """``send_run`` for commands that are already encoded in RESP."""
         requests: list[list[bytes]] = []
         for sink in self.sinks:
             take = self.encoded.get(sink)
@@ -78,17 +76,17 @@ class Propagation:
                 sink(database, words)
 
     def add(self, database: Database, words: list[bytes]) -> None:
-        """One more thing that the running request brings about."""
+        """Add an effect of the running request."""
         if self.sinks and self.audience:
             self.pending.append((database.index, words, self.audience))
 
     def add_message(self, database: Database, words: list[bytes]) -> None:
-        """The same for what changes no data."""
+        """Add a command for replicas only."""
         if self.listeners:
             self.pending.append((database.index, words, REPLICAS))
 
     def add_effects(self, ctx: Call, words: list[bytes]) -> None:
-        """What a command that changed something became: itself, or what it said instead."""
+        """Add a write: the request itself, or its replacements."""
         if not self.sinks or not self.audience:
             return
         if ctx.effects is None:
@@ -97,7 +95,7 @@ class Propagation:
             self.pending += [(index, effect, self.audience) for index, effect in ctx.effects]
 
     def send_effects(self, ctx: Call, words: list[bytes]) -> None:
-        """Propagate what a request became, with all that happened on its way."""
+        """Propagate a finished request with all pending effects."""
         if ctx.dirty:
             ctx.db.dirty += ctx.dirty
             self.add_effects(ctx, words)
@@ -106,7 +104,7 @@ class Propagation:
             ctx.session.written = self._history.offset
 
     def leave(self, *, together: bool = True) -> None:
-        """The request has ended: what it brought about goes out. ``together``: several things are one transaction."""
+        """Send the pending effects, as one transaction if ``together``."""
         pending = self.pending
         if not pending:
             return

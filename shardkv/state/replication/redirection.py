@@ -1,4 +1,4 @@
-"""A replica that stands alone sends clients that know what to make of it (CLIENT CAPA redirect) to its primary."""
+"""REDIRECT from a standalone replica to its primary, for clients that sent CLIENT CAPA redirect."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ Endpoint: TypeAlias = tuple[str, int]
 
 
 def belongs_to_primary(session: Session, command: Command) -> bool:
-    """Whether a request of such a client is for the primary: one that writes, and one that reads unless it has said
-    READONLY. EXEC is if any is that it would run; scripts say for themselves what they may not do here."""
+    """Whether a request is redirected: a write, or a read without READONLY. EXEC is if any queued command is. Scripts
+    are checked by their own flags."""
     if command.name == "exec":
         return any(belongs_to_primary(session, queued) for queued, _ in session.queue or ())
     return command.is_write or (not session.readonly and bool(command.flags & Flags.READONLY))
 
 
 def redirection(primary: Endpoint) -> ReplyError:
-    """The answer."""
+    """The REDIRECT error."""
     host, port = primary
     return ReplyError(f"REDIRECT {host}:{port}")

@@ -1,11 +1,7 @@
-"""Replication as the engine sees it: the history this node is in, its replicas, and the primary that it may follow.
+"""The node's replication role, and its link to a primary.
 
-The parts are in ``shardkv.replication``; here they meet sessions and databases. What needs sockets, files or a forked
-child is asked of the ``Transport``, the node's replication manager. A node without one (an embedded engine) is a
-primary whose replicas never get their snapshot.
-
-While nobody follows and there is no backlog, nothing here is on the way of a write: the engine's list of sinks is
-empty.
+The protocol's state machines are in ``shardkv.replication``; this package connects them to sessions and databases.
+Sockets, files and forks belong to the ``Transport``. An embedded engine has none, so it cannot serve replicas.
 """
 
 from __future__ import annotations
@@ -111,8 +107,7 @@ class Replication:
             self.downstream.transport.go_on()
 
     def pass_on(self, data: bytes) -> None:
-        """Bytes of the primary that were applied: they belong to the history, and go to this node's replicas as they
-        are."""
+        """Append applied bytes of the primary to the backlog, and send them unchanged to sub-replicas."""
         if self.feed_in is not None:
             self.feed_in.session.out.clear()
         self.history.append(data)
@@ -120,7 +115,7 @@ class Replication:
             self.downstream.share(data)
 
     def gone(self, session: Session) -> None:
-        """A client that may have been a replica, or may have waited for some, has left."""
+        """Clean up after a disconnected client that was a replica or was blocked in WAIT."""
         self.acks.forget(session)
         replica = session.replica
         if replica is None or replica.phase is None:
@@ -152,21 +147,20 @@ class Replication:
 
     @property
     def linked(self) -> bool:
-        """Whether this node is a replica whose primary's stream flows."""
+        """Whether this node is a replica whose link is up."""
         return self.link is not None and self.link.state is State.CONNECTED
 
     @property
     def silence(self) -> float | None:
-        """Seconds since the last byte of the primary's stream; None as long as there is no whole copy of its data."""
+        """Seconds since the primary last sent data; None without a complete copy of its data."""
         link = self.link
         if link is None or link.streamed is None or not self.history.known:
             return None
         return self._time.stopwatch() - link.streamed
 
     def follow(self, host: str, port: int) -> None:
-        """Become a replica of this node. What this node holds may be a part of the new primary's history, unless it
-        has not even loaded what it had. Its own replicas stay: they have to begin anew when the history has another
-        name, or all data are replaced, but it may come to neither."""
+        """Become a replica of this address. Loaded data are offered for a partial resynchronization. Sub-replicas stay
+        connected until the replication ID changes or the data are replaced."""
         was_primary = self.address is None
         if was_primary:
             self.flush()
@@ -190,7 +184,7 @@ class Replication:
         self.downstream.transport.follow()
 
     def lead(self) -> None:
-        """Become a primary: a new history that goes on from the old one."""
+        """Become a primary, with a new replication ID that continues the old history."""
         if self.address is None:
             return
         self.address = None
@@ -210,7 +204,7 @@ class Replication:
         self.downstream.transport.follow()
 
     def _remember(self, address: Endpoint | None) -> None:
-        """For CONFIG GET and REWRITE. In a cluster it is for nodes.conf to remember."""
+        """Update ``replicaof`` for CONFIG GET and REWRITE. A cluster node keeps its role in nodes.conf."""
         if self._sharding.cluster is None:
             self._config.assign(Config.replicaof, address)
 
@@ -226,11 +220,11 @@ class Replication:
         )
 
     def offer(self) -> Endpoint | None:
-        """The history and offset from which the primary may go on, if any."""
+        """The replication ID and offset for PSYNC, if known."""
         return (self.history.id, self.history.offset) if self.history.known else None
 
     def continued(self, replication_id: str) -> None:
-        """The primary goes on from where this node is."""
+        """The primary has accepted a partial resynchronization."""
         if self.history.renamed(replication_id):
             self._log("warning", f"Master replication ID changed to {replication_id}")
             self.downstream.disconnect_replicas()
@@ -240,9 +234,9 @@ class Replication:
     def restore(
         self, replication_id: str, offset: int, left_out: Sequence[tuple[int, bytes]], *, complete: bool, copy: bool
     ) -> None:
-        """The data that were loaded belong to a history at this offset. A replica (``copy``) goes on there; a primary
-        lets its replicas go on there, under a name of its own, and with the deletion of those keys, by database, that
-        had expired meanwhile: unless these are not all there were (``complete``)."""
+        """Adopt the replication ID and offset of loaded data. A replica (``copy``) continues from there. A primary
+        keeps them as its secondary ID and propagates the deletion of ``left_out``, the keys that had expired, provided
+        that this list is ``complete``."""
         history = self.history
         history.offset = offset
         if copy:
@@ -259,21 +253,20 @@ class Replication:
             self.flush()
 
     def replacing(self) -> None:
-        """All data are about to be replaced: this node's replicas have to begin anew, too."""
+        """Disconnect the sub-replicas before all data are replaced."""
         self.life = self.downstream.new_id()
         self.history.known = False
         self.downstream.disconnect_replicas()
 
     def lose_track(self) -> None:
-        """What this node holds is no copy of its primary's data any more, nor of any history that others could go on
-        with."""
+        """The data have diverged from the primary's: rule out partial resynchronization in both directions."""
         self.life = self.downstream.new_id()
         self.history.end(self.downstream.new_id())
         self.history.known = False
         self.downstream.disconnect_replicas()
 
     def replaced(self, replication_id: str, offset: int, selected: int) -> None:
-        """All data are those of the primary's snapshot."""
+        """The primary's snapshot has been loaded."""
         self.history.replace(replication_id or self.downstream.new_id(), offset, self._config.repl_backlog_size)
         self.history.known = bool(replication_id)
         if self.feed_in is not None:
@@ -281,24 +274,24 @@ class Replication:
             self.feed_in.session.db = self._keys.databases.open(selected)
 
     def online(self) -> None:
-        """The stream flows."""
+        """The link is up."""
         if self.feed_in is not None:
             self.feed_in.restart()
         self.tell_copy()
         self.configure()
 
     def offline(self) -> None:
-        """The link is broken."""
+        """The link is down."""
         if self.feed_in is not None:
             self.feed_in.restart()
         self.configure()
 
     def acknowledge(self, offset: int) -> None:
-        """The primary asks how far this node is: tell it now."""
+        """Answer REPLCONF GETACK."""
         self.downstream.transport.tell(acknowledgement(offset, self.downstream.transport.logged_offset()))
 
     def tell_copy(self) -> None:
-        """Tell the primary what copy this is, where it has to know whom it waits for."""
+        """Identify this copy to the primary, under ``durability quorum``."""
         cluster = self._sharding.cluster
         if cluster is not None and self._config.durability == "quorum" and self.linked:
             copy = f"{cluster.view.myself}/{self.life}".encode()
@@ -307,7 +300,7 @@ class Replication:
             )
 
     def disagreed(self, words: list[bytes], error: ReplyError) -> None:
-        """A command of the primary failed here, and not there: the data are not the same any more."""
+        """Report a command that succeeded on the primary and failed here."""
         self._stats.unexpected_errors += 1
         name = words[0].decode("ascii", "backslashreplace")
         self._log(
@@ -351,7 +344,7 @@ class Replication:
         self.stopping.look(self._time.now)
 
     def options_changed(self, names: frozenset[str]) -> None:
-        """Options have new values; all that concern replication are looked at anew."""
+        """Apply changed replication options."""
         if self.history.backlog is not None:
             self.history.backlog.resize(self._config.repl_backlog_size)
         if self.link is not None:

@@ -1,7 +1,6 @@
-"""SHUTDOWN: the node ends once its replicas have everything.
+"""SHUTDOWN waits for lagging replicas, for at most ``shutdown-timeout``.
 
-A replica whose last acknowledgement lags is waited for, ``shutdown-timeout`` at most, and nothing is written meanwhile.
-As long as the node waits it can be taken back (SHUTDOWN ABORT); a second SHUTDOWN waits for the end of the first.
+Writes are paused meanwhile, and SHUTDOWN ABORT cancels it. A second SHUTDOWN waits for the first.
 """
 
 from __future__ import annotations
@@ -24,8 +23,8 @@ _FAILED = "ERR Errors trying to SHUTDOWN. Check logs."
 
 @dataclass(frozen=True, slots=True)
 class _Order:
-    """A shutdown that waits: how, until when at most (Unix milliseconds), and for which offset. What is streamed later
-    (PING, the question how far they are) matters to nobody, and an acknowledgement does not count the question."""
+    """A pending shutdown: its options, its deadline in Unix milliseconds, and the offset that replicas must reach. The
+    offset excludes later PING and GETACK commands."""
 
     save: bool | None
     force: bool
@@ -34,7 +33,7 @@ class _Order:
 
 
 class Stopping:
-    """The shutdown that is going on, if any. ``by_signal``: a signal has asked for it, too."""
+    """The pending shutdown, if any. ``by_signal``: a signal has requested it."""
 
     def __init__(
         self,
@@ -58,34 +57,33 @@ class Stopping:
 
     @property
     def waiting(self) -> bool:
-        """Whether one waits for replicas."""
+        """Whether a shutdown is waiting for replicas."""
         return self._order is not None
 
     @property
     def left(self) -> int | None:
-        """For how many milliseconds it waits yet, None if none does."""
+        """The milliseconds until its deadline, or None."""
         return None if self._order is None else max(0, self._order.until - self._time.now)
 
     def begin(self, *, save: bool | None, now: bool, force: bool) -> bool:
-        """Shut down. ``save``: with a last snapshot, None: if there are save points; ``now``: without waiting for
-        replicas; ``force``: whatever goes wrong. False: it waits for replicas, or another one does. Raises OSError,
-        and then the node goes on."""
+        """Shut down. ``save`` None saves if there are save points, ``now`` does not wait for replicas, and ``force``
+        ignores errors. Returns False while waiting. Raises OSError, and then the node keeps running."""
         if self._order is not None:
             return False
         self._log("warning", "User requested shutdown...")
         seconds = self._config.shutdown_timeout
-        # A script that runs on and on would hold back what its replicas wait for.
+        # A busy script would keep the replicas from catching up.
         if now or not seconds or not self._lagging() or self._readiness.busy is not None:
             self._end(save, force=force)
             return True
         self._readiness.pause(FOREVER, True, Reason.SHUTDOWN)
         self._log("notice", "Waiting for replicas before shutting down.")
         self._order = _Order(save, force, self._time.now + seconds * 1000, self._downstream.history.offset)
-        self._downstream.ask()  # rather than to wait for those that come each second
+        self._downstream.ask()  # faster than the periodic acknowledgements
         return False
 
     def look(self, now: int) -> None:
-        """End the node if the replicas have everything, or time is up (``now`` in Unix milliseconds)."""
+        """Shut down if the replicas have caught up or the deadline has passed."""
         order = self._order
         if order is None or (now < order.until and self._lagging()):
             return
@@ -97,14 +95,14 @@ class Stopping:
             self._order = None
 
     def abort(self) -> None:
-        """Take it back. Raises ReplyError if there is none."""
+        """SHUTDOWN ABORT. Raises ReplyError if no shutdown is pending."""
         if self._order is None:
             raise ReplyError("ERR No shutdown in progress.")
         self._log("notice", "Shutdown manually aborted.")
         self._cancel()
 
     def _cancel(self) -> None:
-        """The node goes on: who has asked for its end hears of it, and the writes are carried out."""
+        """Reply with an error to the clients blocked in SHUTDOWN, and resume writes."""
         self._order = None
         self.by_signal = False
         for session in list(self._sessions.values()):
@@ -117,7 +115,7 @@ class Stopping:
         return [replica for replica in self._downstream.primary.replicas.values() if replica.acked < offset]
 
     def _end(self, save: bool | None, *, force: bool) -> None:
-        """Tell how the replicas stand, and end. Raises OSError."""
+        """Log the state of the replicas and shut down. Raises OSError."""
         offset = self._downstream.history.offset
         replicas = self._downstream.primary.replicas.values()
         behind = self._lagging()

@@ -1,4 +1,4 @@
-"""What replication asks of the world: sockets, files, a forked child. The node's replication manager gives it."""
+"""The I/O that replication needs. The node's replication manager implements it."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ if TYPE_CHECKING:
 
 
 class Transport(Protocol):
-    """What replication needs of the world."""
+    """Sockets, files and forks."""
 
     def follow(self) -> None:
-        """``Replication.link`` is another one, or None: end the old connection, and serve the new link."""
+        """``Replication.link`` has changed: close the old connection and serve the new link, if any."""
 
     def tell(self, data: bytes) -> None:
         """Send this to the primary."""
 
     def break_link(self) -> None:
-        """End the connection to the primary: it is lost, and dialled again."""
+        """Close the connection to the primary, and reconnect."""
 
     def go_on(self) -> None:
-        """A pause has ended: apply what has come of the primary's stream meanwhile."""
+        """Apply the stream that arrived during a pause."""
 
     def snapshot(self, order: Snapshot) -> None:
         """Make a snapshot."""
@@ -30,29 +30,29 @@ class Transport(Protocol):
         """A connection is a replica's from now on."""
 
     def forget(self, replica: Replica) -> None:
-        """A replica is gone: nothing has to be sent to it any more."""
+        """Stop sending to a disconnected replica."""
 
     def logged_offset(self) -> int | None:
-        """Up to which offset of the stream everything is safe in the log, None without one."""
+        """The replication offset that is fsynced in the AOF; None without an AOF."""
 
 
 class NoTransport:
-    """There is no world."""
+    """The transport of an engine without a node."""
 
     def follow(self) -> None:
-        """Nobody dials."""
+        """Nothing connects."""
 
     def tell(self, data: bytes) -> None:
-        """Nobody is told."""
+        """Discard the data."""
 
     def break_link(self) -> None:
-        """There is none."""
+        """There is no link."""
 
     def go_on(self) -> None:
-        """Nothing has come."""
+        """There is no stream."""
 
     def snapshot(self, order: Snapshot) -> None:
-        """Nobody makes one."""
+        """No snapshot is made."""
 
     def attached(self, replica: Replica) -> None:
         """It has no socket."""
@@ -61,5 +61,5 @@ class NoTransport:
         """Nothing was sent."""
 
     def logged_offset(self) -> int | None:
-        """There is no log."""
+        """There is no AOF."""
         return None

@@ -29,7 +29,7 @@ class Upstream:
 
     @property
     def unapplied(self) -> int:
-        """Bytes that came and wait for the rest of a command or transaction."""
+        """The number of received bytes that are not applied yet."""
         return self.raw_size + len(self.half)
 
     def want_ack(self) -> None:

@@ -1,1 +1,1 @@
-"""Scripts and functions at work: their calls, time limits, the debugger."""
+"""Running scripts and functions: their commands, time limits and the debugger."""

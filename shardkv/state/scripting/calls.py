@@ -1,9 +1,4 @@
-"""A command inside a script: the checks that stand before it, and the call.
-
-``ScriptCalls`` is the engine's side of the ``redis`` table. Redis's order of checks (scriptCall) is a tuple of small
-functions, as for requests; a script of a plain session on a calm node, whose flags forbid nothing, goes past them
-(``free``).
-"""
+"""``redis.call``: checks and runs a command inside a script."""
 
 from __future__ import annotations
 
@@ -22,12 +17,12 @@ from .running import Running
 
 
 class Urged(Protocol):
-    """An interpreter that is told that its script has taken long."""
+    """A Lua interpreter that can be made to check its time limit."""
 
     short_way: Any  #: its ``Inside``, None where no data plane is compiled
 
     def urge(self) -> None:
-        """Look at the clock at once."""
+        """Check the time limit as soon as possible."""
 
 
 _NOT_NOW: Final = ReplyError("ERR Commands can only be called while a script is running")
@@ -37,7 +32,7 @@ _MISCOUNTED: Final = ReplyError("ERR Wrong number of args calling Redis command 
 
 
 class ScriptCalls:
-    """What scripts call. ``running`` is None between scripts."""
+    """The engine's side of the ``redis`` table. ``running`` is None between scripts."""
 
     def __init__(
         self,
@@ -58,7 +53,7 @@ class ScriptCalls:
         self._checks = checks
         self.running: Running | None = None
         self.urged: Urged | None = None  #: the interpreter that is running
-        self.last_refusal: ReplyError | None = None  #: what was not run, and why
+        self.last_refusal: ReplyError | None = None  #: the error of the last refused command
 
     def begin(self, run: Running, urged: Urged) -> None:
         """A script begins to run."""
@@ -76,18 +71,18 @@ class ScriptCalls:
             self.urged.short_way.speak(run.direct and not resp3)
 
     def end(self) -> None:
-        """It is over."""
+        """The script has ended."""
         self.running = self._call.script_resp3 = None
         if self.urged is not None and self.urged.short_way is not None:
             self.urged.short_way.end()
 
     def stray(self) -> None:
-        """Others were served while the script waited."""
+        """Other clients were served during the script, so the lane's cached state is invalid."""
         if self.urged is not None and self.urged.short_way is not None:
             self.urged.short_way.stray()
 
     def mind_the_time(self) -> None:
-        """Commands run outside of Lua, where no hook counts."""
+        """Check the time limit after a command, since Lua's instruction hook does not count those."""
         run = self.running
         threshold = self._config.busy_reply_threshold
         if run is not None and threshold and (self._time.stopwatch() - run.started) * 1000 > threshold:
@@ -115,7 +110,7 @@ class ScriptCalls:
         return reply
 
     def may_call(self, words: list[bytes]) -> bool:
-        """Whether the rights of the script's caller allow a command. Raises ReplyError for what is none."""
+        """Whether the caller may run a command. Raises ReplyError for an unknown one."""
         run = self.running
         assert run is not None
         command = self._commands.look_up(words)
@@ -125,7 +120,7 @@ class ScriptCalls:
         return user is None or self._access.refusal(user, command, words) is None
 
     def _refused(self, command: Command | None, refusal: ReplyError) -> ReplyError:
-        """Count what is not run."""
+        """Count a refused command."""
         self.last_refusal = refusal
         if command is not None:
             self._stats.by_command[command.name].rejected += 1

@@ -65,21 +65,21 @@ class ScriptChecks:
         )
 
     def allowed_here(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
-        """Some commands make no sense in a script."""
+        """Refuse commands with the NOSCRIPT flag."""
         return _NOT_HERE if command.flags & Flags.NOSCRIPT and not self.everything_allowed else None
 
     def fresh_enough(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
-        """A script that was let in with stale data keeps to commands that may see it."""
+        """On a stale replica, allow only commands with the STALE flag."""
         if command.flags & Flags.STALE or run.session.is_primary or not self.is_stale():
             return None
         return _STALE
 
     def is_stale(self) -> bool:
-        """Whether this is a replica that has lost its primary and may not tell old things."""
+        """Whether this replica has lost its primary and may not serve stale data."""
         return bool(self._readiness.following and not self._config.replica_serve_stale_data and self._replication.stale)
 
     def permitted(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
-        """The rights of the caller are those of the script."""
+        """Apply the caller's permissions."""
         user = run.session.user
         if user is None or user.unrestricted:
             return None
@@ -87,7 +87,7 @@ class ScriptChecks:
         return refusal
 
     def read_only(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
-        """A script that promised not to write keeps its promise."""
+        """Refuse writes in a read-only script."""
         if run.read_only and command.flags & (Flags.WRITE | Flags.MAY_REPLICATE):
             return _READ_ONLY
         return None
@@ -99,8 +99,7 @@ class ScriptChecks:
         return self._readiness.write_refusal()
 
     def affordable(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
-        """A script that began when memory was out may not take more, unless it said that it would. One that has written
-        cannot be stopped halfway."""
+        """OOM for a script that started out of memory without ``allow-oom``, unless it has already written."""
         if not run.starved or run.wrote or not command.flags & Flags.DENYOOM:
             return None
         return OutOfMemory()

@@ -1,8 +1,7 @@
 """EVAL under the debugger.
 
-The script runs in an interpreter of its own, made for the session, whose ``redis.call`` tells what it does. With SCRIPT
-DEBUG YES the node forks for it: the child has this client and a copy of all data, which goes with it; with SYNC the
-node stands still for as long as the session lasts, and what the script changes stays.
+The script runs in its own interpreter, which reports each ``redis.call``. With SCRIPT DEBUG YES it runs in a forked
+child, and its changes are discarded. With SYNC it blocks the node, and its changes are kept.
 """
 
 from __future__ import annotations
@@ -45,7 +44,7 @@ class ScriptDebugging:
         self._port, self._calls, self._run = port, calls, run
 
     def eval(self, ctx: Call, words: list[bytes], *, read_only: bool) -> Any:
-        """EVAL; nothing is replied where it goes on in a child. Raises ReplyError if no session can begin."""
+        """EVAL. Returns NO_REPLY if a child serves the client. Raises ReplyError if the session cannot start."""
         if ctx.inside:
             raise ReplyError("ERR A script cannot be debugged inside of a transaction")
         session = ctx.session
@@ -55,12 +54,12 @@ class ScriptDebugging:
         except OSError as error:
             session.script_debug = ""
             raise ReplyError(f"ERR Fork() failed: can't run EVAL in debugging mode: {error.strerror}") from None
-        # That the connection ends tells the client that the session has.
+        # The client detects the end of the session by the closed connection.
         session.close_after_reply = True
         return NO_REPLY if reply is None else Encoded(reply)
 
     def _session(self, ctx: Call, words: list[bytes], read_only: bool, talk: Conversation) -> bytes:
-        """The whole of it; the bytes of EVAL's reply."""
+        """Run the debugging session. Returns EVAL's encoded reply."""
         patience = self._config.busy_reply_threshold / 1000 or PATIENCE
         debugger = Debugger(words[1], talk, self._stopwatch, patience)
         port = _DebuggedPort(self._port, self._calls, debugger)
@@ -78,7 +77,7 @@ class ScriptDebugging:
 
 
 class _DebuggedPort:
-    """The engine as a script under the debugger sees it: all is told, and nothing is in a hurry."""
+    """A ``ScriptPort`` that reports every command to the debugger."""
 
     def __init__(self, port: ScriptPort, calls: ScriptCalls, debugger: Debugger) -> None:
         self._port, self._calls, self._debugger = port, calls, debugger
@@ -90,7 +89,7 @@ class _DebuggedPort:
         self.mind_the_time = port.mind_the_time
 
     def short_way(self) -> None:
-        """There is none past the debugger."""
+        """The lane would bypass the debugger."""
 
     def speak(self, resp3: bool) -> None:
         """The script has chosen a protocol."""
@@ -98,7 +97,7 @@ class _DebuggedPort:
         self._port.speak(resp3)
 
     def call(self, words: list[bytes]) -> Any:
-        """Run a command, and tell of it."""
+        """Run a command and report it."""
         self._debugger.called(words)
         reply = self._port.call(words)
         refused = isinstance(reply, ReplyError) and reply is self._calls.last_refusal
@@ -106,5 +105,5 @@ class _DebuggedPort:
         return reply
 
     def look(self) -> bytes | None:
-        """The debugger has a clock of its own, and nobody else is served meanwhile."""
+        """The debugger has its own time limit, and serves no other clients."""
         return None

@@ -8,16 +8,16 @@ from ..session import Session
 
 
 class Running:
-    """The script that is running now. There is one for each call, so what is rarely said is said on the class."""
+    """A running script. One is created per call, so rarely set fields are class attributes."""
 
-    free = False  #: no check could object to anything it calls
-    direct = False  #: nor to what the compiled data plane answers
+    free = False  #: its commands need only the minimal checks
+    direct = False  #: the lane may answer its commands
     wrote = False
     slot: int | None = None  #: of its keys, in a cluster
-    starved = False  #: memory was out when it began, and it did not say that it would take more all the same
+    starved = False  #: it started out of memory, without ``allow-oom``
     killed = False
-    library: Library | None = None  #: that it is loading
-    patient = False  #: however long that takes
+    library: Library | None = None  #: the library being loaded
+    patient = False  #: loading has no time limit
 
     def __init__(
         self, name: str, words: list[bytes], session: Session, started: float, flags: ScriptFlags, read_only: bool
@@ -27,12 +27,12 @@ class Running:
         self.session = session
         self.started = started  #: seconds of the stopwatch
         self.flags = flags
-        self.read_only = read_only  #: EVAL_RO and its like, or the flag no-writes
+        self.read_only = read_only  #: an _RO command, or the flag no-writes
 
     is_function = False
 
 
 class RunningFunction(Running):
-    """The same for a function, or for the library that is loading."""
+    """A running function, or a library being loaded."""
 
     is_function = True

@@ -1,8 +1,7 @@
-"""Scripts and functions of one engine: EVAL and its kin, FCALL, SCRIPT, FUNCTION.
+"""Scripts and functions: EVAL, FCALL, SCRIPT and FUNCTION.
 
-There are two interpreters, as in Redis, each made when it is first used: one of EVAL's scripts, and one of libraries.
-Scripts leave nothing behind in them, so SCRIPT FLUSH and FUNCTION FLUSH only have to drop what was compiled. What a
-script changes is propagated as what it did, never as the script.
+As in Redis, scripts and libraries have separate interpreters, each created on first use. Scripts cannot leave state in
+them, so a flush only drops the compiled code. A script is propagated as its effects.
 """
 
 from __future__ import annotations
@@ -48,13 +47,13 @@ _OUT_OF_MEMORY: Final = ReplyError(
 _UNCOMPILED: Final = "ERR Error compiling script (new function): "
 _LEVELS: Final = ("debug", "verbose", "notice", "warning")
 _SHA_LENGTH: Final = 40
-#: In a cluster these may call for keys of any slot that is served here.
+#: Scripts with these flags may access any slot that this node serves.
 _ANY_SLOT: Final = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_KEYS
 _FEW: Final = {b"%d" % count: count for count in range(10)}
 
 
 class Scripts:
-    """Implements ``shardkv.state.ports.ScriptsPort`` and ``shardkv.scripting.port.ScriptPort``."""
+    """The scripts of one engine. Implements ``shardkv.scripting.port.ScriptPort``."""
 
     def __init__(
         self,
@@ -122,10 +121,10 @@ class Scripts:
             self._for_functions = self._sandbox(functions=True)
         return self._for_functions
 
-    # ---- what a running script asks for
+    # ---- callbacks of a running script
 
     def short_way(self) -> NestedCalls | None:
-        """A way past Python for the calls of one more interpreter, where the data plane is compiled."""
+        """The lane's entry point for a new interpreter, if there is a lane."""
         return self._commands.nested_calls()
 
     def log(self, level: int, text: bytes) -> None:
@@ -187,7 +186,7 @@ class Scripts:
         return self._run(ctx, run, self._for_eval or self._evaluating, script.function, keys)
 
     def run_alone(self, ctx: Call, words: list[bytes], sandbox: Sandbox, read_only: bool) -> Any:
-        """The script in a request in an interpreter of its own; nothing is kept of it."""
+        """Run a request's script in the given interpreter, without caching it."""
         keys = _key_count(words)
         flags, code = script_flags(words[1])
         function = sandbox.compile(code, b"@user_script", _UNCOMPILED)
@@ -216,7 +215,7 @@ class Scripts:
         return script.body
 
     def flush_scripts(self) -> None:
-        """SCRIPT FLUSH: the scripts go, and what was compiled of them."""
+        """SCRIPT FLUSH."""
         self.cache.clear()
         if self._for_eval is not None:
             self._for_eval.collect()
@@ -224,7 +223,7 @@ class Scripts:
     # ---- running
 
     def _run(self, ctx: Call, run: Running, sandbox: Sandbox, function: Any, keys: int) -> Any:
-        """Run a script or function; its reply. Raises ReplyError for what it may not even begin with."""
+        """Run a script or function, and return its reply. Raises ReplyError."""
         session, db = ctx.session, ctx.db
         if self._sharding.cluster is not None and keys:
             run.slot = key_slot(run.words[3])
@@ -244,7 +243,7 @@ class Scripts:
                 self.overtime.end()
             self._propagation.audience = EVERYBODY
             if ctx.db is not db:
-                ctx.db = session.db = db  # SELECT was the script's own
+                ctx.db = session.db = db  # SELECT does not outlast the script
         if type(reply) is tuple:
             _, data, codes = reply
             if codes is not None:
@@ -253,14 +252,14 @@ class Scripts:
         return reply
 
     def _count_errors(self, command: Command, codes: str) -> None:
-        """A script has ended well, and answers with errors."""
+        """Count the errors in a script's return value."""
         self._stats.by_command[command.name].failed += 1
         for code in codes.split(" "):
             if code:
                 self._stats.error(code)
 
     def _prepare(self, run: Running) -> None:
-        """What is asked before a script begins, by its flags. Raises ReplyError."""
+        """Check whether a script with these flags may start. Raises ReplyError."""
         flags = run.flags
         if self.checks.is_stale() and not run.session.is_primary and not flags & ScriptFlags.ALLOW_STALE:
             raise _MASTER_DOWN
@@ -307,8 +306,8 @@ class Scripts:
     def load_library(
         self, code: bytes, *, replace: bool, registry: Registry | None = None, patient: bool = False
     ) -> bytes:
-        """FUNCTION LOAD; the library's name. Raises ReplyError, and then nothing is changed. ``registry``: into this
-        one instead. ``patient``: however long its code runs."""
+        """FUNCTION LOAD, into ``registry`` if given, and without a time limit if ``patient``. Returns the library's
+        name. Raises ReplyError, and then nothing has changed."""
         name, text = library_name(code)
         target = self.store.registry if registry is None else registry
         if not replace and name.encode() in target.libraries:
@@ -332,7 +331,7 @@ class Scripts:
         return library.name
 
     def flush_functions(self) -> None:
-        """FUNCTION FLUSH: the libraries go, and what was compiled of them."""
+        """FUNCTION FLUSH."""
         self.store.registry.clear()
         if self._for_functions is not None:
             self._for_functions.collect()
@@ -342,14 +341,14 @@ class Scripts:
         return [library.code for library in self.store.registry.libraries.values()]
 
     def restore_libraries(self, codes: list[bytes], *, flush: bool, replace: bool, patient: bool = False) -> None:
-        """Load several libraries, all or none: in place of all there are (``flush``), of those with their names
-        (``replace``), or beside them. Raises ReplyError."""
+        """Load several libraries atomically. ``flush`` replaces all libraries, ``replace`` those with the same names.
+        Raises ReplyError."""
         planned = Registry() if flush else self.store.registry.copy()
         for code in codes:
             self.load_library(code, replace=replace, registry=planned, patient=patient)
         self.store.registry = planned
 
-    # ---- what INFO tells
+    # ---- memory
 
     @property
     def eval_memory(self) -> int:

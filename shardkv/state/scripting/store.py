@@ -45,7 +45,7 @@ class ScriptStore:
         return command.denies_oom
 
     def _declared(self, command: Command, words: list[bytes]) -> ScriptFlags:
-        """What the script or function that a request names says of itself; ``COMPATIBLE`` if it says nothing."""
+        """The flags of a request's script or function; ``COMPATIBLE`` if it declares none."""
         if command.name.startswith("fcall"):
             function = self.registry.functions.get(words[1].lower())
             return ScriptFlags.COMPATIBLE if function is None else function.flags
@@ -56,4 +56,4 @@ class ScriptStore:
         try:
             return script_flags(b"" if by_name else words[1])[0]
         except ReplyError:
-            return ScriptFlags.COMPATIBLE  # it is told what is wrong with its first line
+            return ScriptFlags.COMPATIBLE  # running it reports the invalid shebang line

@@ -1,7 +1,7 @@
-"""A script that runs too long: others are served in between, are told that the node is busy, and may end it.
+"""Scripts that exceed ``busy-reply-threshold``.
 
-The sandbox asks ``look`` every few milliseconds. Once the script has run for ``busy-reply-threshold``, each look lets
-the node serve whoever has sent something; the gates refuse all but the few commands that may end the script.
+The sandbox calls ``look`` every few milliseconds. Past the threshold each call serves other clients, which get BUSY for
+everything but the commands that can stop the script.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ LOAD_SECONDS: Final = 0.5
 
 
 class Overtime:
-    """Watches over the running script."""
+    """Enforces the time limit of the running script."""
 
     def __init__(
         self,
@@ -62,7 +62,7 @@ class Overtime:
         self._calls = calls
 
     def look(self) -> bytes | None:
-        """The script goes on (None), or ends with this error."""
+        """None to let the script continue, or the error that stops it."""
         run = self._calls.running
         if run is None:
             return None
@@ -95,7 +95,7 @@ class Overtime:
             self._readiness.set_busy(None)
 
     def _serve_others(self) -> None:
-        """Let the node serve other clients; of all that they do nothing touches the script that waits."""
+        """Serve other clients, preserving the state of the suspended script."""
         ctx = self._call
         saved = save_call(ctx)
         now, running = self._time.now, self._call.client
@@ -112,7 +112,8 @@ class Overtime:
             self._calls.stray()
 
     def kill(self, *, function: bool) -> None:
-        """SCRIPT KILL and FUNCTION KILL: end the script at its next look. Raises ReplyError if that can't be."""
+        """SCRIPT KILL and FUNCTION KILL: stop the script at its next check. Raises ReplyError if it cannot be
+        killed."""
         run = self._calls.running
         if run is None:
             raise _NOT_BUSY
@@ -125,6 +126,6 @@ class Overtime:
         run.killed = True
 
     def abandon(self) -> None:
-        """The node ends: whatever the script has done, it ends too."""
+        """Stop the script for a shutdown, even if it has written."""
         if self._calls.running is not None:
             self._calls.running.killed = True

@@ -1,8 +1,7 @@
-"""Keys on their way to another node (MIGRATE).
+"""Keys that MIGRATE is transferring.
 
-Redis stands still while it migrates; here other clients are served meanwhile. What is on the way is still here and is
-read as ever, but a write to it would be lost, so it waits until the key has arrived there (and is gone here) or has
-not. Only requests for a slot with such keys meet this check: the slot counts as not served, as an open one does.
+Redis blocks during MIGRATE, but shardkv serves other clients. Migrating keys can be read; writes to them would be lost,
+and are postponed until the transfer ends. Their slots are marked as not served, so other slots skip this check.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class MigratingKeys:
-    """Which keys of which database are on the way, and who waits to write to them."""
+    """The migrating keys, and the clients whose writes wait for them."""
 
     __slots__ = (
         "_changed",
@@ -52,7 +51,7 @@ class MigratingKeys:
         return len(self._moving) + len(self._shut)
 
     def route(self, served: bytes) -> None:
-        """Other slots are served here from now on: 1 by slot. The very same table as before is no news."""
+        """Set the slots that this node serves (1 by slot). Passing the same object again does nothing."""
         if served is self._routed:
             return
         self._routed = served
@@ -61,7 +60,7 @@ class MigratingKeys:
             self._served[slot] = 0
 
     def begin(self, database: Database, keys: Sequence[bytes]) -> None:
-        """These keys are on their way to another node: writes to them wait."""
+        """Postpone writes to these keys."""
         index, served = database.index, self._served
         for key, slot in zip(keys, map(key_slot, keys), strict=True):
             place = (index, key)
@@ -71,7 +70,7 @@ class MigratingKeys:
         self._changed()
 
     def end(self, database: Database, keys: Sequence[bytes]) -> None:
-        """They have arrived there, or not: the writes go on."""
+        """Resume writes to these keys after the transfer has succeeded or failed."""
         index = database.index
         for key, slot in zip(keys, map(key_slot, keys), strict=True):
             place = (index, key)
@@ -86,13 +85,13 @@ class MigratingKeys:
         self._release()
 
     def shut(self, slots: Sequence[int]) -> None:
-        """Writes to these slots wait: the slots are about to go to another node as a whole."""
+        """Postpone writes to these slots, for the handover of an atomic migration."""
         self._shut.update(dict.fromkeys(slots))
         for slot in slots:
             self._served[slot] = 0
 
     def open(self, slots: Sequence[int]) -> None:
-        """They have gone, or stay: the writes go on."""
+        """Resume writes to these slots."""
         for slot in slots:
             self._shut.pop(slot, None)
             if slot not in self._slots:
@@ -130,14 +129,14 @@ class MigratingKeys:
             self._world.wake(session)
 
     def touched_by(self, session: Session, keys: Sequence[bytes]) -> bool:
-        """Whether one of these keys of the session's database is on the way, or its slot is shut."""
+        """Whether one of these keys is migrating, or its slot is being handed over."""
         index = session.db.index
         if any((index, key) in self._moving for key in keys):
             return True
         return bool(self._shut) and any(key_slot(key) in self._shut for key in keys)
 
     def hold(self, session: Session, words: list[bytes], *, migrate: bool = False) -> None:
-        """Hold a request back; it is the first to be carried out afterwards."""
+        """Postpone a request. It is the client's first to run afterwards."""
         self._migrate_waits |= migrate
         session.waiting.appendleft(words)
         session.postponed = True
@@ -145,5 +144,5 @@ class MigratingKeys:
         self._held[session] = None
 
     def forget(self, session: Session) -> None:
-        """A client is gone."""
+        """Drop a disconnected client."""
         self._held.pop(session, None)

@@ -71,7 +71,7 @@ class Sharding:
 
 
 def may_forward(session: Session, command: Command) -> bool:
-    """Whether this client needs somebody who speaks for it, and may have that."""
+    """Whether ``cluster-proxy`` may forward this client's command."""
     if (
         follows_redirects(session)
         or session.readonly
@@ -85,5 +85,5 @@ def may_forward(session: Session, command: Command) -> bool:
 
 
 def follows_redirects(session: Session) -> bool:
-    """Whether a client can go to other nodes itself, as it has said."""
+    """Whether a client has declared that it follows redirections (CLIENT CAPA)."""
     return session.redirects or session.knows_cluster

@@ -1,11 +1,8 @@
-"""What the engine notes while it runs: commands that stand out, slow moments, durations, and what onlookers are shown.
+"""The slow log, the logs of large requests and replies, the latency monitor and hot keys.
 
-On the hot path all of it is one comparison of a duration with ``slow``, the shortest that anything here asks about. A
-threshold below ``EXACT_SECONDS`` asks about commands that are not told apart there, and onlookers want to see each
-request: ``wants_each`` then keeps the engine off the short way.
-
-Sizes cost it nothing either. A request that is large comes in several reads: whoever sends one is kept off the short
-way until it is whole (``expect``). A reply is compared with ``large_reply`` when it is encoded.
+On the hot path they cost two comparisons: the duration with ``slow``, and the reply's size with ``large_reply``. The
+lane times short commands in groups, so a threshold below ``EXACT_SECONDS`` raises an objection. A large request takes
+several reads, and its client is not plain until it is complete (``expect``).
 """
 
 from __future__ import annotations
@@ -36,9 +33,9 @@ if TYPE_CHECKING:
     from random import Random
 
 
-#: The short way times runs of requests, none of which takes long; from here on a duration is one request's own.
+#: The lane measures a single request exactly only from this duration on.
 EXACT_SECONDS: Final = 0.001
-#: A request of fewer bytes may come in one read, which nobody can see coming.
+#: A smaller request may arrive in one read, so ``expect`` does not see it.
 READ_AT_ONCE: Final = 32 * 1024
 
 
@@ -90,9 +87,9 @@ class Instruments:
         self.large_requests = CommandLog()
         self.large_replies = CommandLog()
         self.latency = LatencyMonitor()
-        self.slow = inf  #: seconds from which a command is worth a look
-        self.large_reply = inf  #: bytes from which a reply is
-        self.long_output = inf  #: bytes from which all is that is about to be sent to a client
+        self.slow = inf  #: the lowest duration threshold, in seconds
+        self.large_reply = inf  #: the lowest threshold for one reply, in bytes
+        self.long_output = inf  #: the lowest threshold for a client's pending output, in bytes
         self.tracks = True  #: durations are counted
         self.hot_keys = HotKeyTracker(world, self.configure)
         self._large_request = self._large_reply = inf
@@ -101,16 +98,16 @@ class Instruments:
 
     @property
     def weighs_each(self) -> bool:
-        """Whether a request may be large enough though it came in one read."""
+        """Whether the threshold is so low that every request must be measured."""
         return self._large_request < READ_AT_ONCE
 
     @property
     def watches_latency(self) -> bool:
-        """Whether anything is long enough for the latency monitor."""
+        """Whether the latency monitor is on."""
         return self._latency_ms < inf
 
     def configure(self) -> None:
-        """Obey the options as they are now."""
+        """Apply the current options."""
         config = self._config
         slower, threshold = config.slowlog_log_slower_than, config.latency_monitor_threshold
         self._slow_us = slower if slower >= 0 else inf
@@ -137,7 +134,7 @@ class Instruments:
         running.add(running.net if net else running.cpu, keys, amount, self._rng)
         running.overhead += self._time.stopwatch() - started
 
-    # ---- commands that are slow
+    # ---- slow commands
 
     def took(self, session: Session, command: Command, words: Sequence[bytes], seconds: float) -> None:
         """A command took at least ``slow``."""
@@ -145,7 +142,7 @@ class Instruments:
         self.held_up("fast-command" if command.flags & Flags.FAST else "command", seconds)
 
     def waited(self, session: Session, blocked: Blocked) -> None:
-        """A wait is over, be it in vain: only now its command counts."""
+        """Count a blocked command when it is served or times out."""
         stats = self._stats.by_command[blocked.command.name]
         stats.calls += 1
         self._stats.commands += 1
@@ -156,8 +153,7 @@ class Instruments:
         self.note_slow(session, blocked.command, blocked.words, blocked.spent)
 
     def note_slow(self, session: Session, command: Command, words: Sequence[bytes], seconds: float) -> None:
-        """A command took so long, from the time on at which it had what it waited for, if it did; noted if that is
-        slow."""
+        """Add a command to the slow log if its execution time exceeds the threshold."""
         microseconds = int(seconds * 1e6)
         if self.hot_keys.active:
             self._count_for_keys(command, words, seconds * 1e6, net=False)
@@ -166,7 +162,7 @@ class Instruments:
             self._note(self.slow_log, session, command, words, microseconds, self._config.slowlog_max_len)
 
     def held_up(self, event: str, seconds: float) -> None:
-        """Something went on for so long; noted if that is long for the latency monitor."""
+        """Record a latency event if it exceeds the threshold."""
         milliseconds = int(seconds * 1e3)
         if milliseconds >= self._latency_ms:
             self.latency.add(event, self._time.now // 1000, milliseconds)
@@ -180,21 +176,21 @@ class Instruments:
         limits = self._config.slowlog_entry_max_argc, self._config.slowlog_entry_max_string_len
         log.note(redacted(command.name, words), amount, self._time.now // 1000, address, name, most, limits)
 
-    # ---- requests and replies that are large
+    # ---- large requests and replies
 
     def expect(self, session: Session, pending: int) -> None:
-        """So much of a request has come, and it is not whole."""
+        """A client has ``pending`` bytes of an incomplete request."""
         if not session.bulky and pending + READ_AT_ONCE >= self._large_request:
             session.bulky = True
             session.refresh()
 
     def came(self, session: Session) -> None:
-        """No part of a request is left."""
+        """A client's incomplete request is now complete."""
         session.bulky = False
         session.refresh()
 
     def asked(self, session: Session, words: Sequence[bytes]) -> None:
-        """A request was carried out that may be a large one."""
+        """Log a finished request if it is large."""
         size = request_size(words)
         command = self._names.look_up(list(words[:2]))
         if size >= self._large_request and command is not None:
@@ -209,8 +205,7 @@ class Instruments:
         size: int,
         queue: Sequence[tuple[Command, list[bytes]]] | None = None,
     ) -> None:
-        """A request that was carried out has been given a reply of so many bytes. ``queue``: what was in the
-        transaction that it may have ended, whose parts count one by one."""
+        """Log a reply of ``size`` bytes if it is large. For EXEC, each command of ``queue`` is checked separately."""
         if size < self.large_reply:
             return
         if queue and isinstance(reply, list):

@@ -1,9 +1,7 @@
-"""Requests counted for the slots that they are about (``cluster-slot-stats-enabled``).
+"""Per-slot statistics (``cluster-slot-stats-enabled``). While they are on, every request passes the gates.
 
-Who wants to know has every request carried out by itself, off the short way: a node that does not is not asked. A
-request counts for the slot of its keys with the time that it took, its own bytes and those of its replies; a
-transaction with all that belongs to it; SPUBLISH with what its subscribers here were sent. What goes to replicas is no
-part of it.
+A request adds its CPU time and its bytes in and out to the slot of its keys. A transaction includes MULTI and EXEC, and
+SPUBLISH includes the messages to local subscribers. Replication traffic is not counted.
 """
 
 from __future__ import annotations
@@ -32,7 +30,7 @@ Queue = list[tuple["Command", list[bytes]]]
 
 
 class SlotCounts:
-    """The counters of one engine, and the way past them."""
+    """The counters of one engine."""
 
     __slots__ = ("_messages", "_names", "_time", "stats")
 
@@ -43,7 +41,7 @@ class SlotCounts:
         self.stats = SlotStats(_SLOTS)
 
     def measure(self, perform: Callable[[Session, list[bytes]], None], session: Session, words: list[bytes]) -> None:
-        """Carry out a request, and count it if it got as far as that."""
+        """Call ``perform``, and count the request if it ran or was queued."""
         queue, carried_out, before = session.queue, session.commands, len(session.out)
         queued = len(queue) if queue is not None else 0
         started = self._time.stopwatch()
@@ -56,7 +54,7 @@ class SlotCounts:
             self._add(command, request, 0.0, request_size(request), 0)
 
     def answered(self, blocked: Blocked, sent: int) -> None:
-        """A request that waited has got its reply."""
+        """Count the reply of a blocked request."""
         self._add(blocked.command, blocked.words, 0.0, 0, sent)
 
     def _count(self, session: Session, words: list[bytes], queue: Queue | None, seconds: float, sent: int) -> None:
@@ -74,7 +72,7 @@ class SlotCounts:
         self._add(command, words, seconds, received, sent)
 
     def _delivered(self, words: Sequence[bytes]) -> int:
-        """Bytes of a message to a shard channel, for all who listen here."""
+        """The bytes of a shard message to all local subscribers."""
         _, channel, text = words
         return self._messages.channels.count(channel, Way.SHARD) * request_size([b"smessage", channel, text])
 

@@ -1,4 +1,4 @@
-"""INFO clients, in one look at each session: there may be ten thousand."""
+"""INFO clients, computed in one pass because there may be ten thousand sessions."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ....state.world import Facts
 def clients(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
     """The fields of the section."""
     connected = held = tracking = subscribed = watching = timed = longest_input = longest_output = 0
-    waiting: dict[tuple[int, bytes], bool] = {}  #: keys that clients wait for: whether one of them minds its absence
+    waiting: dict[tuple[int, bytes], bool] = {}  #: blocking keys; True if deleting one unblocks a client
     for session in ctx.clients.sessions.values():
         if not session.is_replica:
             connected += 1

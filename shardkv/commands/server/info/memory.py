@@ -1,8 +1,8 @@
 """INFO memory.
 
-What is used is what the process holds for its clients, without the interpreter and the program: so it can be compared
-with ``maxmemory``. Where the memory of keys is accounted (``engine/memory/maxmemory``) the number is that, and
-otherwise the growth of the process since its start."""
+``used_memory`` excludes the interpreter and the program, so it can be compared with ``maxmemory``. It comes from the
+memory accounting while that is on, and otherwise from the growth of the process since its start.
+"""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def memory(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
     held = [session.unsent + session.replica.queued for session in replicas if session.replica is not None]
     yield "mem_not_counted_for_evict", ctx.keys.memory.footprint.uncounted
     yield "mem_replication_backlog", kept
-    yield "mem_total_replication_buffers", kept + max(held, default=0)  # what waits for several is there once
+    yield "mem_total_replication_buffers", kept + max(held, default=0)  # replicas share their buffers
     yield "mem_clients_slaves", sum(held)
     normal = [session for session in ctx.clients.sessions.values() if not session.is_replica]
     yield "mem_clients_normal", sum(session.unsent + session.query_pending for session in normal)
@@ -80,8 +80,7 @@ def memory(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
 
 
 def in_use(ctx: Context, grown: int) -> tuple[int, int, int]:
-    """What is used, how much of it by keys and values, and how much beside them. ``grown``: by how much the process has
-    grown since its start."""
+    """The used memory, split into data set and overhead. ``grown`` is the growth of the process since its start."""
     ctx.keys.memory.measure()
     accounting, footprint = ctx.keys.memory.accounting, ctx.keys.memory.footprint
     if accounting is None:
@@ -94,7 +93,7 @@ def in_use(ctx: Context, grown: int) -> tuple[int, int, int]:
 
 
 def _scripts(scripts: Scripts) -> Iterator[tuple[str, Any]]:
-    """What the interpreters hold (``vm``), and what scripts and libraries take beside them."""
+    """The memory of the Lua interpreters (``vm``) and of the source texts."""
     for_eval, for_functions = scripts.eval_memory, scripts.function_memory
     cached, libraries = scripts.cache.bytes, scripts.store.registry.bytes
     yield "used_memory_lua", for_eval
@@ -136,7 +135,7 @@ def memory_report(ctx: Context) -> dict[bytes, Any]:
             found[b"db.%d" % database.index] = {
                 b"overhead.hashtable.main": ENTRY * database.size,
                 b"overhead.hashtable.expires": EXPIRY * database.expiring,
-                b"overhead.hashtable.slot-to-keys": 0,  # a dict a slot needs no index beside it
+                b"overhead.hashtable.slot-to-keys": 0,  # keys are stored by slot, so there is no index
             }
     found |= {
         b"overhead.total": shown["used_memory_overhead"],

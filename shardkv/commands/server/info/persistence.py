@@ -1,4 +1,4 @@
-"""INFO persistence: snapshots, the log of writes, and how far loading is."""
+"""INFO persistence: snapshots, the AOF and loading progress."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def persistence(ctx: Context, facts: Facts) -> Fields:
 
 
 def _log(ctx: Context, facts: Facts) -> Fields:
-    """The log of writes, and how it is written anew. Times in seconds."""
+    """The state of the AOF and its rewrites. Times in seconds."""
     state, child = ctx.readiness.aof, facts["child"]
     rewriting = child is not None and child["kind"] == REWRITING_CHILD
     yield (
@@ -69,7 +69,7 @@ def _log(ctx: Context, facts: Facts) -> Fields:
 
 
 def _log_sizes(ctx: Context) -> Fields:
-    """Bytes of the log, and what waits for the disk."""
+    """The sizes of the AOF and its buffer."""
     state = ctx.readiness.aof
     yield "aof_current_size", state.size
     yield "aof_base_size", state.base_size
@@ -80,7 +80,7 @@ def _log_sizes(ctx: Context) -> Fields:
 
 
 def _loading(progress: LoadProgress, now: int) -> Fields:
-    """How far loading is, in seconds and bytes."""
+    """Loading progress, in seconds and bytes."""
     yield "loading_start_time", progress.started
     yield "loading_total_bytes", progress.total
     yield "loading_rdb_used_mem", progress.used_memory

@@ -46,7 +46,7 @@ def replication(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
 
 
 def _durability(ctx: Context) -> Iterator[tuple[str, Any]]:
-    """Who has every answered write, and how far each copy is that is waited for."""
+    """The in-sync replicas and their acknowledged offsets."""
     state, answers = ctx.replication, ctx.replication.answers
     order = answers.order
     yield "durability", "quorum"
@@ -60,7 +60,7 @@ def _durability(ctx: Context) -> Iterator[tuple[str, Any]]:
 
 
 def _primary(ctx: Context) -> Iterator[tuple[str, Any]]:
-    """What a replica tells of its primary."""
+    """A replica's fields about its primary."""
     state = ctx.replication
     assert state.address is not None
     link, now, config = state.link, ctx.time.stopwatch(), ctx.config
@@ -81,14 +81,14 @@ def _primary(ctx: Context) -> Iterator[tuple[str, Any]]:
     since = None if link is None else link.up_since if up else link.down_since
     yield f"master_link_{'up' if up else 'down'}_since_seconds", -1 if since is None else int(now - since)
     yield "total_disconnect_time_sec", 0 if link is None else int(link.seconds_down(now))
-    # Sentinel passes over who has 0: it must not promote what is no whole copy.
+    # Sentinel never promotes a replica with priority 0, which protects against an incomplete copy.
     yield "slave_priority", config.replica_priority if up or state.history.known else 0
     yield "slave_read_only", int(config.replica_read_only)
     yield "replica_announced", int(config.replica_announced)
 
 
 def _transfer(link: ReplicaLink, now: float) -> Iterator[tuple[str, Any]]:
-    """How far the snapshot is. One that is ended by a mark has no size: 0, as Redis says."""
+    """The progress of the snapshot transfer. A diskless transfer reports a size of 0, as in Redis."""
     size, read = link.transfer_size or 0, link.transfer_read
     yield "master_sync_total_bytes", size
     yield "master_sync_read_bytes", read
