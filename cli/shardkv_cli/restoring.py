@@ -14,9 +14,9 @@ from shardkv.persist.rdb.reader import RdbReader
 CHUNK: Final = 1 << 18
 
 
-def events_of(file: IO[bytes]) -> Iterator[Event]:
+def events_of(file: IO[bytes], reader: RdbReader | None = None) -> Iterator[Event]:
     """All events of a snapshot. Raises RdbFault and OSError."""
-    reader = RdbReader(Config())
+    reader = reader or RdbReader(Config())
     while chunk := file.read(CHUNK):
         yield from reader.feed(chunk)
     yield from reader.finish()

@@ -241,7 +241,9 @@ def test_a_key_whose_collection_is_empty_is_passed_over() -> None:
         (make_file(b"\xf7\x01"), "module"),
         (make_file(make_key(7, b"m", b"\x01")), "module"),
         (make_file(b"\xf6\x01a"), "preview of Redis 7.0"),
-        (make_file(b"\xf3\x01a"), "import"),
+        (make_file(b"\xf3\x01a"), "metadata"),
+        (b"VALKEY080\xf3\x01a\x01\x05\x04", "invalid slot range 5-4"),
+        (b"VALKEY080\xf3\x01a\x01\x05\x80\xff\xff\xff\xff", "invalid slot range"),
         (make_file(b"\x2a\x01a\x01b"), "type 42"),
         (make_file(b"\x00\xc4a"), "unknown string"),
         (make_file(b"\xfe\xc0a"), "unknown length"),
@@ -306,3 +308,10 @@ def test_no_check_sum_is_asked_for_where_there_is_none() -> None:
     config = Config()
     config.rdbchecksum = False
     assert read(make_file(b"")[:-1] + b"\x00", config=config)[-1] == Ended(checked=False)
+
+
+@pytest.mark.parametrize("step", [0, 1])
+def test_keys_of_slots_that_valkey_was_importing_are_skipped(step: int) -> None:
+    importing = b"\xf3\x03job\x02\x01\x05" + 2 * length_bytes(3300)
+    data = b"VALKEY080" + importing + b"\x00\x01b\x01x\x00\x01a\x01y\xff" + bytes(8)
+    assert [event[0] for event in read(data, step) if isinstance(event, tuple)] == [b"a"]

@@ -8,6 +8,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from shardkv_cli.exits import Failure
+from shardkv_cli.live.snapshot import Restores
 
 from tests.support.differential import requests_of
 from tests.support.oracle import SETTINGS, Redis88, Valkey
@@ -121,3 +123,30 @@ def test_a_live_import_brings_everything(old: type[Server], new: type[Server], t
                 wait_for(lambda: agree(one, two), 20)
             finally:
                 importing.kill()
+
+
+def test_a_snapshot_that_valkey_takes_during_a_slot_import(tmp_path: Path) -> None:
+    options = OPTIONS | {"cluster_enabled": "yes"}
+    with (
+        Valkey(**options) as one,
+        Valkey(**options, dir=str(tmp_path)) as two,
+        one.client() as source,
+        two.client() as target,
+    ):
+        source.must("CLUSTER", "ADDSLOTSRANGE", 0, 8191)
+        target.must("CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+        source.must("CLUSTER", "MEET", two.host, two.port)
+        wait_for(lambda: all(b"state:ok" in side.must("CLUSTER", "INFO") for side in (source, target)), 30)
+        source.must("SET", "b", "migrating")
+        target.must("SET", "a", "owned")
+        source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
+        source.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 1, 5, 3300, 3301, "NODE", target.must("CLUSTER", "MYID"))
+        wait_for(lambda: target.must("SAVE") and b"migrating" in (tmp_path / "dump.rdb").read_bytes(), 30)
+        with (tmp_path / "dump.rdb").open("rb") as file, pytest.raises(Failure, match="when resharding has finished"):
+            next(iter(Restores(file)))
+        with Node(**OPTIONS, preload_file=f"rdb:{tmp_path / 'dump.rdb'}") as node, node.client() as client:
+            assert client("KEYS", "*") == target("KEYS", "*") == [b"a"]
+            link_to(two, client)
+            source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
+            wait_for(lambda: target("SET", "{b}later", 1) == "OK", 30)
+            wait_for(lambda: agree(target, client), 20)

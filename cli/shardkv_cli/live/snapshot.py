@@ -9,6 +9,7 @@ from shardkv.config import Config
 from shardkv.persist.rdb.events import Aux, Library, ModuleAux, Select
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.packing import Packing
+from shardkv.persist.rdb.reader import RdbReader
 
 from ..exits import Failure
 from ..restoring import events_of, restore_request
@@ -29,10 +30,12 @@ class Restores:
     def __iter__(self) -> Iterator[tuple[Name, list[bytes]]]:
         """Each key with its RESTORE. Raises Failure."""
         packing = Packing.of(Config(), valkey=self._valkey)
-        database = 0
+        database, reader = 0, RdbReader(Config())
         try:
             self._file.seek(0)
-            for event in events_of(self._file):
+            for event in events_of(self._file, reader):
+                if reader.importing:
+                    raise Failure("the source is importing slots: run the import again when resharding has finished")
                 if isinstance(event, tuple):
                     yield (database, event[0]), restore_request(event, packing, b"REPLACE")
                 elif isinstance(event, Select):

@@ -90,6 +90,7 @@ class AofLoader:
         engine = self._engine
         find = database_finder(engine.config.databases, engine.keys.databases.open)
         loader = RdbLoader(engine.config, find, clock.unix_ms(), keep_expired=True)
+        loader.reader.keep_importing = len(self._folder.manifest.parts) > 1  # else it is a preloaded snapshot
         try:
             for offset in feed_steps(file, loader, STEP_BYTES):
                 yield self.loaded + offset

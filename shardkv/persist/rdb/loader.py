@@ -57,7 +57,7 @@ class RdbLoader:
     ) -> None:
         self._config = config
         take = None if take_keys is None else self._take
-        self.reader = RdbReader(config, size, keep=config.rdbchecksum, take=take)
+        self.reader = RdbReader(config, size, keep=config.rdbchecksum, take=take, keep_importing=keep_expired)
         self._database = database
         self._current: Database | None = None
         self._filled: list[Database] = []

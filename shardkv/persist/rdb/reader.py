@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final
 
+from ...keyspace.slots import SLOT_COUNT, key_slot
 from ...values.corruption import Malformed
 from . import opcodes
 from .codecs import DECODERS, DECODERS_VALKEY, KEEPERS
@@ -33,6 +34,9 @@ class RdbReader:
     collections stay packed until first access; the caller must decode them if the file turns out to have no checksum.
     ``take(data, at)`` may consume any number of following keys itself, and returns the position after them.
 
+    Valkey also saves the keys of slots that it is still importing. These belong to another node and are skipped, unless
+    ``keep_importing`` says that later writes follow the file and will complete or delete them.
+
     ``feed`` takes chunks and gives events; ``finish`` is called when no more will come. Both raise RdbFault.
     """
 
@@ -43,10 +47,13 @@ class RdbReader:
         *,
         keep: bool = False,
         take: Callable[[bytes, int], int] | None = None,
+        keep_importing: bool = False,
     ) -> None:
         self._config = config
         self._keep = keep
         self._take = take
+        self.keep_importing = keep_importing
+        self._valkey = False
         self._size = size
         self._pending: list[bytes] = []  #: chunks that are not read yet
         self._held = 0  #: their total size
@@ -57,6 +64,7 @@ class RdbReader:
         self.version = 0  #: 0 until the beginning of the file was read
         self.offset = 0  #: bytes parsed so far
         self.skipped_empty = 0  #: keys whose value had no elements
+        self.importing = 0  #: bitmap of the slots whose keys are skipped
         self.done = False
         self.rest = b""  #: bytes after the end of the file
 
@@ -100,7 +108,7 @@ class RdbReader:
             decoders = self._decoders
             take = self._take
             while True:
-                if take is not None and at == start:
+                if take is not None and at == start and not self.importing:
                     at = start = take(data, at)
                 kind = data[at]
                 if kind == opcodes.STRING:
@@ -140,8 +148,9 @@ class RdbReader:
                         value, at = mended.value, mended.position
                         if at > size:
                             raise Short(at) from None
-                        yield key, value, expires, idle, freq
-                        yield Repaired(key, mended.reason)
+                        if not self.importing >> key_slot(key) & 1:
+                            yield key, value, expires, idle, freq
+                            yield Repaired(key, mended.reason)
                         start = at
                         expires = idle = freq = None
                         continue
@@ -164,6 +173,9 @@ class RdbReader:
                 elif kind == opcodes.HASH_TEMPLATE:
                     at = start = self._templates.read(data, at + 1)
                     continue
+                elif kind == opcodes.SLOT_IMPORT and self._valkey:
+                    at = start = self._slot_import(data, at + 1)
+                    continue
                 elif kind == opcodes.EOF:
                     event, at = self._end(data, at + 1)
                     self.offset += at
@@ -181,7 +193,8 @@ class RdbReader:
                     continue
                 if at > size:
                     raise Short(at)
-                yield key, value, expires, idle, freq
+                if not (self.importing and self.importing >> key_slot(key) & 1):
+                    yield key, value, expires, idle, freq
                 start = at
                 expires = idle = freq = None
         except Malformed as malformed:
@@ -204,12 +217,25 @@ class RdbReader:
         if not known:
             most = f"{opcodes.VERSION_VALKEY} of Valkey" if valkey else f"1 to {opcodes.VERSION_READ}"
             raise RdbFault(0, f"an RDB file of version {version}, and only {most} can be read")
-        self.version = version
+        self.version, self._valkey = version, valkey
         self._decoders = DECODERS_VALKEY if valkey else DECODERS
         if self._keep and version >= _CHECKSUM_SINCE:
             self._decoders = self._decoders | KEEPERS
         self._decoders = self._decoders | self._templates.decoders()
         return Opened(version, valkey)
+
+    def _slot_import(self, data: bytes, at: int) -> int:
+        """Read the name and the slot ranges of an unfinished import; return the position after them."""
+        at = read_string(data, at)[1]
+        count, at = read_length(data, at)
+        for _ in range(count):
+            first, at = read_length(data, at)
+            last, at = read_length(data, at)
+            if not first <= last < SLOT_COUNT:
+                raise Malformed(f"an import of the invalid slot range {first}-{last}")
+            if not self.keep_importing:
+                self.importing |= (2 << last) - (1 << first)
+        return at
 
     def _end(self, data: bytes, at: int) -> tuple[Ended, int]:
         """Verify the checksum. ``at`` is the position after the opcode."""
@@ -263,4 +289,4 @@ def _other(data: bytes, at: int, kind: int) -> tuple[Event, int]:
         raise Malformed("functions in the form of a preview of Redis 7.0")
     if kind == opcodes.MODULE_AUX:
         return decode_aux(data, at)
-    raise Malformed("an import of a slot that was under way (Valkey), or a module's metadata of a key (Redis)")
+    raise Malformed("a module's metadata of a key")
