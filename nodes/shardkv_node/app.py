@@ -34,6 +34,7 @@ from .disk.snapshots import Snapshots
 from .metrics.server import MetricsServer
 from .process import clock, process
 from .process.crashes import Crashes
+from .process.idleness import slow_down_when_idle
 from .process.kernel_settings import KernelSettings
 from .process.logs import Log
 from .process.pinned_files import pin_installation
@@ -45,7 +46,6 @@ from .process.timers import (
     free_values,
     rest_values,
     sample,
-    slow_down_when_idle,
     sweep_clients,
     watch_memory,
 )

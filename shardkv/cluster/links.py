@@ -38,6 +38,21 @@ def tend(core: Core) -> None:
         peer = core.peers.get(node)
         if peer is not None and peer.due == due:
             _look(core, peer)
+    _postpone(core)
+
+
+def _postpone(core: Core) -> None:
+    """Move the next checks back where pongs have made them needless, which saves a wake-up for each."""
+    agenda = core.agenda
+    while agenda and agenda[0][0] < core.next_random_ping:
+        due, _, node = agenda[0]
+        peer = core.peers.get(node)
+        if peer is not None and peer.due == due:
+            moment = _next_look(core, core.view.nodes[node], peer, core.settings.node_timeout)
+            if peer.ping_sent or not peer.link_up or not due < moment < _NEVER:
+                return
+            core.schedule_check(peer, moment)
+        heappop(agenda)
 
 
 def deadline(core: Core) -> float:

@@ -73,7 +73,7 @@ from .losses import follow_successor, keep, serve_anew
 from .manual_failover import send_paused_offset, tend_manual, time_out, weigh
 from .message_handling import hear
 from .messages import COUNTER_NAMES
-from .nodes import NOFAILOVER, PFAIL, NodeId
+from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
 from .primary_watch import watch
 from .replica_migration import adopt
@@ -90,6 +90,10 @@ if TYPE_CHECKING:
 
 _PATIENCE = 5
 """Node timeouts for which a restarted primary waits for a better replica to take over."""
+
+
+_RELAXED_TIMEOUT = 5.0
+"""The shortest node timeout, in seconds, at which ``Progress`` may come late."""
 
 
 _BREATH = 100e-6
@@ -138,6 +142,14 @@ class ClusterMachine:
     def hurried(self) -> bool:
         """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up."""
         return self._core.manual_until is not None and self._core.view.me.is_replica
+
+    @property
+    def steady(self) -> bool:
+        """Whether ``Progress`` may come two seconds late: no failover is near, and no promise depends on it."""
+        core, settings = self._core, self._core.settings
+        strict = settings.quorum or settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT
+        changing = core.alerted or core.hesitating or core.heir or core.manual_until is not None
+        return core.view.state == "ok" and not (strict or changing or core.view.my_shard_primary.flags & FAILING)
 
     @property
     def hesitates(self) -> bool:

@@ -42,7 +42,7 @@ from .messages import (
 )
 from .nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
 from .peers import Peer
-from .primary_watch import receive_alert
+from .primary_watch import primary_answered, receive_alert
 from .publishing import receive_publish, receive_publish_part
 from .replica_reads import receive_offset_reply, receive_offset_request
 from .search import found
@@ -61,7 +61,7 @@ def hear(core: Core, event: Received) -> None:
         return  # the link was closed meanwhile, or leads to a node that is not missing
     peer = core.peers.get(header.sender)
     known = peer is not None or header.sender == core.view.myself
-    if not (peer is not None and header is peer.heard) and not valid_header(header):
+    if not (peer is not None and (header is peer.heard or header == peer.heard)) and not valid_header(header):
         core.log("warning", f"Invalid bus message from {event.peer_ip}, closing the link")
         core.cut(link)
         return
@@ -152,6 +152,8 @@ def _answered(core: Core, peer: Peer, pong: Pong) -> None:
     peer.acked = peer.ping_sent or peer.acked
     peer.ping_sent = 0.0
     peer.redials = 0
+    if peer.id == core.view.me.primary:
+        primary_answered(core, peer)
     if peer.answered_on != peer.link:
         peer.answered_on = peer.link
         if peer.id == core.view.me.primary:

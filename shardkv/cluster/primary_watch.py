@@ -1,8 +1,8 @@
 """How a replica monitors its primary.
 
-A replica pings its primary every ``Settings.watch_interval``. If a pong is late, it sends its offset to its siblings,
-for ranking, and an ``Alert`` to the other primaries, which ping the silent one at once. All of them then detect a hung
-primary together, one node timeout later.
+A replica pings its primary so often that it notices silence within ``Settings.watch_interval``. It then sends its
+offset to its siblings, for ranking, and an ``Alert`` to the other primaries, which ping the silent one at once. All of
+them then detect a hung primary together, one node timeout later.
 """
 
 from __future__ import annotations
@@ -13,8 +13,17 @@ from .messages import Alert, Pong
 from .nodes import FAIL
 from .peers import Peer
 
-_PATIENCE = 0.5
-"""How late a pong may be before other nodes are alerted, as a fraction of the interval."""
+_PATIENCE_MAX = 0.15
+
+
+def _patience(core: Core) -> float:
+    """Seconds that a pong may take before other nodes are alerted. The rest of the interval lies between two pings."""
+    return min(core.settings.watch_interval / 2, _PATIENCE_MAX)
+
+
+def primary_answered(core: Core, primary: Peer) -> None:
+    """Nothing needs checking until the next ping."""
+    core.watch_due = primary.last_ping + core.settings.watch_interval - _patience(core)
 
 
 def watch(core: Core) -> None:
@@ -30,12 +39,13 @@ def watch(core: Core) -> None:
         core.watch_due = core.now + interval if view.me.is_replica else float("inf")
         return
     peer = core.peers[primary.id]
-    silent = core.now - max(peer.ping_sent, peer.data_received) if peer.ping_sent else 0.0
-    if silent < interval * _PATIENCE:
+    late_at = (max(peer.ping_sent, peer.data_received) if peer.ping_sent else core.now) + _patience(core)
+    if core.now < late_at:
         core.alerted = False
         if peer.link_up and not peer.ping_sent:
             ping_lightly(core, peer)
-        core.watch_due = core.now + interval * (_PATIENCE if peer.ping_sent else 1.0)
+        if peer.ping_sent:
+            core.watch_due = late_at
         return
     if not core.alerted:
         core.alerted = True

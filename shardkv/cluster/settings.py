@@ -63,7 +63,7 @@ class Settings:
 
     @property
     def watch_interval(self) -> float:
-        """The interval at which a replica pings its primary."""
+        """The time within which a replica notices that its primary is silent."""
         return min(max(self.node_timeout / 10, 0.1), 1.0)
 
     @property

@@ -12,8 +12,8 @@ from tests.support.oracle import Redis
 from tests.support.processes import Node, Server
 
 #: The most that a node may use, as a multiple of redis-server, by the number of nodes.
-BUDGET: Final = {1: 2.5, 6: 9.0}
-SETTLE_SECONDS: Final = 6
+BUDGET: Final = {1: 2.5, 6: 3.5}
+SETTLE_SECONDS: Final = 10
 
 #: Percent of one core by the number of nodes: shardkv, redis-server.
 Shares = dict[int, tuple[float, float]]

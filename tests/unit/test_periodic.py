@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 import trio
-from shardkv_node.process.periodic import poll, repeat, set_shortest_interval
+from shardkv_node.process.periodic import Alarm, poll, repeat, slow_down, still_idle
 from trio.testing import MockClock
 
 
@@ -42,12 +42,35 @@ def test_slowed_jobs_return_to_their_interval_at_once() -> None:
     calls: list[float] = []
 
     async def main() -> None:
-        set_shortest_interval(0.5)
+        slow_down(0.5, lambda: trio.current_time() < 1.1)
+        assert still_idle()
         with trio.move_on_after(1.35):
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(repeat, 0.1, lambda: calls.append(trio.current_time()))
                 await trio.sleep(1.15)
-                set_shortest_interval(0)
+                assert not still_idle()
 
     trio.run(main, clock=MockClock(autojump_threshold=0))
     assert calls == pytest.approx([0.5, 1.0, 1.2, 1.3])
+
+
+def test_an_alarm_is_punctual_and_takes_slowed_jobs_along() -> None:
+    rings: list[float] = []
+    calls: list[float] = []
+
+    def ring() -> None:
+        rings.append(trio.current_time())
+        alarm.set(0.4)
+
+    async def main() -> None:
+        slow_down(1.0, lambda: True)
+        with trio.move_on_after(2.0):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(repeat, 0.1, lambda: calls.append(trio.current_time()))
+                await trio.sleep(0.3)
+                await alarm.run()
+
+    alarm = Alarm(ring)
+    trio.run(main, clock=MockClock(autojump_threshold=0))
+    assert rings == pytest.approx([0.3, 0.7, 1.1, 1.5, 1.9])
+    assert calls == pytest.approx([0.3, 1.1])

@@ -19,7 +19,7 @@ import trio
 from shardkv.engine.lane import make_lane
 
 from ..process.clock import stopwatch, unix_ms
-from ..process.periodic import set_shortest_interval
+from ..process.periodic import still_idle
 from .accepting import Reception
 from .connections import UNREAD_MAX, Connections
 from .poller import READ, WRITE, make_poller
@@ -110,12 +110,11 @@ class Reactor:
                     self._sleep = scope, deadline
                     await trio.lowlevel.wait_readable(self._poller.fileno())
                 self._sleep = None
-            if not busy:
-                set_shortest_interval(0.0)
             self._set_wait(0.0 if self._hurries or self.delay else WAIT_SECONDS)
             if self.delay:
                 await trio.sleep(self.delay)
             busy = self._serve_for(0.0 if self.delay else ROUNDS_SECONDS, self._wait if busy else 0.0)
+            still_idle()
             if engine.deadline is not None and unix_ms() >= engine.deadline:
                 self.tick()
 

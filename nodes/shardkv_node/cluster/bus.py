@@ -8,9 +8,10 @@ input closes the link, is counted and logs one line.
 from __future__ import annotations
 
 import errno
+import os
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from ipaddress import ip_address
-from os import urandom
 from socket import SO_KEEPALIVE, SOL_SOCKET, socket
 
 import trio
@@ -25,6 +26,7 @@ from shardkv_node.clients.tls import Stream, Tls, plain
 from shardkv_node.cluster.bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
 
 RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall clients
+BURST = 0.002  # seconds: messages that follow each other sooner are queued and share a system call
 QUIET = 10.0  # seconds before the same warning about the same address is logged again
 WARNINGS_MAX = 256  # warnings remembered for that
 
@@ -44,7 +46,7 @@ class Bus:
         secret: bytes = b"",
         limits: BusLimits | None = None,
         source: Callable[[], str | None] = lambda: None,
-        nonce: Callable[[int], bytes] = urandom,
+        nonce: Callable[[int], bytes] = os.urandom,
         tls: Callable[[], Tls | None] = lambda: None,
     ) -> None:
         """``deliver`` receives link events (``ClusterDriver.submit``). ``clock``: seconds since the epoch. ``secret``:
@@ -127,8 +129,24 @@ class Bus:
         # A large payload is the same object on every link.
         link.queue += [frame(payload)] if size <= TOGETHER else [length(payload), payload]
         link.queued += size
-        link.wake.set()
         self._sent[COUNTER_NAMES[type(message)]] += 1
+        if link.fd >= 0 and link.queued == size <= TOGETHER:
+            self._write_at_once(link)
+        if link.queued:
+            link.wake.set()
+
+    def _write_at_once(self, link: Link) -> None:
+        """Send the only queued frame of a quiet link: waking the writing task costs more than the system call."""
+        now = self._clock()
+        if now - link.written_at < BURST:
+            return
+        link.written_at = now
+        with suppress(OSError):  # the writing task waits for room, or meets the error again
+            sent = os.write(link.fd, link.queue[0])
+            link.queued -= sent
+            self._bytes_sent += sent
+            if rest := link.queue.pop()[sent:]:
+                link.queue.append(rest)
 
     def statistics(self) -> BusStatistics:
         """The current counters and links."""
@@ -272,7 +290,11 @@ class Bus:
     async def _serve(self, link: Link, stream: Stream) -> None:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._write, link, stream, nursery.cancel_scope)
-            await self._read(link, stream)
+            link.fd = stream.socket.fileno() if isinstance(stream, trio.SocketStream) else -1
+            try:
+                await self._read(link, stream)
+            finally:
+                link.fd = -1
             nursery.cancel_scope.cancel()
 
     async def _read(self, link: Link, stream: Stream) -> None:
@@ -292,8 +314,8 @@ class Bus:
                 self._complain("warning", link.peer_ip, reader.fault)
                 return
             try:
-                data = bytes(await stream.receive_some(RECEIVE_SIZE))
-            except trio.BrokenResourceError:
+                data = await _receive(link.fd) if link.fd >= 0 else bytes(await stream.receive_some(RECEIVE_SIZE))
+            except (OSError, trio.BrokenResourceError):
                 return
             if not data:
                 return
@@ -324,6 +346,16 @@ class Bus:
         self._tellings.pop(line, None)
         self._tellings[line] = now
         self._log(level, line)
+
+
+async def _receive(fd: int) -> bytes:
+    """Wait, then read. Trio's streams try to read first, which nearly always fails on a bus link."""
+    while True:
+        await trio.lowlevel.wait_readable(fd)
+        try:
+            return os.read(fd, RECEIVE_SIZE)
+        except BlockingIOError:
+            continue
 
 
 def _plain_ip(ip: str) -> str:

@@ -85,6 +85,8 @@ class Link:
     created: float
     scope: trio.CancelScope = field(default_factory=trio.CancelScope)
     ready: bool = False
+    fd: int = -1  # while it is served, and not by TLS: where a message may be written without the writing task
+    written_at: float = 0.0  # when that was last done
     dropped: bool = False  # closed by the machine, so no LinkLost is reported
     sealer: Sealer | None = None
     queue: deque[bytes] = field(default_factory=deque)

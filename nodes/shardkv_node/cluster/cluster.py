@@ -35,7 +35,7 @@ from ..clients.listeners import listen_tcp
 from ..clients.reactor import Reactor
 from ..disk.durable_files import FileLock
 from ..process import clock
-from ..process.periodic import repeat
+from ..process.periodic import repeat, still_idle
 from .bus import Bus
 from .bus_links import BusLimits
 from .driver import ClusterDriver
@@ -238,6 +238,7 @@ class ClusterNode:
         self.driver.submit(self._progress())
         self._renew_lease_while_ok()
         self._jobs.look()
+        still_idle()
         self._reactor.flush_woken()
         if self.machine.hurried:
             self._hurry.set()
@@ -266,6 +267,8 @@ class ClusterNode:
         self.driver.submit(event)
         if isinstance(message, OffsetReply):
             self._renew_lease_while_ok()
+        if not self.machine.steady:
+            still_idle()
         if self.machine.hurried:
             self._hurry.set()
         self._reactor.flush_woken()

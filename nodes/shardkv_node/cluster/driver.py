@@ -14,8 +14,6 @@ from collections import deque
 from collections.abc import Callable
 from typing import Protocol
 
-import trio
-
 from shardkv.cluster.effects import (
     Answer,
     AwaitCopies,
@@ -40,6 +38,8 @@ from shardkv.cluster.nodes import NodeId
 from shardkv.cluster.orders import Order
 from shardkv.cluster.view import ClusterView
 from shardkv.resp.replies import Reply
+
+from ..process.periodic import Alarm
 
 SHORTEST_SLEEP = 0.001  # s: a machine whose deadline is always past must not starve the clients
 
@@ -128,18 +128,22 @@ class ClusterDriver:
         self._busy = False
         self._tickets = 0
         self.spoken = 0  #: the number of effects passed to the bus
-        self._woken = trio.Event()
+        self._alarm = Alarm(self._ring)
         self._sleeps_until = 0.0
 
     async def run(self) -> None:
         """Serves the machine's deadlines until cancelled."""
-        while True:
-            self._woken = trio.Event()
-            self._sleeps_until = self._machine.deadline
-            with trio.move_on_after(max(self._sleeps_until - self._clock(), SHORTEST_SLEEP)):
-                await self._woken.wait()
-            if self._clock() >= self._machine.deadline:
-                self.submit(Tick())
+        await self._alarm.run()
+
+    def _ring(self) -> None:
+        self._sleeps_until = 0.0
+        if self._clock() >= self._machine.deadline:
+            self.submit(Tick())
+        self._set_alarm()
+
+    def _set_alarm(self) -> None:
+        self._sleeps_until = self._machine.deadline
+        self._alarm.set(max(self._sleeps_until - self._clock(), SHORTEST_SLEEP))
 
     def submit(self, event: Event) -> list[Answer]:
         """Handle an event and perform its effects. Returns the answers produced meanwhile.
@@ -178,8 +182,8 @@ class ClusterDriver:
                         self._take(effect)
         finally:
             self._busy = False
-        if self._machine.deadline < self._sleeps_until:
-            self._woken.set()
+        if self._sleeps_until and self._machine.deadline != self._sleeps_until:
+            self._set_alarm()
         return answers
 
     def order(self, order: Order) -> Reply:

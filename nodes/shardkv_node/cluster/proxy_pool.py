@@ -10,7 +10,7 @@ import trio
 
 from shardkv.cluster.nodes import PFAIL
 
-from ..process.periodic import poll
+from ..process.periodic import repeat
 from .proxy_links import Link, LinkProtocol
 
 if TYPE_CHECKING:
@@ -80,7 +80,7 @@ class Pool:
     async def run(self) -> None:
         """Open new connections and close unneeded ones, until cancelled."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._look_after)
+            nursery.start_soon(repeat, LOOK_SECONDS, self._look_after)
             while True:
                 if not self._fresh:
                     self._wake = trio.Event()
@@ -103,9 +103,8 @@ class Pool:
         self._reactor.hurry("proxy", bool(self._dialling or self._fresh))
         self._reactor.flush_woken()
 
-    async def _look_after(self) -> None:
-        while True:
-            await poll(LOOK_SECONDS, lambda: self._shared or self._private)
+    def _look_after(self) -> None:
+        if self._shared or self._private:
             self._sift(self._shared, stay=False)
             for session, links in list(self._private.items()):
                 self._sift(links, stay=session in self._watching)

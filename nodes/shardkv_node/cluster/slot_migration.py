@@ -410,7 +410,7 @@ class SlotJobs:
         for job in self.jobs:
             if job.operation == "IMPORT" and job.session is not None and (job.session.closed or job.over):
                 self._clear_away(job, "The source closed the connection")
-        self._listen()
+                self._listen()
 
     def _clear_away(self, job: SlotJob, reason: str) -> None:
         """End an import, failing it with this reason if it is still running. Deletes the keys of slots that were not

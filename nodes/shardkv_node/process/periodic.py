@@ -21,13 +21,13 @@ _TOLERANCE: Final = 0.0005
 @dataclass(slots=True)
 class _Job:
     call: Callable[[], object]
-    interval: float
+    interval: float  #: infinite for an alarm
     due: float = 0.0
     error: Exception | None = None
 
     def schedule(self, now: float, shortest: float) -> None:
         interval = max(self.interval, shortest)
-        self.due = ((now + 2 * _TOLERANCE) // interval + 1) * interval
+        self.due = inf if interval == inf else ((now + 2 * _TOLERANCE) // interval + 1) * interval
 
     def finishes(self) -> bool:
         try:
@@ -37,47 +37,90 @@ class _Job:
             return True
 
 
+class Alarm:
+    """A job with a deadline of its own, which is kept however idle the node is."""
+
+    def __init__(self, call: Callable[[], None]) -> None:
+        self._job = _Job(call, inf, inf)
+        self._scheduler: _Scheduler | None = None
+
+    def set(self, seconds: float) -> None:
+        """Make one call after ``seconds``, in place of the one that was due. Ignored before ``run``."""
+        if self._scheduler is not None:
+            self._job.due = trio.current_time() + seconds
+            self._scheduler.set_deadline()
+
+    async def run(self) -> None:
+        """Call at once, and then as ``set`` asks, until cancelled. Raises what the call raises."""
+        self._scheduler = _current()
+        self.set(0.0)
+        await self._scheduler.wait_for(self._job)
+
+
 class _Scheduler:
     """The jobs of one trio run, by the task that waits for each."""
 
     def __init__(self) -> None:
         self._jobs: dict[Task, _Job] = {}
-        self._sleep = trio.CancelScope()
-        self._shortest = 0.0
+        self._alarms: dict[Task, _Job] = {}
+        self._jobs_due = inf
+        self._sleep: trio.CancelScope | None = None
+        self.shortest = 0.0
+        self.is_idle: Callable[[], bool] = bool
         trio.lowlevel.spawn_system_task(self._run)
 
     def set_shortest(self, seconds: float) -> None:
-        sooner, self._shortest = seconds < self._shortest, seconds
+        sooner, self.shortest = seconds < self.shortest, seconds
         if sooner:
             for job in self._jobs.values():
                 self._schedule(job)
 
     def _schedule(self, job: _Job) -> None:
-        job.schedule(trio.current_time(), self._shortest)
-        self._sleep.deadline = min(self._sleep.deadline, job.due)
+        if job.interval < inf:
+            job.schedule(trio.current_time(), self.shortest)
+            self._jobs_due = min(self._jobs_due, job.due)
+        self.set_deadline()
+
+    def set_deadline(self) -> None:
+        if self._sleep is not None:
+            self._sleep.deadline = self._next_due()
+
+    def _next_due(self) -> float:
+        return min([self._jobs_due, *[alarm.due for alarm in self._alarms.values()]])
 
     async def wait_for(self, job: _Job) -> None:
         task = trio.lowlevel.current_task()
-        self._jobs[task] = job
+        jobs = self._jobs if job.interval < inf else self._alarms
+        jobs[task] = job
         self._schedule(job)
 
         def abort(_: object) -> Abort:
-            del self._jobs[task]
+            del jobs[task]
             return Abort.SUCCEEDED
 
         await trio.lowlevel.wait_task_rescheduled(abort)
+        if job.error is not None:
+            raise job.error
 
     async def _run(self) -> None:
-        jobs = self._jobs
         while True:
-            with trio.CancelScope(deadline=min([job.due for job in jobs.values()], default=inf)) as self._sleep:
+            with trio.CancelScope(deadline=self._next_due()) as self._sleep:
                 await trio.sleep_forever()
+            self._sleep = None
             now = trio.current_time()
-            for task, job in list(jobs.items()):
-                if job.due <= now + _TOLERANCE and task in jobs:  # a job may cancel tasks
-                    job.schedule(now, self._shortest)
-                    if job.finishes() and jobs.pop(task, None) is not None:
-                        trio.lowlevel.reschedule(task)
+            self._call(self._alarms, now, now)
+            # Slowed jobs run early along with an alarm, which saves them a wake-up of their own.
+            horizon = now + max(self.shortest - 4 * _TOLERANCE, _TOLERANCE)
+            if self._jobs_due <= horizon:
+                self._call(self._jobs, now, horizon)
+                self._jobs_due = min([job.due for job in self._jobs.values()], default=inf)
+
+    def _call(self, jobs: dict[Task, _Job], now: float, horizon: float) -> None:
+        for task, job in list(jobs.items()):
+            if job.due <= horizon and task in jobs:  # a job may cancel tasks
+                job.schedule(max(now, job.due), self.shortest)
+                if job.finishes() and jobs.pop(task, None) is not None:
+                    trio.lowlevel.reschedule(task)
 
 
 _scheduler: Final = RunVar[_Scheduler | None]("periodic")
@@ -90,17 +133,24 @@ def _current() -> _Scheduler:
     return scheduler
 
 
-def set_shortest_interval(seconds: float) -> None:
-    """Call no job more often than this; 0 restores their own intervals at once."""
-    _current().set_shortest(seconds)
+def slow_down(seconds: float, is_idle: Callable[[], bool]) -> None:
+    """Call jobs only every ``seconds``, until ``still_idle`` finds that ``is_idle`` is false."""
+    scheduler = _current()
+    scheduler.is_idle = is_idle
+    scheduler.set_shortest(seconds)
+
+
+def still_idle() -> bool:
+    """Whether jobs stay slowed. Call it after an event: if that ended the idleness, their intervals apply at once."""
+    scheduler = _current()
+    if scheduler.shortest and not scheduler.is_idle():
+        scheduler.set_shortest(0.0)
+    return bool(scheduler.shortest)
 
 
 async def poll(seconds: float, condition: Callable[[], object]) -> None:
     """Call ``condition`` at each multiple of ``seconds`` until it is true. Raises what it raises."""
-    job = _Job(condition, seconds)
-    await _current().wait_for(job)
-    if job.error is not None:
-        raise job.error
+    await _current().wait_for(_Job(condition, seconds))
 
 
 async def repeat(seconds: float, work: Callable[[], None]) -> None:

@@ -12,7 +12,7 @@ from shardkv.engine.packing import IdlePacking, NewCollections
 
 from ..clients.reactor import Reactor
 from . import clock
-from .periodic import poll, repeat, set_shortest_interval
+from .periodic import poll, repeat
 
 #: The interval of tasks that run ten times a second.
 BEAT_SECONDS: Final = 0.1
@@ -114,32 +114,3 @@ async def watch_memory(engine: Engine, reactor: Reactor) -> None:
 async def sample(engine: Engine) -> None:
     """The rates of INFO stats."""
     await repeat(BEAT_SECONDS, lambda: engine.statistics.stats.sample(clock.stopwatch()))
-
-
-#: After this many seconds without a command, periodic jobs run only every IDLE_BEAT_SECONDS.
-IDLE_AFTER_SECONDS: Final = 2.0
-IDLE_BEAT_SECONDS: Final = 0.5
-
-
-def _needs_punctuality(engine: Engine) -> bool:
-    """Whether something may become due without a client's request: an expiry, a timeout, a message to another node."""
-    return bool(
-        engine.sharding.cluster is not None
-        or engine.readiness.following
-        or engine.replication.primary.replicas
-        or engine.config.timeout
-        or any(database.expiring or database.hash_times for database in engine.keys.databases.opened)
-    )
-
-
-async def slow_down_when_idle(engine: Engine) -> None:
-    """Wake up less often while nothing happens. The reactor ends that with the next request."""
-    seen = -1
-
-    def check() -> None:
-        nonlocal seen
-        idle = engine.statistics.stats.commands == seen and not _needs_punctuality(engine)
-        set_shortest_interval(IDLE_BEAT_SECONDS if idle else 0.0)
-        seen = engine.statistics.stats.commands
-
-    await repeat(IDLE_AFTER_SECONDS, check)
