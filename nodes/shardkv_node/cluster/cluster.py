@@ -168,9 +168,7 @@ class ClusterNode:
 
     def _read(self, port: int, bus_port: int) -> ClusterView:
         try:
-            text = read_text(self._path.read_bytes())
-        except FileNotFoundError:
-            text = ""
+            text = read_text(self._file.read())
         except OSError as error:
             raise NodesFileFault(f"Loading the cluster node config from {self._path}: {error.strerror}") from error
         if not text:

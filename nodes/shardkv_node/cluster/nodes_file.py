@@ -3,6 +3,8 @@
 An fsync can take 0.2 s on a busy disk, so a thread does it, one write at a time. Changes made meanwhile are combined
 into the next write. Non-urgent changes are delayed briefly for batching. Urgent ones go to the thread at once, and the
 reactor polls for completion: two turns of trio's scheduler per write would cost as much as the disk.
+
+While slots move in quick succession, views go to ``nodes_journal`` and nodes.conf follows within a second.
 """
 
 from __future__ import annotations
@@ -12,7 +14,7 @@ import os
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from queue import SimpleQueue
+from queue import Empty, SimpleQueue
 from threading import Lock, Thread
 from typing import TYPE_CHECKING
 
@@ -22,11 +24,25 @@ from shardkv.cluster import nodesconf
 from shardkv.cluster.view import ClusterView
 
 from ..disk.durable_files import close, write_atomically
+from ..process.clock import stopwatch
+from .nodes_journal import NodesJournal
 
 if TYPE_CHECKING:
     from ..clients.reactor import Reactor
 
 SOON_SECONDS = 0.1
+#: A burst begins after this many slot changes, and ends with a pause of this length.
+BURST_WRITES = 8
+BURST_PAUSE_SECONDS = 0.05
+#: How long nodes.conf may lag behind the journal.
+JOURNAL_SECONDS = 0.9
+
+
+def _moves_slots(before: ClusterView, view: ClusterView) -> bool:
+    """Whether a change is a step of resharding. Votes and roles always go to nodes.conf, which any release reads."""
+    moved = (before.me.slots, before.migrating, before.importing) != (view.me.slots, view.migrating, view.importing)
+    old, new = ((one.myself, one.me.primary, one.last_vote_epoch, one.in_sync) for one in (before, view))
+    return moved and old == new
 
 
 class NodesFileFault(Exception):
@@ -54,7 +70,18 @@ class NodesFile:
         self._writing = Lock()
         self._stored = 0  #: guarded by the lock
         self._refused = ""  #: the write error last logged
+        self._journal = NodesJournal(path)
+        self._conf = b""  #: the content of nodes.conf; empty if it is not known
+        self._replaced_at = 0.0
         self.written = 0
+
+    def read(self) -> bytes:
+        """The latest stored version; empty if there is none. Raises OSError."""
+        try:
+            conf = self._path.read_bytes()
+        except FileNotFoundError:
+            conf = b""
+        return self._journal.recover(conf)
 
     def write(self, view: ClusterView, *, urgent: bool) -> int:
         """Schedule a view to be written, without delay if ``urgent``, and return its number. Synchronous while ``run``
@@ -121,9 +148,18 @@ class NodesFile:
 
     def _work(self, tells: int) -> None:
         """The thread."""
-        while (job := self._jobs.get()) is not None:
-            self._store(*job)
+        job, burst = self._jobs.get(), 0
+        while job is not None:
+            number, view = job
+            self._store(number, view, journal=burst >= BURST_WRITES)
             os.write(tells, b"\0")
+            try:
+                job = self._jobs.get(timeout=BURST_PAUSE_SECONDS)
+                burst = burst + 1 if job is not None and _moves_slots(view, job[1]) else 0
+            except Empty:
+                if self._journal.exists:
+                    self._store(number, view)
+                job, burst = self._jobs.get(), 0
 
     def _ended(self, ends: int) -> None:
         """Handle the completion of the thread's write."""
@@ -142,14 +178,14 @@ class NodesFile:
             self.written = number
             self._lasts()
 
-    def _store(self, number: int, view: ClusterView) -> bool:
+    def _store(self, number: int, view: ClusterView, *, journal: bool = False) -> bool:
         """Write a view; True if it or a later one is on disk. While writes fail, commitments are not announced, so a
         crash cannot lose one."""
         with self._writing:
-            if number <= self._stored:
+            if number < self._stored or (number == self._stored and not self._journal.exists):
                 return True
             try:
-                write_atomically(self._path, nodesconf.dump(view).encode("utf-8", "surrogateescape"))
+                self._write(nodesconf.dump(view).encode("utf-8", "surrogateescape"), journal=journal)
             except OSError as error:
                 self._complain(error.strerror or str(error))
                 return False
@@ -158,6 +194,14 @@ class NodesFile:
                 self._log("warning", f"The cluster config file {self._path} can be updated again.")
             self._stored = number
             return True
+
+    def _write(self, text: bytes, *, journal: bool) -> None:
+        recent = self._conf and stopwatch() < self._replaced_at + JOURNAL_SECONDS
+        if not (journal and recent and self._journal.add(self._conf, text)):
+            self._conf = b""
+            write_atomically(self._path, text)
+            self._journal.remove()
+            self._conf, self._replaced_at = text, stopwatch()
 
     def _complain(self, reason: str) -> None:
         if self._refused != reason:
