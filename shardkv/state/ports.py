@@ -66,6 +66,13 @@ class ClusterPort(Protocol):
     def import_of(self, session: Session) -> Any:
         """The import that a session has begun. Raises ReplyError for none, or one that has failed."""
 
+    @property
+    def propagates_imports(self) -> bool:
+        """Whether imported keys have to be passed on to an AOF or to replicas."""
+
+    def prevent_migration_pause(self, on: bool) -> None:
+        """Hold this node's atomic migrations after their snapshot, or let them finish."""
+
     def take_slots(self, job: Any) -> None:
         """The end of an import: its slots are this node's. Raises ReplyError."""
 

@@ -7,8 +7,12 @@ from typing import Any
 
 import pytest
 
+from shardkv.persist.rdb.payload import sealed
+from tests.support.differential import requests_of
 from tests.support.processes import Node, start_nodes, wait_for
+from tests.support.replication import digests_agree, link_is_up, replication
 from tests.support.wire import Client
+from tests.wire.test_redis88_data import COMMON, REDIS_ONLY, contents
 from tests.wire.test_slot_moves import OPTIONS, counting, make
 
 pytestmark = pytest.mark.wire
@@ -75,3 +79,42 @@ def test_a_proxy_forwards_himport_and_blmovem(nodes: list[Node]) -> None:
         assert client.raw("BLMOVEM", "{a}from", "{a}to", "LEFT", "LEFT", 0.01, "EXACTLY", 3, "BULK") == b"*-1\r\n"
         assert client("BLMOVEM", "{a}from", "{a}to", "LEFT", "LEFT", 5, "EXACTLY", 2, "BULK") == [b"1", b"2"]
         client.must("CONFIG", "SET", "cluster-proxy", "no")
+
+
+def test_a_bad_batch_of_keys_changes_nothing(nodes: list[Node]) -> None:
+    with nodes[2].client() as owner, nodes[0].client() as target:
+        target.must("CLUSTER", "SYNCSLOTS", "BEGIN", "job", owner.must("CLUSTER", "MYID"), "15495-15495")
+        load, good = ("CLUSTER", "SYNCSLOTS", "LOAD", 0), sealed(b"\0\1a\1x")
+        for bad in (b"", good[:-1], sealed(b"\0\1a\x3f"), sealed(b"\x63\1a"), sealed(b"\0\1b\1x")):
+            assert target(*load, good, bad).text.startswith(("ERR Bad data format", "ERR a key of a slot"))
+        assert target("CLUSTER", "COUNTKEYSINSLOT", 15495) == 0
+        assert target(*load, good) == "OK"
+        assert target("CLUSTER", "COUNTKEYSINSLOT", 15495) == 1
+
+
+def test_resharding_as_redis_cli_8_10_does_moves_every_kind_of_value() -> None:
+    """It checks that all nodes are 8.4 or later, starts one import with all ranges, and polls target and source until
+    both report completion. Here the source loses its last slot and turns into a replica meanwhile."""
+    options = OPTIONS | {"cluster_enabled": "yes", "appendonly": "yes", "proto_max_bulk_len": "1mb"}
+    with Node(**options) as one, Node(**options) as two, one.client() as source, two.client() as target:
+        source.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        source.must("CLUSTER", "MEET", two.host, two.port)
+        wait_for(lambda: all(b"state:ok" in side.must("CLUSTER", "INFO") for side in (source, target)), 30)
+        for words in requests_of((COMMON + REDIS_ONLY + "JSON.SET json $ [1]").replace("@", "{a}")):
+            source.must(*words)
+        source.pipeline([("SETRANGE", f"{{large}}{number}", 600_000, "x") for number in range(3)])
+        source.must("MSET", *(f"{{b}}{number}" for number in range(400)))
+        for side in (source, target):
+            assert tuple(map(int, replication(side, "server")["redis_version"].split("."))) >= (8, 4, 0)
+        source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
+        task = target.must("CLUSTER", "MIGRATION", "IMPORT", 0, 99, 100, 16383)
+        wait_for(lambda: target("CLUSTER", "COUNTKEYSINSLOT", 15495), 30)
+        source.pipeline([("DEL", "{b}0"), ("APPEND", "{b}2", "x"), ("PERSIST", "one{a}"), ("SET", "new", 1)])
+        before = contents(source)
+        source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
+        wait_for(lambda: all(status(side, task)["state"] == b"completed" for side in (target, source)), 30)
+        assert contents(target) == before
+        wait_for(lambda: link_is_up(source) and digests_agree(source, target), 30)
+        assert status(source, task)["state"] == b"completed"
+        target.must("DEBUG", "LOADAOF")
+        assert contents(target) == before

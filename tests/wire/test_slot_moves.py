@@ -27,8 +27,8 @@ from tests.wire.test_cluster import Start, addresses, admin, id_of, redis_cli, s
 
 pytestmark = pytest.mark.wire
 
-# A node timeout that is long enough for a busy machine.
-OPTIONS: dict[str, Any] = {"cluster_node_timeout": 10_000, "repl_diskless_sync_delay": 0}
+# A node timeout that a busy machine keeps.
+OPTIONS: dict[str, Any] = {"cluster_node_timeout": 10_000, "repl_diskless_sync_delay": 0, "enable_debug_command": "yes"}
 
 
 @contextmanager
@@ -183,6 +183,7 @@ def test_an_atomic_migration_that_ends_half_way_leaves_the_slot_whole(cluster_no
     with nodes[0].client() as source, nodes[1].client() as target:
         for number in range(200):
             source("MSET", *(word for n in range(50) for word in (f"{{b}}{number}.{n}", "x" * 500)))
+        source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
         for end in ("cancel", "flush", "kill"):
             assert source("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 3300, 3300, "NODE", id_of(nodes[1])) == "OK"
             if end == "cancel":
@@ -198,9 +199,9 @@ def test_an_atomic_migration_that_ends_half_way_leaves_the_slot_whole(cluster_no
                 target("FLUSHALL")
             else:
                 nodes[1].kill()
-            wait_for(lambda: job(source)["state"] in ("cancelled", "failed", "success"), 20)
-            if job(source)["state"] == "success":
-                pytest.fail(f"it was over before it could be ended by {end}")
+            source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
+            wait_for(lambda: job(source)["state"] == "failed", 30)
+            source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
             assert source("CLUSTER", "COUNTKEYSINSLOT", 3300) == 10_000
         nodes[1].start()
         with nodes[1].client() as again:
@@ -218,12 +219,14 @@ def test_an_atomic_migration_may_follow_a_cancelled_one_at_once(cluster_nodes: S
     with nodes[0].client() as source, nodes[1].client() as target:
         for number in range(100):
             source("MSET", *(word for n in range(50) for word in (f"{{b}}{number}.{n}", "x" * 500)))
+        source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
         for some_arrive in (False, True, True):
             assert source(*move) == "OK"
             if some_arrive:
                 wait_for(lambda: target("CLUSTER", "COUNTKEYSINSLOT", 3300) != 0, 10)
             assert source("CLUSTER", "CANCELSLOTMIGRATIONS") == "OK"
         source("DEL", "{b}0.0")
+        source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
         assert source(*move) == "OK"
         wait_for(lambda: job(source)["state"] == "success", 20)
         assert job(target)["state"] == "success"

@@ -512,6 +512,13 @@ class ClusterNode:
     def import_of(self, session: Session) -> SlotJob:
         return self._jobs.import_of(session)
 
+    @property
+    def propagates_imports(self) -> bool:
+        return self._jobs.propagates
+
+    def prevent_migration_pause(self, on: bool) -> None:
+        self._jobs.prevent_pause(on)
+
     def take_slots(self, job: SlotJob) -> None:
         self._jobs.take(job)
 

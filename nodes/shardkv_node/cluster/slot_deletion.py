@@ -6,6 +6,7 @@ Such keys are not served, but scans and key counts would include them. So the sl
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from itertools import islice
 
 import trio
 
@@ -14,6 +15,8 @@ from shardkv.engine.engine import Engine
 
 #: Keys deleted before yielding to other tasks.
 PORTION = 200
+#: Slots emptied before ``changed`` is called, whose cost grows with the number of slots that are left.
+SLOTS_TOGETHER = 256
 
 
 class SlotDeleter:
@@ -57,8 +60,12 @@ class SlotDeleter:
             await self._wake.wait()
             self._wake = trio.Event()
             while self.slots:
-                slot = next(iter(self.slots))
+                await self._empty(list(islice(self.slots, SLOTS_TOGETHER)))
+
+    async def _empty(self, slots: list[int]) -> None:
+        databases = self._engine.keys.databases
+        for slot in slots:
+            while slot in self.slots and databases.holds(slot):
                 drop_slots(self._engine.context, (slot,), PORTION)
-                if not self._engine.keys.databases.holds(slot):
-                    self._forget((slot,))
                 await trio.lowlevel.checkpoint()
+        self._forget([slot for slot in slots if not databases.holds(slot)])  # one may have been filled and lost again

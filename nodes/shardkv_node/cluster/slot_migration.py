@@ -9,10 +9,10 @@ before that loses only the work done, and the target deletes what it received.
 from __future__ import annotations
 
 import secrets
+from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
-from itertools import islice
 from typing import TYPE_CHECKING, Any, Final
 
 import trio
@@ -27,6 +27,7 @@ from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import key_slot
 from shardkv.persist.rdb.faults import SaveError
+from shardkv.persist.rdb.key_batches import dump_keys
 from shardkv.persist.rdb.payload import dump
 from shardkv.state.session import Session
 
@@ -38,6 +39,11 @@ if TYPE_CHECKING:
 
 #: Keys per message to the target. Clients are served between messages.
 BATCH: Final = 100
+#: A message of the snapshot takes several batches, until it has this many keys or bytes.
+MESSAGE_KEYS: Final = 500
+MESSAGE_BYTES: Final = 64 * 1024
+#: A larger batch is sent key by key: this is the lowest ``proto-max-bulk-len`` that the target may have.
+BATCH_BYTES_MAX: Final = 1024 * 1024
 #: Messages that may be unanswered while the next is made.
 AHEAD: Final = 3
 #: With at most this many changed keys left, writes are paused and the rest is sent.
@@ -48,12 +54,25 @@ ROUNDS_MAX: Final = 100
 ANSWER_SECONDS: Final = 30.0
 PAUSE_SECONDS: Final = 5.0
 
+_LOAD: Final = (b"CLUSTER", b"SYNCSLOTS", b"LOAD")
 _EMPTIED: Final = frozenset({b"FLUSHALL", b"FLUSHDB"})
 
 
 def ranges_word(slots: int) -> bytes:
     """Slots as SYNCSLOTS takes them: ``0-5,9-9``."""
     return b",".join(b"%d-%d" % ends for ends in ranges_of(slots))
+
+
+def _batches(database: Database, slots: int) -> Iterator[tuple[int, list[bytes]]]:
+    """The keys of the slots, a few at a time, with the guarantees of SCAN."""
+    for slot in filter(database.count_in_slot, slots_of(slots)):
+        cursor, keys = database.scan(slot, BATCH, slot + 1, with_hidden=True)
+        while True:
+            for start in range(0, len(keys), BATCH):
+                yield slot, keys[start : start + BATCH]
+            if not cursor:
+                break
+            cursor, keys = database.scan(cursor, BATCH, slot + 1, with_hidden=True)
 
 
 class JobFault(Exception):
@@ -80,6 +99,8 @@ class SlotJob:
     created_ms: int = field(default_factory=clock.unix_ms)
     ended_ms: int = -1
     paused_ms: int = 0
+    unanswered_bytes: int = 0  #: on the source
+    largest_request: int = 0  #: on the target, in bytes
 
     @property
     def over(self) -> bool:
@@ -105,6 +126,9 @@ class SlotJobs:
         self._engine = engine
         self._log = log
         self.jobs: list[SlotJob] = []
+        self._may_pause = trio.Event()
+        self._may_pause.set()
+        self._exports: list[SlotJob] = []  #: those that are running
         self._orders, self._arriving = trio.open_memory_channel[SlotJob](1 << 14)
 
     async def run(self) -> None:
@@ -147,6 +171,13 @@ class SlotJobs:
         for slots, target in groups:
             self._orders.send_nowait(self._job("EXPORT", slots, view.myself, target, "connecting", name))
 
+    def prevent_pause(self, on: bool) -> None:
+        """Hold migrations after their snapshot, or let them finish."""
+        if not on:
+            self._may_pause.set()
+        elif self._may_pause.is_set():
+            self._may_pause = trio.Event()
+
     def named(self, name: str) -> SlotJob | None:
         """The latest migration of this name."""
         return next((job for job in self.jobs if job.name == name), None)
@@ -173,14 +204,20 @@ class SlotJobs:
 
     def _listen(self) -> None:
         """Subscribe to the engine's propagated writes while a migration is running."""
-        engine = self._engine
+        sinks = self._engine.replication.propagation.sinks
         wanted = any(not job.over for job in self.jobs)
-        if wanted and self._propagated not in engine.replication.propagation.sinks:
-            engine.replication.propagation.sinks.append(self._propagated)
-        elif not wanted and self._propagated in engine.replication.propagation.sinks:
-            engine.replication.propagation.sinks.remove(self._propagated)
+        self._exports = [job for job in self.jobs if not job.over and job.operation == "EXPORT"]
+        if wanted and self._propagated not in sinks:
+            sinks.append(self._propagated)
+        elif not wanted and self._propagated in sinks:
+            sinks.remove(self._propagated)
         self._node.hide()
         self._node.hurry(wanted)
+
+    @property
+    def propagates(self) -> bool:
+        """Whether anything but the migrations receives this node's writes."""
+        return any(sink != self._propagated for sink in self._engine.replication.propagation.sinks)
 
     @property
     def arriving(self) -> list[int]:
@@ -193,20 +230,19 @@ class SlotJobs:
 
     def _propagated(self, database: Database | None, words: list[bytes]) -> None:
         """Record changed keys of migrating slots. A flush fails the migrations."""
-        command = self._engine.commands.look_up(words)
-        if database is None or command is None:
+        if database is None:
             return
         if words[0].upper() in _EMPTIED:
             for job in self.jobs:
                 if not job.over:
                     self._fail(job, "Data was flushed during the migration")
             return
-        keys = [words[position] for position in command.key_positions(words)]
-        for job in self.jobs:
-            if not job.over and job.operation == "EXPORT":
-                for key in keys:
-                    if job.slots >> key_slot(key) & 1:
-                        job.changed[database.index, key] = None
+        command = self._engine.commands.look_up(words) if self._exports else None
+        for position in () if command is None else command.key_positions(words):
+            key = words[position]
+            for job in self._exports:
+                if job.slots >> key_slot(key) & 1:
+                    job.changed[database.index, key] = None
 
     def _fail(self, job: SlotJob, message: str) -> None:
         if not job.over:
@@ -224,6 +260,8 @@ class SlotJobs:
                     await self._transfer(job, target)
             except (JobFault, KeyError) as fault:
                 self._fail(job, str(fault))
+            except SaveError as error:
+                self._fail(job, error.reason)
             except (OSError, trio.BrokenResourceError, trio.TooSlowError) as error:
                 self._fail(job, f"Connection to the target: {str(error) or type(error).__name__}")
         self._listen()
@@ -257,16 +295,16 @@ class SlotJobs:
             await target.require_modules(needed)
         await target.ask([b"CLUSTER", b"SYNCSLOTS", b"BEGIN", job.name.encode(), job.source.encode(), name])
         job.enter("snapshotting")
-        places = self._places(job)
-        while batch := list(islice(places, BATCH)):
-            await self._send(job, target, batch)
+        await self._send_snapshot(job, target)
         job.enter("streaming")
+        await self._may_pause.wait()
         for _ in range(ROUNDS_MAX):
             if len(job.changed) <= FEW:
                 break
             await self._send_changes(job, target)
         else:
             raise JobFault("The slots change faster than they can be sent")
+        await target.ask([b"CLUSTER", b"SYNCSLOTS", b"DEL"])  # writes are not paused for a target that has failed
         await self._offer(job)
         try:
             await self._hand_over(job, target)
@@ -274,13 +312,25 @@ class SlotJobs:
             if job.state != "success":
                 self._node.order(OfferSlots(job.slots, job.target, withdrawn=True))
 
-    def _places(self, job: SlotJob) -> Iterator[tuple[int, bytes]]:
-        """The keys of the job's slots, with their databases. Each slot is listed when it is reached; later keys count
-        as changes."""
-        for slot in slots_of(job.slots):
-            for database in self._engine.keys.databases.opened:
-                for key in list(database.values[slot]):
-                    yield database.index, key
+    async def _send_snapshot(self, job: SlotJob, target: _Peer) -> None:
+        """Send the keys that exist. What is written meanwhile counts as a change and follows."""
+        can_load = await target.accepts([*_LOAD, b"0"])
+        for database in list(self._engine.keys.databases.opened):
+            index, payloads, count, too_large = database.index, list[bytes](), 0, -1
+            for slot, keys in _batches(database, job.slots):
+                whole = can_load and slot != too_large
+                payload = dump_keys(database, slot, keys, self._engine.config) if whole else b""
+                if not 0 < len(payload) <= BATCH_BYTES_MAX:
+                    too_large = slot
+                    await self._send(job, target, [(index, key) for key in keys])
+                    continue
+                payloads.append(payload)
+                count += len(keys)
+                if count >= MESSAGE_KEYS or len(payloads) >= BATCH or sum(map(len, payloads)) >= MESSAGE_BYTES:
+                    await self._tell(job, target, [*_LOAD, b"%d" % index, *payloads])
+                    payloads, count = [], 0
+            if payloads:
+                await self._tell(job, target, [*_LOAD, b"%d" % index, *payloads])
 
     async def _offer(self, job: SlotJob) -> None:
         """Persist that the target has the keys if it ever claims the slots. This node may crash before it sees the
@@ -299,7 +349,6 @@ class SlotJobs:
 
     async def _send(self, job: SlotJob, target: _Peer, places: list[tuple[int, bytes]]) -> None:
         """Send these keys' current values, or their deletion."""
-        self._still_mine(job)
         restore, delete = [b"CLUSTER", b"SYNCSLOTS", b"RESTORE"], [b"CLUSTER", b"SYNCSLOTS", b"DEL"]
         for index, key in places:
             database = self._engine.keys.databases[index]
@@ -308,14 +357,16 @@ class SlotJobs:
             if held is None or database is None:
                 delete += [number, key]
             else:
-                try:
-                    payload = dump(held, self._engine.config, key, whole=True)
-                except SaveError as error:
-                    raise JobFault(error.reason) from None
+                payload = dump(held, self._engine.config, key, whole=True)
                 restore += [number, key, b"%d" % (database.expiry(key) or 0), payload]
         for words in (restore, delete):
             if len(words) > 3:
-                await target.tell(words)
+                await self._tell(job, target, words)
+
+    async def _tell(self, job: SlotJob, target: _Peer, words: list[bytes]) -> None:
+        self._still_mine(job)
+        job.unanswered_bytes = sum(target.unanswered) + sum(map(len, words))
+        await target.tell(words)
         job.acknowledged = clock.unix_ms() // 1000
 
     def _still_mine(self, job: SlotJob) -> None:
@@ -428,7 +479,7 @@ class _Peer:
         self._role = role
         self._stream = stream
         self._reader = Reader(replyError=TargetError)
-        self._unanswered = 0
+        self.unanswered: deque[int] = deque()  #: the size of each request
         self._last_reply: Any = None
 
     async def require_modules(self, names: list[str]) -> None:
@@ -438,6 +489,14 @@ class _Peer:
         loaded = {module[1] for module in hello[hello.index(b"modules") + 1]}
         if missing := [name for name in names if name.encode() not in loaded]:
             raise JobFault(f"The target has not loaded the module(s) {', '.join(missing)} (see --loadmodule)")
+
+    async def accepts(self, words: list[bytes]) -> bool:
+        """Whether a request gets a reply other than an error."""
+        try:
+            await self.ask(words)
+        except JobFault:
+            return False
+        return True
 
     async def ask(self, words: list[bytes]) -> None:
         """Send a request and wait until all are answered. Raises JobFault for an error, OSError or trio errors for a
@@ -449,14 +508,14 @@ class _Peer:
         on. Raises as ``ask`` does, perhaps for an earlier request."""
         with trio.fail_after(ANSWER_SECONDS):
             await self._stream.send_all(pack_command(tuple(words)))  # type: ignore[arg-type]  # stub: a tuple of one
-            self._unanswered += 1
-            while self._unanswered > ahead:
+            self.unanswered.append(sum(map(len, words)))
+            while len(self.unanswered) > ahead:
                 await self._answer()
 
     async def settled(self) -> None:
         """Wait until all is answered. Raises as ``ask`` does."""
         with trio.fail_after(ANSWER_SECONDS):
-            while self._unanswered:
+            while self.unanswered:
                 await self._answer()
 
     async def _answer(self) -> None:
@@ -465,7 +524,7 @@ class _Peer:
             if not data:
                 raise OSError(f"closed by the {self._role}")
             self._reader.feed(bytes(data))
-        self._unanswered -= 1
+        self.unanswered.popleft()
         self._last_reply = reply
         if isinstance(reply, TargetError):
             raise JobFault(f"The {self._role} answered: {reply}")

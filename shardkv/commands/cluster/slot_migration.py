@@ -3,7 +3,8 @@
 This module parses the commands; ``shardkv_node.cluster.slot_migration`` does the work. SYNCSLOTS is internal:
 
 - ``BEGIN name source slots...`` empties the slots and starts accepting their keys.
-- ``RESTORE key ttl payload ...`` and ``DEL key ...`` transfer the data.
+- ``LOAD db batch ...`` transfers the existing keys, many in each payload. Earlier releases lack it.
+- ``RESTORE db key ttl payload ...`` and ``DEL db key ...`` transfer single keys.
 - ``TAKE`` makes this node the owner, with a new epoch.
 - ``EXPORT name target slots`` is sent to the source to start a migration (CLUSTER MIGRATION IMPORT).
 """
@@ -23,6 +24,7 @@ from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply
 from ...state.context import Context
 from .cluster import cluster_port, lasting
+from .imported_keys import store_batches
 
 _ADMIN: Final = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
 
@@ -154,7 +156,14 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
         port.migrate_slots([(_bitmap(rest[2]), rest[1].decode("latin-1"))], rest[0].decode("latin-1"))
         return OK
     job = port.import_of(ctx.session)
-    if word == b"RESTORE" and len(rest) % 4 == 0:
+    job.largest_request = max(job.largest_request, sum(map(len, rest)))
+    if word == b"LOAD" and rest:
+        selected, ctx.db = ctx.db, ctx.database(parse_int(rest[0]))
+        try:
+            store_batches(ctx, rest[1:], job.slots, propagates=port.propagates_imports)
+        finally:
+            ctx.db = selected
+    elif word == b"RESTORE" and len(rest) % 4 == 0:
         for at in range(0, len(rest), 4):
             number, name, ttl, payload = rest[at : at + 4]
             if not job.slots >> key_slot(name) & 1:

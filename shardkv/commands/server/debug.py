@@ -15,7 +15,7 @@ from ...config.kinds import memory
 from ...declaration.docstrings import docstring_of
 from ...declaration.flags import Doc, Flags
 from ...declaration.spec import command
-from ...errors import NotAnInteger, OutOfRange, ReplyError, WrongSubcommand
+from ...errors import NotAnInteger, OutOfRange, ReplyError, SyntaxFault, WrongSubcommand
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ...resp.numbers import parse_float, parse_int
@@ -23,6 +23,7 @@ from ...resp.replies import OK, BigNumber, Encoded, Push, Reply, SetReply, Simpl
 from ...state.context import Context
 from ...values.stored import encoding
 from ...values.strings import string_bytes
+from ..cluster.cluster import cluster_port
 from .digest import ZERO, digest_all, digest_value
 from .protection import refusal_of
 
@@ -270,4 +271,13 @@ def partition(ctx: Context, *nodes: bytes) -> Simple:
     end the partition.
     """
     ctx.world.part_from(frozenset(node.decode("latin-1") for node in nodes))
+    return OK
+
+
+@debug("SLOTMIGRATION", "PREVENT-PAUSE <0|1>", 2, 2)
+def slot_migration(ctx: Context, step: bytes, word: bytes) -> Simple:
+    """1 holds atomic slot migrations from this node before they pause writes; 0 lets them finish."""
+    if step.upper() != b"PREVENT-PAUSE" or word not in (b"0", b"1"):
+        raise SyntaxFault
+    cluster_port(ctx).prevent_migration_pause(word == b"1")
     return OK

@@ -30,9 +30,9 @@ class Packing:
     valkey: bool = False  #: in Valkey's own form where the two differ
 
     @classmethod
-    def of(cls, config: Config, *, valkey: bool = False) -> Packing:
+    def of(cls, config: Config, *, valkey: bool = False, compress: bool = True) -> Packing:
         """The settings for the current ``rdbcompression`` and ``list-max-listpack-size``."""
-        return _packing(config.list_max_listpack_size, config.rdbcompression, valkey)
+        return _packing(config.list_max_listpack_size, compress and config.rdbcompression, valkey)
 
     def node(self, parts: list[bytes]) -> bytes:
         """A list node built from encoded elements."""

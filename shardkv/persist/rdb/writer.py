@@ -19,9 +19,9 @@ from .primitives import crc64, length_bytes, plain_string
 from .versions import version_of
 
 try:
-    from .slot_writer import write_slot
+    from .slot_writer import write_slot as write_slot
 except ImportError:
-    from .plain_slot_writer import write_slot
+    from .plain_slot_writer import write_slot as write_slot
 
 if TYPE_CHECKING:
     from ...config import Config
