@@ -107,7 +107,7 @@ wire: setup tools ## real node processes and real clients
 
 .PHONY: wire-long
 wire-long: setup tools ## the wire tests that take minutes
-	$(PYTEST) -m long tests/wire $(ARGS)
+	$(PYTEST) -m long tests/wire tests/released $(ARGS)
 
 .PHONY: faults
 faults: setup tools ## crash tests of file operations, and lost writes compared with Redis Cluster (minutes)

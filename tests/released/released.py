@@ -15,20 +15,24 @@ from io import BytesIO
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from tests.support.processes import Node, OptionValue
 
 ROOT = Path(__file__).resolve().parents[2]
 #: What counts as 0.1.0.
 COMMIT = "c48429d22edaafa6ac0de3811591f9917f22af3e"
+#: The release after it.
+SECOND_COMMIT = "12a6948cb3e1f375f57a0f1277afc45e330e3e36"
 
 
 @cache
-def source() -> Path:
+def source(commit: str = COMMIT) -> Path:
     """The files of that version, in a temporary folder. Raises RuntimeError where the history is not at hand."""
-    packed = subprocess.run(["git", "archive", COMMIT], cwd=ROOT, capture_output=True, check=False)
+    packed = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if packed.returncode:
         raise RuntimeError(
-            f"These tests run the released version beside today's, and commit {COMMIT} is not here: they need a clone "
+            f"These tests run the released version beside today's, and commit {commit} is not here: they need a clone "
             f"with the whole history (git fetch --unshallow). git says: {packed.stderr.decode().strip()}"
         )
     folder = Path(tempfile.mkdtemp(prefix="shardkv-released-"))
@@ -42,8 +46,22 @@ def source() -> Path:
 class ReleasedNode(Node):
     """A ``shardkv-node`` of that version, with the packages that are installed today."""
 
+    commit = COMMIT
+
     def __init__(self, **options: OptionValue) -> None:
         super().__init__(**options)
-        folders = (source(), source() / "nodes", source() / "cli")
+        folders = [source(self.commit) / folder for folder in ("", "nodes", "cli")]
         found = f"PYTHONPATH={os.pathsep.join(map(str, folders))}"
         self.program: Sequence[str] = ("env", found, sys.executable, "-m", "shardkv_cli.node")
+
+
+class SecondReleasedNode(ReleasedNode):
+    """A node of the second release, without its compiled data plane."""
+
+    commit = SECOND_COMMIT
+
+
+#: Runs a test with the nodes of each release; the second only in ``make wire-long``.
+EACH_RELEASE = pytest.mark.parametrize(
+    "release", [ReleasedNode, pytest.param(SecondReleasedNode, marks=pytest.mark.long)]
+)

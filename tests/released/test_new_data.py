@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from shardkv.persist.rdb.payload import sealed
-from tests.released.released import ReleasedNode
+from tests.released.released import EACH_RELEASE
 from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up
@@ -16,8 +16,9 @@ pytestmark = pytest.mark.wire
 OPTIONS = {**SETTINGS, "cluster_enabled": "yes", "repl_diskless_sync_delay": 0}
 
 
-def test_a_released_node_hands_its_slots_over_and_stays_a_true_replica() -> None:
-    with ReleasedNode(**OPTIONS) as released, Node(**OPTIONS) as node, released.client() as old, node.client() as new:
+@EACH_RELEASE
+def test_a_released_node_hands_its_slots_over_and_stays_a_true_replica(release: type[Node]) -> None:
+    with release(**OPTIONS) as released, Node(**OPTIONS) as node, released.client() as old, node.client() as new:
         old.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         bus_port = old.must("CLUSTER", "NODES").split()[1].split(b"@")[1].split(b",")[0]
         new.must("CLUSTER", "MEET", released.host, released.port, bus_port)

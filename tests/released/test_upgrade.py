@@ -10,7 +10,7 @@ from tests.faults.load import Load
 from tests.faults.stories import restart_one_by_one
 from tests.faults.world import TAGS, World
 from tests.released.content import READS, WRITES
-from tests.released.released import ReleasedNode
+from tests.released.released import EACH_RELEASE
 from tests.released.routing import answered_by
 from tests.support.processes import Node, Server, wait_for
 from tests.wire.test_cluster import admin, redis_cli
@@ -83,8 +83,9 @@ def versions_of(world: World, tag: str) -> list[str]:
     return ["new" if server.program == Node.program else "old" for server in shard_of(world, tag)]
 
 
-def test_old_and_new_nodes_replicate_vote_and_move_slots_together() -> None:
-    with World(ReleasedNode, cluster_node_timeout=NODE_TIMEOUT) as world:
+@EACH_RELEASE
+def test_old_and_new_nodes_replicate_vote_and_move_slots_together(release: type[Node]) -> None:
+    with World(release, cluster_node_timeout=NODE_TIMEOUT) as world:
         old, new, _ = TAGS
         for tag in (old, new):
             upgrade(world, shard_of(world, tag)[1])
@@ -109,8 +110,9 @@ def test_old_and_new_nodes_replicate_vote_and_move_slots_together() -> None:
             assert all_there(world.servers[0], KEYS)
 
 
-def test_a_cluster_is_upgraded_node_by_node_and_no_write_is_lost() -> None:
-    with World(ReleasedNode, cluster_node_timeout=NODE_TIMEOUT) as world:
+@EACH_RELEASE
+def test_a_cluster_is_upgraded_node_by_node_and_no_write_is_lost(release: type[Node]) -> None:
+    with World(release, cluster_node_timeout=NODE_TIMEOUT) as world:
         write_all(world.servers)
         for server in world.servers:
             server.program = Node.program  # from its next start on
