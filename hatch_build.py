@@ -7,6 +7,7 @@ Where there is no C compiler (or no header of Python's) the wheel is pure: every
 from __future__ import annotations
 
 import os
+import sys
 from contextlib import suppress
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
@@ -16,11 +17,14 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 #: Folders of the sources, and the packages that they hold.
 SOURCES = {"shardkv": "shardkv", "nodes/shardkv_node": "shardkv_node"}
+#: The modules of this folder need epoll. On other systems Python reads the sockets and feeds the lane.
+LINUX_ONLY = Path("nodes/shardkv_node/clients")
 #: Folders of headers in C.
 HEADERS = ["shardkv/engine/lane", "shardkv/keyspace"]
 #: Products and sums are rounded one by one, as Python does it: results are the same to the last bit.
 #: Debug information would only make the build slower and the modules larger.
-FLAGS = ["-O2", "-g0", "-ffp-contract=off"]
+#: A plain char is signed on x86-64, where the code is tested, and would be unsigned on Linux for arm64.
+FLAGS = ["-O2", "-g0", "-ffp-contract=off", "-fsigned-char"]
 #: Processes that compile side by side.
 JOBS = min(8, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1)
 
@@ -78,6 +82,8 @@ class CompiledDataPlane(BuildHookInterface[Any]):
         modules: dict[str, str] = {}
         for folder, package in SOURCES.items():
             for source in sorted(Path(folder).rglob("*.pyx")):
+                if sys.platform != "linux" and source.is_relative_to(LINUX_ONLY):
+                    continue
                 within = source.relative_to(folder).with_suffix("")
                 modules[".".join((package, *within.parts))] = str(source)
         extensions = cythonize(
