@@ -111,6 +111,8 @@ def test_resharding_as_redis_cli_8_10_does_moves_every_kind_of_value() -> None:
         wait_for(lambda: target("CLUSTER", "COUNTKEYSINSLOT", 15495), 30)
         source.pipeline([("DEL", "{b}0"), ("APPEND", "{b}2", "x"), ("PERSIST", "one{a}"), ("SET", "new", 1)])
         before = contents(source)
+        assert int(replication(source, "memory")["mem_cluster_slot_migration_output_buffer"]) > 0
+        assert int(replication(target, "memory")["mem_cluster_slot_migration_input_buffer_peak"]) > 0
         source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
         wait_for(lambda: all(status(side, task)["state"] == b"completed" for side in (target, source)), 30)
         assert contents(target) == before

@@ -156,6 +156,8 @@ def _stats(ctx: Context, facts: Facts) -> Fields:
     yield "slowlog_commands_count", sum(counts)
     yield "slowlog_commands_time_ms_max", f"{max(longest):.2f}"
     yield "slowlog_commands_time_ms_sum", f"{sum(totals):.2f}"
+    yield "hash_templates", 0  # hashes never share their field names here
+    yield "hash_template_keys", 0
 
 
 def _cpu(ctx: Context, facts: Facts) -> Fields:

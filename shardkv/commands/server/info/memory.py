@@ -51,6 +51,7 @@ def memory(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
     yield "total_system_memory_human", human(facts["memory_total"])
     yield from _scripts(ctx.scripts)
     limit = ctx.config.maxmemory
+    yield "used_memory_hash_templates", 0  # hashes never share their field names here
     yield "maxmemory", limit
     yield "maxmemory_human", human(limit)
     yield "maxmemory_policy", ctx.config.maxmemory_policy
@@ -71,6 +72,7 @@ def memory(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
     yield "mem_clients_slaves", sum(held)
     normal = [session for session in ctx.clients.sessions.values() if not session.is_replica]
     yield "mem_clients_normal", sum(session.unsent + session.query_pending for session in normal)
+    yield from _slot_migrations(ctx)
     yield "mem_cluster_links", 0
     yield "mem_aof_buffer", ctx.readiness.aof.buffered
     yield "mem_allocator", "pymalloc"
@@ -90,6 +92,16 @@ def in_use(ctx: Context, grown: int) -> tuple[int, int, int]:
         used = footprint.used(accounting.used)
         overhead = used - accounting.used
     return used, used - overhead, overhead
+
+
+def _slot_migrations(ctx: Context) -> Iterator[tuple[str, int]]:
+    """Bytes in transit in atomic migrations. A target applies each request as it arrives."""
+    jobs = ctx.sharding.cluster.slot_migrations() if ctx.sharding.cluster else []
+    running = [job for job in jobs if not job.over]
+    received = sum(job.session.query_pending for job in running if job.session is not None)
+    yield "mem_cluster_slot_migration_output_buffer", sum(job.unanswered_bytes for job in running)
+    yield "mem_cluster_slot_migration_input_buffer", received
+    yield "mem_cluster_slot_migration_input_buffer_peak", max([received, *(job.largest_request for job in jobs)])
 
 
 def _scripts(scripts: Scripts) -> Iterator[tuple[str, Any]]:
@@ -128,6 +140,7 @@ def memory_report(ctx: Context) -> dict[bytes, Any]:
         b"aof.buffer": shown["mem_aof_buffer"],
         b"lua.caches": shown["used_memory_scripts_eval"],
         b"functions.caches": shown["used_memory_functions"],
+        b"hash.templates": shown["used_memory_hash_templates"],
     }
     found |= {f"module.{name}".encode(): size for name, size in ctx.keys.services.memory().items()}
     for database in sorted(ctx.keys.databases.opened, key=lambda opened: opened.index):
