@@ -159,3 +159,30 @@ def test_in_a_script_as_well(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     script = "return {redis.call('MIGRATE', '127.0.0.1', 7001, KEYS[1], 0, 500), redis.call('EXISTS', KEYS[1])}"
     assert kv("EVAL", script, 1, "a") == ["OK", 0]
+
+
+def test_keys_in_transit_follow_a_swap_of_databases(kv: EngineClient, other: EngineClient) -> None:
+    kv("SET", "a", 1)
+    assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
+    other("SWAPDB", 0, 1)
+    other("SELECT", 1)
+    assert other.raw("INCR", "a") == b""
+    land(kv, Outcome(errors=(None,)))
+    assert (kv.taken(), other.taken()) == (b"+OK\r\n", b":1\r\n")
+
+
+def test_the_end_of_a_transfer_does_not_reopen_a_paused_slot(kv: EngineClient, other: EngineClient) -> None:
+    kv("SET", "a", 1)
+    assert kv.raw("MIGRATE", *TARGET, "a", 0, 500, "COPY") == b""
+    kv.engine.sharding.migrating_keys.shut([15495])
+    land(kv, Outcome(errors=(None,)))
+    assert not kv.engine.sharding.served[15495]
+    assert other.raw("INCR", "a") == b""
+
+
+@pytest.mark.parametrize("size", [0, 63, 64, 255, 256])
+def test_strings_of_any_size_arrive_unchanged(kv: EngineClient, other: EngineClient, size: int) -> None:
+    kv("SET", "a", "x" * size)
+    assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
+    other("RESTORE", "b", *shipment(kv).requests[0][2:])
+    assert other("GET", "b") == "x" * size

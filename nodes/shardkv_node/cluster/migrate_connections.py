@@ -80,7 +80,7 @@ class Route:
 
 def packed(requests: Sequence[tuple[bytes, ...]]) -> bytes:
     """The encoded requests."""
-    return b"".join([pack_command(request) for request in requests])  # type: ignore[arg-type]  # stub: a tuple of one
+    return b"".join(map(pack_command, requests))  # type: ignore[arg-type]  # stub: a tuple of one
 
 
 def outcome_of(answers: Sequence[Any]) -> Outcome:

@@ -15,7 +15,7 @@ from ...declaration.grammar import block, flag, integer, key, maybe, one_of, val
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...persist.rdb.packing import Packing
-from ...persist.rdb.payload import dump_packed
+from ...persist.rdb.payload import SHORT_STRING, dump_packed, dump_short_string
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, Simple
 from ...state.context import Context
@@ -157,7 +157,9 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
             expires_at = db.expiry(name) if db.expiring else None
             ttl = b"0" if expires_at is None else b"%d" % max(1, expires_at - ctx.now)
             keys.append(name)
-            requests.append((verb, name, ttl, dump_packed(held, packing, name, whole=True), *tail))
+            short = type(held) is bytes and len(held) < SHORT_STRING
+            payload = dump_short_string(held) if short else dump_packed(held, packing, name, whole=True)
+            requests.append((verb, name, ttl, payload, *tail))
     if not keys:
         return Simple("NOKEY")
     if not 0 < port < 65536:

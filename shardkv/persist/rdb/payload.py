@@ -10,7 +10,7 @@ from . import opcodes
 from .codecs import DECODERS, DECODERS_VALKEY, encode_value
 from .faults import EmptyValue, Mended, RdbFault, Short
 from .packing import Packing
-from .primitives import crc64
+from .primitives import crc64, length_bytes
 from .versions import version_of
 
 if TYPE_CHECKING:
@@ -21,6 +21,9 @@ _CRC: Final = Struct("<Q")
 _STRING: Final = bytes((opcodes.STRING,))
 _WRITTEN: Final = _VERSION.pack(opcodes.VERSION_WRITTEN)
 _FOOTER: Final = _VERSION.size + _CRC.size
+#: To send a shorter string as it is costs less than to compress it.
+SHORT_STRING: Final = 256
+_STRING_HEADS: Final = [_STRING + length_bytes(length) for length in range(SHORT_STRING)]
 
 
 def dump(value: Any, config: Config, key: bytes = b"", *, whole: bool = False) -> bytes:
@@ -37,6 +40,12 @@ def dump_packed(value: Any, packing: Packing, key: bytes = b"", *, whole: bool =
     out[0] = bytes((encode_value(value, out, packing, key, whole),))
     version = version_of(value, valkey=packing.valkey)
     return sealed(b"".join(out), max(version, getattr(value, "dump_version", 0)))  # a module type may ask for more
+
+
+def dump_short_string(text: bytes) -> bytes:
+    """The uncompressed payload of a string of less than ``SHORT_STRING`` bytes."""
+    body = _STRING_HEADS[len(text)] + text + _WRITTEN
+    return body + _CRC.pack(crc64(body))
 
 
 def sealed(body: bytes, version: int = opcodes.VERSION_WRITTEN) -> bytes:

@@ -38,7 +38,7 @@ class MigratingKeys:
         self._world = world
         self._served = served
         self._changed = changed
-        self._moving: dict[tuple[int, bytes], int] = {}
+        self._moving: list[tuple[Database, frozenset[bytes]]] = []  #: the database and the keys of each MIGRATE
         self._slots: dict[int, int] = {}
         self._shut: dict[int, None] = {}
         self._held: dict[Session, None] = {}
@@ -61,26 +61,20 @@ class MigratingKeys:
 
     def begin(self, database: Database, keys: Sequence[bytes]) -> None:
         """Postpone writes to these keys."""
-        index, served = database.index, self._served
-        for key, slot in zip(keys, map(key_slot, keys), strict=True):
-            place = (index, key)
-            self._moving[place] = self._moving.get(place, 0) + 1
+        self._moving.append((database, frozenset(keys)))
+        for slot in set(map(key_slot, keys)):
             self._slots[slot] = self._slots.get(slot, 0) + 1
-            served[slot] = 0
+            self._served[slot] = 0
         self._changed()
 
     def end(self, database: Database, keys: Sequence[bytes]) -> None:
         """Resume writes to these keys after the transfer has succeeded or failed."""
-        index = database.index
-        for key, slot in zip(keys, map(key_slot, keys), strict=True):
-            place = (index, key)
-            count = self._moving.pop(place) - 1
-            if count:
-                self._moving[place] = count
+        self._moving.remove((database, frozenset(keys)))
+        for slot in set(map(key_slot, keys)):
             self._slots[slot] -= 1
             if not self._slots[slot]:
                 del self._slots[slot]
-                self._served[slot] = self._routed[slot]
+                self._served[slot] = 0 if slot in self._shut else self._routed[slot]
         self._changed()
         self._release()
 
@@ -130,8 +124,7 @@ class MigratingKeys:
 
     def touched_by(self, session: Session, keys: Sequence[bytes]) -> bool:
         """Whether one of these keys is migrating, or its slot is being handed over."""
-        index = session.db.index
-        if any((index, key) in self._moving for key in keys):
+        if any(database is session.db and not moving.isdisjoint(keys) for database, moving in self._moving):
             return True
         return bool(self._shut) and any(key_slot(key) in self._shut for key in keys)
 
