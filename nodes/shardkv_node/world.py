@@ -353,6 +353,7 @@ class NodeWorld:
             "config_file": str(self.config_file or ""),
             "supervised": self.supervised,
             "multiplexing": "epoll" if sys.platform == "linux" else "kqueue",
+            "io_threads_active": hasattr(self, "reactor") and self.reactor.threads_active,
             "tcp_port": self.config.port,
             "run_id": self.run_id,
             "started": self.started,

@@ -32,7 +32,7 @@ INTEGER: Final[list[bytes]] = [b":%d\r\n" % value for value in range(TABLE_SIZE)
 ARRAY_HEADER: Final[list[bytes]] = [b"*%d\r\n" % length for length in range(TABLE_SIZE)]
 """Array headers by length."""
 
-LARGE: Final = 256 * 1024
+LARGE: Final = 64 * 1024
 """Longer strings are sent without copying; a copy of 512 MB takes a quarter of a second."""
 
 CRLF: Final = b"\r\n"

@@ -62,6 +62,11 @@ class RequestParser:
         """The number of bytes buffered for an incomplete request."""
         return self._careful.pending
 
+    @property
+    def awaited(self) -> int:
+        """Bytes still missing from an argument that has begun; 0 outside of one."""
+        return self._careful.bulk_left
+
     def feed(self, data: bytes) -> list[list[bytes]]:
         """The requests that ``data`` completes. Requests of no words are dropped."""
         if not self.settled or not self.authenticated or len(data) > self.max_bulk:

@@ -39,10 +39,10 @@ class CarefulParser:
     __slots__ = (
         "_arguments",
         "_bulk",
-        "_bulk_left",
         "_held",
         "_missing",
         "authenticated",
+        "bulk_left",
         "fault",
         "max_bulk",
         "pending",
@@ -58,7 +58,7 @@ class CarefulParser:
         self._arguments: list[bytes] = []
         #: A partial bulk string. BytesIO can return its content without a copy.
         self._bulk = BytesIO()
-        self._bulk_left = 0  # bytes still missing, including CRLF
+        self.bulk_left = 0  # bytes still missing, including CRLF
 
     def feed(self, data: bytes, requests: list[list[bytes]], *, once: bool = False) -> bytes:
         """Appends the complete requests in ``data`` to ``requests``.
@@ -69,7 +69,7 @@ class CarefulParser:
             return b""
         self.pending += len(data)
         position = 0
-        if self._bulk_left:
+        if self.bulk_left:
             position = self._continue_bulk(data)
         elif self._held:
             data, self._held = self._held + data, b""
@@ -164,8 +164,8 @@ class CarefulParser:
             position = start + length + 2
             if position > size:
                 self._bulk = BytesIO()
-                self._bulk.write(data[start : start + length])
-                self._bulk_left = position - size
+                self._bulk.write(memoryview(data)[start : start + length])
+                self.bulk_left = position - size
                 return size
             arguments.append(data[start : start + length])
             self._missing -= 1
@@ -173,15 +173,15 @@ class CarefulParser:
 
     def _continue_bulk(self, data: bytes) -> int:
         """Adds ``data`` to the partial bulk string; the position after it."""
-        left = self._bulk_left
+        left = self.bulk_left
         if left > 2:
-            self._bulk.write(data[: left - 2])
+            self._bulk.write(memoryview(data)[: left - 2])
         if len(data) < left:
-            self._bulk_left = left - len(data)
+            self.bulk_left = left - len(data)
             return len(data)
         self._arguments.append(self._bulk.getvalue())
         self._bulk = BytesIO()
-        self._bulk_left = 0
+        self.bulk_left = 0
         self._missing -= 1
         return left
 

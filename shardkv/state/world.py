@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, Protocol, TypedDict
+from typing import TYPE_CHECKING, Any, NotRequired, Protocol, TypedDict
 
 if TYPE_CHECKING:
     from ..scripting.debugger import Conversation
@@ -33,6 +33,7 @@ class Facts(TypedDict):
     config_file: str  #: absolute path, or empty without one
     supervised: str  #: no, upstart, systemd
     multiplexing: str  #: epoll, kqueue, select
+    io_threads_active: NotRequired[bool]
     tcp_port: int
     run_id: str  #: 40 hexadecimal digits, new at every start
     started: int

@@ -32,6 +32,7 @@ from . import (
     snapshots,
     stalls,
     sweep,
+    threads,
     vectors,
     watching,
 )
@@ -63,6 +64,12 @@ def _sweep(chosen: argparse.Namespace) -> list[str]:
         return [f"no request of --sweep matches {chosen.cases!r}"]
     print(f"\n{sweep.as_table(swept)}")
     return sweep.missed(swept)
+
+
+def _threads(chosen: argparse.Namespace) -> list[str]:
+    rows = threads.compare(_plan(chosen), _tell)
+    print(f"\n{threads.as_table(rows)}")
+    return threads.missed(rows)
 
 
 def _replicated(chosen: argparse.Namespace) -> list[str]:
@@ -187,6 +194,7 @@ def _watching(chosen: argparse.Namespace) -> list[str]:
 TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] = {
     "sweep": ("CPU for a request of each of 160 kinds", _sweep),
     "conditions": ("with an AOF, a replica, a memory limit, expiry, large values, many clients", _conditions),
+    "threads": ("io-threads 1, 2 and 4 beside Valkey 9.1, by CPU time per thread", _threads),
     "logged": ("the cost of an AOF with everysec for SET", _logged),
     "replicated": ("the cost of a replica for SET, and full sync", _replicated),
     "durable": ("the cost of durability quorum for SET", _durable),

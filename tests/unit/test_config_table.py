@@ -166,5 +166,5 @@ def test_new_keys_survive_a_rewrite_of_events() -> None:
 
 def test_an_option_that_does_nothing_is_named_once_it_is_given() -> None:
     config = Config()
-    load(config, "io-threads 4", "hz 20", "jemalloc-bg-thread yes")
-    assert [option.name for option in config.idle()] == ["io-threads"]
+    load(config, "lookahead 4", "hz 20", "jemalloc-bg-thread yes")
+    assert [option.name for option in config.idle()] == ["lookahead"]

@@ -1,12 +1,13 @@
-"""One client's socket, with what was read of a request and what is still to be sent."""
+"""One client's socket, with its buffered input and output."""
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from itertools import islice
+from typing import TYPE_CHECKING, Final, cast
 
-from .poller import READ
+from .poller import READ, WRITE
 
 if TYPE_CHECKING:
     import socket
@@ -16,14 +17,17 @@ if TYPE_CHECKING:
 
     from .tls import SecureSocket
 
-#: One write, and how much of large replies clients are sent in a round.
-SEND: Final = 256 * 1024
-#: So much each of them is sent at least, however many they are.
-SEND_LEAST: Final = 64 * 1024
+#: Bytes of buffered output that all clients together are sent in a round, and the least share of each.
+SEND: Final = 1024 * 1024
+SEND_LEAST: Final = 256 * 1024
+#: Pieces of output are joined up to this size; larger ones are sent from where they are.
+JOIN: Final = 32 * 1024
+#: Pieces per system call.
+PIECES: Final = 256
 
 
 class Connection:
-    """One client socket: its parser, its session, and the replies that it has not taken yet."""
+    """One client socket: its parser, its session, and its unsent replies."""
 
     __slots__ = (
         "follow",
@@ -31,6 +35,8 @@ class Connection:
         "interest",
         "kept",
         "parser",
+        "prefetched",
+        "recall",
         "receive",
         "send",
         "session",
@@ -49,51 +55,72 @@ class Connection:
         self.unsent_at = 0  #: bytes of the first piece that are sent already
         self.held = 0  #: bytes of replies that wait until they are safe
         self.interest = READ
-        self.follow: Callable[[int, int], None]  #: how the poller is told what this client is watched for
-        self.kept = b""  #: half a request that the compiled rounds have read
+        self.follow: Callable[[int, int], None]  #: sets the events that the socket is polled for
+        self.kept = b""  #: an incomplete request that the lane has left
+        self.prefetched = b""  #: input that an I/O thread has read; it follows ``kept``
+        self.recall: Callable[[], None] | None = None  #: while an I/O thread has the socket: takes it back
 
     def rearm(self) -> None:
         """Have the poller report this connection again if it is ready."""
+        if self.recall is not None:
+            self.recall()
         self.follow(self.sock.fileno(), self.interest)
 
+    def buffered_events(self) -> int:
+        """The events to handle for input and output that came back from an I/O thread."""
+        if self.session.closed:
+            return 0
+        return (READ if self.prefetched else 0) | (WRITE if self.unsent else 0)
+
     def keep(self, size: int) -> None:
-        """Put what has gathered in the session, ``size`` bytes, behind what is to be sent."""
+        """Move the session's replies, ``size`` bytes, to the output buffer."""
         session = self.session
         self.unsent.extend(session.out)
         session.unsent += size
         session.out.clear()
 
     def push(self, most: int) -> int:
-        """Send about ``most`` bytes of what was kept, or what the socket takes; how many it took. Raises OSError when
-        the peer is gone."""
-        session, unsent = self.session, self.unsent
+        """Send up to ``most`` buffered bytes; returns how many the socket accepted. Raises OSError."""
+        unsent = self.unsent
         pushed = 0
         while unsent and pushed < most:
-            if not self.unsent_at:
-                _join_first(unsent)
-            first, at = unsent[0], self.unsent_at
-            piece = memoryview(first)[at : at + min(SEND, most - pushed)]
+            pieces, size = self._next_pieces(most - pushed)
             try:
-                sent = self.send(piece)
+                sent = self.send(pieces[0]) if len(pieces) == 1 else cast("socket.socket", self.sock).sendmsg(pieces)
             except BlockingIOError:
                 break
             pushed += sent
-            session.unsent -= sent
-            if at + sent == len(first):
-                self.unsent_at = 0
-                del unsent[0]
-                continue
-            self.unsent_at = at + sent
-            if sent < len(piece):
+            self.session.unsent -= sent
+            at = self.unsent_at + sent
+            while unsent and at >= len(unsent[0]):
+                at -= len(unsent.popleft())
+            self.unsent_at = at
+            if sent < size:
                 break
         return pushed
 
+    def _next_pieces(self, most: int) -> tuple[list[bytes | memoryview], int]:
+        """The output for one system call, and its size. TLS takes a single piece."""
+        if not self.unsent_at:
+            _join_first(self.unsent)
+        pieces: list[bytes | memoryview] = []
+        size = -self.unsent_at
+        for piece in islice(self.unsent, 1 if self.session.secure else PIECES):
+            size += len(piece)
+            if size >= most:
+                pieces.append(memoryview(piece)[: len(piece) - (size - most)])
+                break
+            pieces.append(piece)
+        if self.unsent_at:
+            pieces[0] = memoryview(pieces[0])[self.unsent_at :]
+        return pieces, min(size, most)
+
 
 def _join_first(unsent: deque[bytes]) -> None:
-    """Make one of the small pieces in front, so that a long queue costs few system calls."""
+    """Join the small pieces in front, so that a long queue costs few system calls."""
     size = 0
     small: list[bytes] = []
-    while unsent and (size := size + len(unsent[0])) <= SEND:
+    while unsent and (size := size + len(unsent[0])) <= JOIN:
         small.append(unsent.popleft())
     if small:
         unsent.appendleft(b"".join(small))

@@ -62,6 +62,8 @@ class Reactor:
         self._sleep: tuple[trio.CancelScope, float | None] | None = None  #: while ``run`` waits, with its deadline
         self._rounds = connections.rounds = self._compiled_rounds()
         self._serve = self._serve_round if self._rounds is None else self._rounds.serve
+        if engine.config.io_threads > 1:
+            self._start_threads(engine.config.io_threads - 1, log)  # the option counts the main thread
 
     def _compiled_rounds(self) -> Rounds | None:
         """Give the engine its lane and create the compiled rounds, as far as they are available."""
@@ -73,6 +75,20 @@ class Reactor:
         except ImportError:  # they need epoll; elsewhere the reader feeds the lane
             return None
         return Rounds(lane, self._engine, self._poller.fileno(), self, self._connections, self._sender)
+
+    def _start_threads(self, count: int, log: Callable[[str, str], None]) -> None:
+        if self._rounds is None:
+            log("warning", "io-threads has no effect: I/O threads need Linux and the compiled data plane")
+            return
+        try:
+            self._rounds.start_threads(count)
+        except OSError as error:
+            log("warning", f"Cannot start I/O threads, continuing without them: {error.strerror}")
+
+    @property
+    def threads_active(self) -> bool:
+        """Whether an I/O thread serves any client."""
+        return self._rounds is not None and self._rounds.threaded > 0
 
     @property
     def clients(self) -> int:
@@ -88,6 +104,8 @@ class Reactor:
     def close_all(self) -> None:
         """Send what the sockets accept, and close them. Listeners close first, so that no client reconnects."""
         self.reception.close()
+        if self._rounds is not None:
+            self._rounds.stop_threads()
         self.end_round()
         for connection in list(self._connections.by_fd.values()):
             with suppress(OSError):
@@ -225,7 +243,11 @@ class Reactor:
         self._engine.time.begin(unix_ms())
         if self._engine.lane is not None:
             self._engine.lane.give_way()
-        for fd, bits in self._poller.poll(0):
+        ready = dict(self._poller.poll(0))
+        for recalled in () if self._rounds is None else self._rounds.recall_all():
+            if bits := recalled.buffered_events():
+                ready[recalled.session.fd] = bits | ready.get(recalled.session.fd, 0)
+        for fd, bits in ready.items():
             connection = self._connections.by_fd.get(fd)
             if connection is not None and running is not None and connection.session is running.session:
                 connection.rearm()  # it is read when the script has ended
@@ -266,7 +288,10 @@ class Reactor:
 
     def connection_of(self, session: Session) -> Connection:
         """The connection of the current client, for direct use of its socket."""
-        return self._connections.by_session[session.id]
+        connection = self._connections.by_session[session.id]
+        if connection.recall is not None:
+            connection.recall()
+        return connection
 
     def duplicate(self, session: Session) -> Sharing | None:
         """A duplicate of a client's socket, which the caller closes; None if the client is gone."""

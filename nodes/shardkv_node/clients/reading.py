@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 #: Bytes per read: more than a usual pipeline, too few for one client to occupy the node for long.
 RECEIVE: Final = 32768
+#: Bytes per read inside a large argument.
+RECEIVE_LARGE: Final = 256 * 1024
 #: Requests of one client that run before their replies are sent. A long pipeline starts with fewer, because the size of
 #: its replies is not known yet.
 BATCH: Final = 64
@@ -62,18 +64,26 @@ class Reader:
 
     def _read(self, connection: Connection) -> bytes:
         """The client's next bytes, if any. Closes the connection at the end of its input."""
-        try:
-            data = connection.receive(RECEIVE)
-        except BlockingIOError:
-            return b""
-        except OSError:
-            data = b""
+        size = RECEIVE
+        if connection.prefetched:
+            data, connection.prefetched = connection.prefetched, b""
+            size = len(data)
+        else:
+            if not connection.parser.settled and not connection.session.secure:
+                # Stop at the argument's end, so that the lane gets the next request.
+                size = min(connection.parser.awaited, RECEIVE_LARGE) or RECEIVE
+            try:
+                data = connection.receive(size)
+            except BlockingIOError:
+                return b""
+            except OSError:
+                data = b""
         if not data:
             self._connections.drop(connection)
             return b""
         self._stats.bytes_in += len(data)
         self._stats.reads += 1
-        if len(data) == RECEIVE:
+        if len(data) == size:
             connection.rearm()  # there may be more
         return data
 
@@ -140,7 +150,7 @@ class Reader:
                 self._protocol_error(session, parser.fault)
             return
         session.query_pending = parser.pending
-        self._engine.statistics.instruments.expect(session, parser.pending)
+        self._engine.statistics.instruments.expect(session, parser.pending + parser.awaited)
         session.last_seen = self._engine.time.now  # a client that sends a large request slowly is not idle
         if not self._engine.clients.limits.bound_input(session) and self._engine.config.maxmemory_clients:
             self._engine.clients.limits.evict()

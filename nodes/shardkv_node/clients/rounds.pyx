@@ -1,25 +1,29 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""The compiled rounds of the reactor: who is ready, what they have sent, the lane, and their replies.
+"""The reactor's rounds, compiled: poll, read, run the lane, send.
 
-A client whose session is plain, or would be without its transaction, is read, served and answered here. For anybody
-else, and for whatever the lane leaves, the reactor is called, in the order in which descriptors became ready. Replies
-leave at the end of a round, when the reactor has brought to the log and to the replicas what they promise (``settle``).
+Clients that the lane accepts are served here in batches. For any other descriptor the reactor is called, in the order
+in which descriptors became ready. A batch's replies are sent after its writes have gone to the AOF and the replicas.
 """
 
+cimport cython
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.exc cimport PyErr_CheckSignals
-from cpython.mem cimport PyMem_Free, PyMem_Malloc, PyMem_Realloc
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
 from libc.errno cimport EAGAIN, EINTR, errno
-from libc.string cimport memcpy, memset
+from libc.string cimport memcpy
 
 from shardkv.engine.lane.borrowed cimport (
     Py_SIZE, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_GET_SIZE, slot_add,
     slot_get, slot_int, slot_offset, slot_set,
 )
 from shardkv.engine.lane.core cimport Lane
-from shardkv.engine.lane.requests cimport Turn
+from shardkv.engine.lane.requests cimport KEPT_MOST, Turn
+
+from .client_table cimport MAIN, RUNNING, SENDING, THREAD, Client, ClientTable
+from .io_threads cimport INPUT, NOTHING, RECEIVE, Channel
+from .system cimport EPOLLIN, MSG_DONTWAIT, MSG_NOSIGNAL, epoll_event, epoll_wait, recv, send
 
 from shardkv.state.session import Session
 from shardkv.state.statistics.stats import Stats
@@ -27,27 +31,6 @@ from shardkv.resp.parser import RequestParser
 
 from .connection import Connection
 from .poller import ROUND_MAX
-
-cdef extern from "<sys/epoll.h>" nogil:
-    ctypedef union epoll_data_t:
-        int fd
-    struct epoll_event:
-        unsigned int events
-        epoll_data_t data
-    int epoll_wait(int epfd, epoll_event *events, int most, int timeout)
-    int epoll_ctl(int epfd, int operation, int fd, epoll_event *event)
-    enum:
-        EPOLLIN
-        EPOLLRDHUP
-        EPOLLET
-        EPOLL_CTL_MOD
-
-cdef extern from "<sys/socket.h>" nogil:
-    ssize_t recv(int fd, void *buffer, size_t size, int flags)
-    ssize_t send(int fd, const void *buffer, size_t size, int flags)
-    enum:
-        MSG_DONTWAIT
-        MSG_NOSIGNAL
 
 cdef extern from *:
     """
@@ -68,49 +51,69 @@ cdef extern from *:
 
 cdef enum:
     ROUND = 32
-    RECEIVE = 32 * 1024
-    ROOM = RECEIVE + 16 * 1024 + 64  #: of one client: half a request that waited, and what has come
+    ROOM = KEPT_MOST + RECEIVE + 64  #: input of one client: an incomplete request and one read
+    LARGE_ROOM = 1024 * 1024  #: the least that proto-max-bulk-len and client-query-buffer-limit can be
+    LOOKAHEAD = 256  #: bytes read past a large argument: options, and the next request's headers
 
 assert ROUND == ROUND_MAX
-
-cdef struct Client:
-    PyObject *connection
-    PyObject *session
-    PyObject *parser
 
 cdef Py_ssize_t PLAIN = slot_offset(Session, b"plain")
 cdef Py_ssize_t OUT = slot_offset(Session, b"out")
 cdef Py_ssize_t QUERY_PENDING = slot_offset(Session, b"query_pending")
-cdef Py_ssize_t UNSENT = slot_offset(Connection, b"unsent")
 cdef Py_ssize_t FD = slot_offset(Session, b"fd")
+cdef Py_ssize_t UNSENT = slot_offset(Connection, b"unsent")
 cdef Py_ssize_t SESSION = slot_offset(Connection, b"session")
 cdef Py_ssize_t KEPT = slot_offset(Connection, b"kept")
+cdef Py_ssize_t PREFETCHED = slot_offset(Connection, b"prefetched")
 cdef Py_ssize_t SETTLED = slot_offset(RequestParser, b"settled")
 cdef Py_ssize_t BYTES_IN = slot_offset(Stats, b"bytes_in")
 cdef Py_ssize_t BYTES_OUT = slot_offset(Stats, b"bytes_out")
 cdef Py_ssize_t READS = slot_offset(Stats, b"reads")
 cdef Py_ssize_t WRITES = slot_offset(Stats, b"writes")
+cdef Py_ssize_t THREADED_READS = slot_offset(Stats, b"threaded_reads")
+cdef Py_ssize_t THREADED_WRITES = slot_offset(Stats, b"threaded_writes")
 cdef object EMPTY = b""
 
 
-cdef class Rounds:
-    """The rounds of one reactor, over its epoll's descriptor."""
+cdef size_t announced_size(const char *start, size_t size) noexcept:
+    """If the input ends inside an argument of its first request, the offset of that argument's end; else 0.
+
+    This only decides how much to read. The lane validates the request.
+    """
+    cdef size_t at = 0, length
+    while at < size and start[at] == (c"$" if at else c"*"):
+        is_count = at == 0
+        at += 1
+        length = 0
+        while at < size and c"0" <= start[at] <= c"9" and length < LARGE_ROOM:
+            length = length * 10 + start[at] - c"0"
+            at += 1
+        if at + 2 > size:
+            return 0
+        at += 2 if is_count else length + 4
+    return at if at > size else 0
+
+
+@cython.final
+cdef class Rounds(ClientTable):
+    """The rounds of one reactor, over its epoll descriptor."""
 
     cdef Lane lane
     cdef object engine, reactor, connections, sender, stats
-    cdef int epoll
-    cdef Client *clients  #: by descriptor
-    cdef int places
-    cdef char *input
-    cdef long long bytes_in, bytes_out, reads, writes
-    cdef public double wait  #: how long a round waits for a request, in seconds
-    cdef public bint commits  #: there is a log, and replies leave when it has what they promise
-    cdef public bint holds  #: replies may have to wait until what they tell can't be lost
     cdef list answered, stream
     cdef dict woken, postponed
+    cdef public double wait  #: how long a round waits for a request, in seconds
+    cdef public bint commits  #: there is an AOF, which is written before replies are sent
+    cdef public bint holds  #: replies may have to wait for a quorum
+    # ---- the batch: clients whose input is read and has not run yet
+    cdef Turn[ROUND] turns
+    cdef int[ROUND] fds
+    cdef int count
+    cdef char *input  #: ROOM for each turn, then LARGE_ROOM
+    cdef bint crowded  #: several descriptors are ready in this round
 
     def __cinit__(self):
-        self.input = <char *>PyMem_Malloc(ROUND * ROOM)
+        self.input = <char *>PyMem_Malloc(ROUND * ROOM + LARGE_ROOM)
         if self.input == NULL:
             raise MemoryError
 
@@ -128,43 +131,10 @@ cdef class Rounds:
         self.stream = engine.replication.history.stream.pieces
 
     def __dealloc__(self):
-        cdef int fd
-        for fd in range(self.places):
-            self.forget(&self.clients[fd])
-        PyMem_Free(self.clients)
         PyMem_Free(self.input)
 
-    cdef void forget(self, Client *client) noexcept:
-        cdef Client gone = client[0]
-        memset(client, 0, sizeof(Client))
-        Py_XDECREF(gone.connection)
-        Py_XDECREF(gone.session)
-        Py_XDECREF(gone.parser)
-
-    def add(self, int fd, connection):
-        """Serve this client from now on."""
-        cdef int places
-        if fd >= self.places:
-            places = max(1024, 2 * fd)
-            clients = <Client *>PyMem_Realloc(self.clients, places * sizeof(Client))
-            if clients == NULL:
-                raise MemoryError
-            memset(clients + self.places, 0, (places - self.places) * sizeof(Client))
-            self.clients, self.places = clients, places
-        session, parser = connection.session, connection.parser
-        Py_INCREF(connection)
-        Py_INCREF(session)
-        Py_INCREF(parser)
-        self.clients[fd] = Client(<PyObject *>connection, <PyObject *>session, <PyObject *>parser)
-
-    def drop(self, int fd):
-        """It is gone."""
-        if fd < self.places:
-            self.forget(&self.clients[fd])
-
     def serve(self, double wait, double until):
-        """Rounds until nobody is ready within ``wait`` seconds or until ``until``; whether anybody was ready in the last
-        one."""
+        """Run rounds until the time ``until`` (returns True), or until nothing is ready within ``wait`` seconds."""
         cdef epoll_event[ROUND] events
         cdef int ready, timeout
         try:
@@ -184,83 +154,51 @@ cdef class Rounds:
                     return True
                 wait = self.wait
         finally:
-            self.fold()
+            self.flush_stats()
 
-    cdef int fold(self) except -1:
-        """Tell the engine what was counted here."""
+    cdef int flush_stats(self) except -1:
         cdef PyObject *stats = <PyObject *>self.stats
-        if self.reads:
+        if self.reads or self.bytes_out:
             slot_add(stats, BYTES_IN, self.bytes_in)
             slot_add(stats, BYTES_OUT, self.bytes_out)
             slot_add(stats, READS, self.reads)
             slot_add(stats, WRITES, self.writes)
             self.bytes_in = self.bytes_out = self.reads = self.writes = 0
+        if self.threaded_reads or self.threaded_writes:
+            slot_add(stats, THREADED_READS, self.threaded_reads)
+            slot_add(stats, THREADED_WRITES, self.threaded_writes)
+            self.threaded_reads = self.threaded_writes = 0
         return 0
 
     cdef int round(self, epoll_event *events, int ready) except -1:
-        """Serve who is ready, in that order."""
-        cdef Turn[ROUND] turns
-        cdef int[ROUND] fds
-        cdef int i, fd, count = 0
-        cdef epoll_event again
-        cdef Client *client
-        cdef PyObject *kept
-        cdef char *room
-        cdef ssize_t got
-        cdef size_t before
+        """Serve the ready descriptors in order, then what the I/O threads have read."""
+        cdef int i, fd
+        cdef bint from_threads = False
         cdef long long now = unix_ms()
         if now != self.lane.begun:
             self.engine.time.begin(now)
+        self.crowded = ready > 1
         for i in range(ready):
             fd = events[i].data.fd
-            client = &self.clients[fd] if fd < self.places else NULL
-            if (
-                client == NULL
-                or client.session == NULL
-                or events[i].events != EPOLLIN
-                or not self.lane.accepts(<object>client.session)
-                or slot_get(client.parser, SETTLED) != Py_True
-                or Py_SIZE(slot_get(client.connection, UNSENT))
-            ):
-                if count:
-                    self.carry_out(turns, fds, count)
-                    count = 0
-                self.reactor.handle(fd, events[i].events)
+            if fd == self.wakeup:
+                from_threads = True
                 continue
-            room = self.input + count * ROOM
-            kept = slot_get(client.connection, KEPT)
-            before = PyBytes_GET_SIZE(kept)
-            if before:
-                memcpy(room, PyBytes_AS_STRING(kept), before)
-            got = recv(fd, room + before, RECEIVE, MSG_DONTWAIT)
-            if got < 0 and (errno == EAGAIN or errno == EINTR):
-                continue
-            if got <= 0:
-                self.connections.drop(<object>client.connection)
-                continue
-            self.bytes_in += got
-            self.reads += 1
-            if got == RECEIVE:  # there may be more, for which it stands behind the others
-                again.events = EPOLLIN | EPOLLRDHUP | EPOLLET
-                again.data.fd = fd
-                epoll_ctl(self.epoll, EPOLL_CTL_MOD, fd, &again)
-            if before:
-                slot_set(client.connection, KEPT, EMPTY)
-                slot_set(client.session, QUERY_PENDING, 0)
-            turns[count].session = client.session
-            turns[count].owner = client.connection
-            turns[count].keeps = True
-            turns[count].at = room
-            turns[count].end = room + before + got
-            fds[count] = fd
-            count += 1
-        if count:
-            self.carry_out(turns, fds, count)
-        self.settle()
-        return 0
+            if fd < self.capacity and self.clients[fd].session != NULL:
+                if self.clients[fd].place != MAIN:  # epoll reports errors even without interest
+                    self.recall(fd)
+                if events[i].events == EPOLLIN and self.is_simple(&self.clients[fd]):
+                    self.read(fd)
+                    continue
+                self.clients[fd].streak = 0
+            self.run_batch()
+            self.reactor.handle(fd, events[i].events)
+        self.run_batch()
+        if from_threads:
+            self.serve_threaded()
+        return self.end_round()
 
-    cdef inline int settle(self) except -1:
-        """Let the reactor bring what replies promise to the log and to the replicas, and answer whom it has served."""
+    cdef inline int end_round(self) except -1:
+        """Let the reactor write to the AOF and the replicas, and send the replies that wait in sessions."""
         if (
             PyList_GET_SIZE(<PyObject *>self.answered)
             or PyDict_GET_SIZE(<PyObject *>self.woken)
@@ -271,90 +209,222 @@ cdef class Rounds:
             self.reactor.end_round()
         return 0
 
-    cdef int carry_out(self, Turn *turns, int *fds, int count) except -1:
-        """Run what has come from several clients, and answer them."""
+    # ---- input
+
+    cdef inline bint is_simple(self, Client *client) noexcept:
+        """Whether the lane accepts a client, and Python has none of its input or output buffered."""
+        return (
+            self.lane.accepts(<object>client.session)
+            and slot_get(client.parser, SETTLED) == Py_True
+            and not Py_SIZE(slot_get(client.connection, UNSENT))
+            and not PyBytes_GET_SIZE(slot_get(client.connection, PREFETCHED))
+        )
+
+    cdef inline size_t copy_kept(self, int fd, char *room) noexcept:
+        """Copy a client's incomplete request to ``room``; returns its size."""
+        cdef PyObject *kept = slot_get(self.clients[fd].connection, KEPT)
+        if PyBytes_GET_SIZE(kept):
+            memcpy(room, PyBytes_AS_STRING(kept), PyBytes_GET_SIZE(kept))
+        return PyBytes_GET_SIZE(kept)
+
+    cdef inline ssize_t receive(self, int fd, char *room, ssize_t most) noexcept:
+        cdef ssize_t got = recv(fd, room, most, MSG_DONTWAIT)
+        if got > 0:
+            self.bytes_in += got
+            self.reads += 1
+        if got == most:  # there may be more
+            self.rearm(fd)
+        return got
+
+    cdef int read(self, int fd) except -1:
+        """Read from a client and add it to the batch."""
+        cdef char *room = self.input + self.count * ROOM
+        cdef size_t size = self.copy_kept(fd, room)
+        cdef ssize_t got
+        if size and self.read_large(fd, room, size):
+            return 0
+        got = self.receive(fd, room + size, RECEIVE)
+        if got > 0:
+            if got < RECEIVE or not self.read_large(fd, room, size + got):
+                self.add_turn(fd, room, size + got)
+        elif got == 0 or (errno != EAGAIN and errno != EINTR):
+            self.connections.drop(<object>self.clients[fd].connection)
+        return 0
+
+    cdef bint read_large(self, int fd, const char *start, size_t size) except -1:
+        """If the input begins with a large request, read the rest of it in one call and run the batch."""
+        cdef size_t wanted = announced_size(start, size) + LOOKAHEAD
+        cdef char *room = self.input + ROUND * ROOM
+        cdef ssize_t got
+        if not RECEIVE < wanted <= LARGE_ROOM or 0 <= self.engine.config.commandlog_request_larger_than <= wanted:
+            return False
+        got = self.receive(fd, room + size, wanted - size)
+        if got <= 0:
+            return False
+        memcpy(room, start, size)
+        self.clients[fd].streak = 0
+        self.add_turn(fd, room, size + got)
+        self.run_batch()
+        return True
+
+    cdef int serve_threaded(self) except -1:
+        """Run the input that the I/O threads have read."""
+        cdef Channel *channel
+        cdef char *room
+        cdef size_t size
+        self.threads.collect(ROUND)
+        while (channel := self.threads.next_collected()) != NULL:
+            if channel.content != INPUT or not self.is_simple(&self.clients[channel.fd]):
+                self.recall(channel.fd)
+                continue
+            room = self.input + self.count * ROOM
+            size = self.copy_kept(channel.fd, room)
+            memcpy(room + size, channel.data, channel.size)
+            channel.content = NOTHING
+            self.clients[channel.fd].place = RUNNING
+            self.bytes_in += channel.size
+            self.reads += 1
+            self.threaded_reads += 1
+            self.add_turn(channel.fd, room, size + channel.size)
+        self.crowded |= self.count > 1
+        self.run_batch()
+        while self.recalled:
+            connection = self.recalled.pop(0)
+            if bits := connection.buffered_events():
+                self.reactor.handle(connection.session.fd, bits)
+        return 0
+
+    cdef inline int add_turn(self, int fd, const char *start, size_t size) except -1:
+        cdef Client *client = &self.clients[fd]
+        cdef Turn *turn = &self.turns[self.count]
+        if PyBytes_GET_SIZE(slot_get(client.connection, KEPT)):
+            slot_set(client.connection, KEPT, EMPTY)
+            slot_set(client.session, QUERY_PENDING, 0)
+        Py_INCREF(<object>client.session)  # another client's command may close this one
+        Py_INCREF(<object>client.connection)
+        turn.session = client.session
+        turn.owner = client.connection
+        turn.keeps = True
+        turn.at = start
+        turn.end = start + size
+        self.fds[self.count] = fd
+        self.count += 1
+        return 0
+
+    # ---- requests and replies
+
+    cdef inline bint is_connected(self, int i) noexcept:
+        return self.clients[self.fds[i]].session == self.turns[i].session
+
+    cdef int run_batch(self) except -1:
+        """Run the batch's requests and send the replies."""
         cdef int i
         cdef Turn *turn
-        cdef Lane lane = self.lane
-        cdef ssize_t sent
-        cdef size_t size
-        cdef bint held
-        for i in range(count):  # a client may be thrown out by another's command
-            Py_INCREF(<object>turns[i].session)
-            Py_INCREF(<object>turns[i].owner)
-        self.fold()  # INFO may be among the requests
+        if not self.count:
+            return 0
         try:
-            lane.run(turns, count)
-            for i in range(count):
-                turn = &turns[i]
+            self.flush_stats()  # INFO may be among the requests
+            self.lane.run(self.turns, self.count)
+            for i in range(self.count):
+                turn = &self.turns[i]
                 if turn.rest != NULL:
                     slot_set(turn.owner, KEPT, PyBytes_FromStringAndSize(turn.rest, turn.end - turn.rest))
                     slot_set(turn.session, QUERY_PENDING, turn.end - turn.rest)
             if PyDict_GET_SIZE(<PyObject *>self.woken):
-                self.queue_replies(turns, fds, count)
-            self.settle()
-            held = self.holds and not self.sender.may_answer()
-            waiting = [] if held else None
-            for i in range(count):
-                turn = &turns[i]
-                size = turn.last - turn.first
-                if not size or fds[i] >= self.places or self.clients[fds[i]].session != turn.session:
-                    continue
-                if held and size < lane.long_output and not PyList_GET_SIZE(slot_get(turn.session, OUT)):
-                    waiting.append((<object>turn.owner, PyBytes_FromStringAndSize(lane.out + turn.first, size)))
-                    continue
-                if size < lane.long_output and not held:
-                    sent = send(fds[i], lane.out + turn.first, size, MSG_DONTWAIT | MSG_NOSIGNAL)
-                    if sent < 0:
-                        sent = 0
-                    self.bytes_out += sent
-                    self.writes += 1
-                else:
-                    sent = 0
-                if <size_t>sent < size:  # the reactor keeps what the socket does not take
-                    rest = PyBytes_FromStringAndSize(lane.out + turn.first + sent, size - sent)
-                    (<object>slot_get(turn.session, OUT)).append(rest)
-                    self.sender.send(<object>turn.owner)
-            if waiting:
-                self.sender.hold(waiting)
+                self.queue_replies()
+            self.end_round()
+            self.send_replies()
+            if self.threads is not None:
+                self.return_channels()
         finally:
-            for i in range(count):
-                Py_XDECREF(turns[i].session)
-                Py_XDECREF(turns[i].owner)
+            for i in range(self.count):
+                Py_XDECREF(self.turns[i].session)
+                Py_XDECREF(self.turns[i].owner)
+            self.count = 0
+        return 0
+
+    cdef int queue_replies(self) except -1:
+        """Move the replies to their sessions. A woken client may cause pushes to these clients (redirected
+        invalidations), which must come after them."""
+        cdef int i
+        cdef Turn *turn
+        for i in range(self.count):
+            turn = &self.turns[i]
+            if turn.last > turn.first and self.is_connected(i):
+                (<object>slot_get(turn.session, OUT)).insert(0, self.lane.out[turn.first:turn.last])
+                self.answered.append(<object>turn.owner)
+                turn.last = turn.first
+        return 0
+
+    cdef int send_replies(self) except -1:
+        cdef int i
+        cdef Turn *turn
+        cdef const char *reply
+        cdef size_t size, sent
+        cdef list held = [] if self.holds and not self.sender.may_answer() else None
+        for i in range(self.count):
+            turn = &self.turns[i]
+            reply = self.lane.out + turn.first
+            size = turn.last - turn.first
+            if not size or not self.is_connected(i):
+                continue
+            sent = 0
+            if size < self.lane.long_output:
+                if held is None:
+                    sent = self.write(self.fds[i], reply, size)
+                elif not PyList_GET_SIZE(slot_get(turn.session, OUT)):
+                    held.append((<object>turn.owner, reply[:size]))
+                    continue
+            if sent < size:
+                (<object>slot_get(turn.session, OUT)).append(reply[sent:size])
+                self.sender.send(<object>turn.owner)
+        if held:
+            self.sender.hold(held)
+        return 0
+
+    cdef inline size_t write(self, int fd, const char *reply, size_t size) noexcept:
+        """Send, or pass the reply to the client's I/O thread. Returns the bytes accepted."""
+        cdef Client *client = &self.clients[fd]
+        cdef ssize_t sent
+        if Py_SIZE(slot_get(client.connection, UNSENT)) or client.place == SENDING:
+            return 0
+        if client.place == RUNNING:
+            client.place = SENDING
+            sent = size if self.threads.give_back(client.channel, reply, size) else 0
+            self.threaded_writes += 1
+        else:
+            sent = send(fd, reply, size, MSG_DONTWAIT | MSG_NOSIGNAL)
+        if sent <= 0:
+            return 0
+        self.bytes_out += sent
+        self.writes += 1
+        return sent
+
+    cdef int return_channels(self) except -1:
+        """Let the I/O threads continue with the batch's clients."""
+        cdef int i
+        cdef Client *client
+        for i in range(self.count):
+            if self.is_connected(i):
+                client = &self.clients[self.fds[i]]
+                if client.place == RUNNING:
+                    client.place = THREAD
+                    self.threads.give_back(client.channel, NULL, 0)
+                self.balance(self.fds[i], self.crowded)
+        self.threads.submit()
         return 0
 
     def send_held(self, connection, bytes data):
-        """Send a reply that was held; what is left of it for the reactor."""
+        """Send a reply that was held for a quorum. Returns what is left for the sender."""
         cdef int fd = slot_int(slot_get(<PyObject *>connection, SESSION), FD)
-        cdef ssize_t sent, size = PyBytes_GET_SIZE(<PyObject *>data)
-        cdef Client *client = &self.clients[fd] if fd < self.places else NULL
+        cdef Client *client = &self.clients[fd] if fd < self.capacity else NULL
         if (
             client == NULL
             or client.connection != <PyObject *>connection
+            or client.place == RUNNING  # the channel is needed for the next reply
             or slot_get(client.session, PLAIN) != Py_True
             or PyList_GET_SIZE(slot_get(client.session, OUT))
-            or Py_SIZE(slot_get(client.connection, UNSENT))
-            or size >= self.lane.long_output
+            or len(data) >= self.lane.long_output
         ):
             return data
-        sent = send(fd, PyBytes_AS_STRING(<PyObject *>data), size, MSG_DONTWAIT | MSG_NOSIGNAL)
-        if sent <= 0:
-            return data
-        self.bytes_out += sent
-        self.writes += 1
-        return EMPTY if sent == size else data[sent:]
-
-    cdef int queue_replies(self, Turn *turns, int *fds, int count) except -1:
-        """Leave the replies to the reactor: what somebody who was woken has to tell these clients (invalidations that
-        another's tracking redirects to them) comes behind them."""
-        cdef int i
-        cdef Turn *turn
-        for i in range(count):
-            turn = &turns[i]
-            if turn.last == turn.first or fds[i] >= self.places or self.clients[fds[i]].session != turn.session:
-                continue
-            reply = PyBytes_FromStringAndSize(self.lane.out + turn.first, turn.last - turn.first)
-            (<object>slot_get(turn.session, OUT)).insert(0, reply)
-            self.answered.append(<object>turn.owner)
-            turn.last = turn.first
-        return 0
+        return data[self.write(fd, data, len(data)):]

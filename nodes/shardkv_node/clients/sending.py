@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from .connection import SEND, SEND_LEAST
+from .connection import JOIN, SEND, SEND_LEAST
 from .connections import UNREAD_MAX
 from .held_replies import HeldReplies
 from .poller import READ
@@ -79,7 +79,9 @@ class Sender:
         size = len(out[0]) if len(out) == 1 else sum(map(len, out))
         if size >= self._observer.long_output and not self._engine.clients.limits.admits(session, size):
             return
-        if connection.unsent or size > SEND:
+        if connection.recall is not None and self._connections.rounds is not None:
+            self._connections.rounds.recall_if_sending(session.fd)
+        if connection.unsent or size > (SEND_LEAST if len(out) == 1 else JOIN):
             connection.keep(size)
             self.flush(connection)
             return

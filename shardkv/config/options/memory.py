@@ -203,18 +203,18 @@ class Kernel(Table, title="kernel and threads"):
     io_threads = Option(
         Integer(1, 128),
         1,
-        "Threads for reading and writing sockets.",
+        "Threads that read and write client sockets, counting the main thread, which runs all commands. Needs Linux "
+        "and the compiled data plane; TLS clients stay on the main thread.",
         mutable=IMMUTABLE,
-        no_effect="Python runs one thread at a time; run more nodes instead",
     )
     prefetch_batch_max_size = Option(
-        Integer(0, 128), 16, "Number of keys that I/O threads prefetch.", no_effect="there are no I/O threads"
+        Integer(0, 128), 16, "Number of keys that I/O threads prefetch.", no_effect="the data plane has a fixed window"
     )
     lookahead = Option(
         Integer(1), 16, "How many pipelined commands are parsed ahead.", no_effect="the data plane has a fixed window"
     )
     io_threads_do_reads = Option(
-        Flag(), False, "Whether I/O threads also read.", mutable=IMMUTABLE, no_effect="there are no I/O threads"
+        Flag(), False, "Whether I/O threads also read.", mutable=IMMUTABLE, no_effect="they always do"
     )
     dynamic_hz = Option(
         Flag(),

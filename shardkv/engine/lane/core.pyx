@@ -61,7 +61,8 @@ cdef enum:
     WINDOW = 32  #: requests whose keys are fetched together
     WORDS = 4096  #: words of a window
     NEVER = 1 << 30  #: more words than any request has
-    LARGE_STRING = 256 * 1024
+    LARGE_STRING = 64 * 1024
+    PIECES_MOST = 96  #: pieces in ``session.out`` from which Python runs the rest of a pipeline of large replies
     OUTPUT_MOST = 256 * 1024  #: replies of one client in a round; what comes then is portioned by Python
 
 # ---- fields of objects with __slots__
@@ -137,6 +138,12 @@ cdef bint is_large(PyObject *reply) noexcept:
 
 #: A path whose exception the caller checks for, which is cheaper than ``try``.
 ctypedef int (*UncheckedPath)(Lane lane, Request *request) noexcept
+
+
+cdef inline bint has_much_output(Lane lane, Turn *turn) noexcept:
+    if turn.spilled and PyList_GET_SIZE(slot_get(turn.session, SESSION.out)) > PIECES_MOST:
+        return True
+    return lane.size - turn.first > OUTPUT_MOST
 
 
 cdef inline int run_path(Lane lane, Known known, Request *request) except -1:
@@ -387,7 +394,7 @@ cdef class Lane(Keyspace):
                     mark = self.size
                     try:
                         entered = self.enter(turn)
-                        if not (entered or self.queueing(turn.session)) or self.size - turn.first > OUTPUT_MOST:
+                        if not (entered or self.queueing(turn.session)) or has_much_output(self, turn):
                             self.leave(turn, request.start)
                         elif request.known != NULL:
                             if entered:
@@ -795,6 +802,9 @@ cdef class Lane(Keyspace):
                 )
                 turn.last = turn.first
                 self.host.answered(<object>turn.owner)
+            if i < self.current and turn.rest != NULL:  # the rest of this request may be read meanwhile
+                rest, turn.rest = turn.rest[:turn.end - turn.rest], NULL
+                self.host.leave(<object>turn.owner, rest)
             elif i > self.current and not turn.over:
                 turn.over = True
                 self.host.leave(<object>turn.owner, PyBytes_FromStringAndSize(turn.begin, turn.end - turn.begin))

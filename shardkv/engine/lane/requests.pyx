@@ -9,6 +9,7 @@ cdef enum:
     LINE_MOST = 512  #: bytes of an inline request
     NAME_MAX = 23  #: bytes of the longest name of a command that is looked up here
     NAMES = 2048
+    BULK_ALLOWED = 1024 * 1024  #: the least proto-max-bulk-len; Python's parser checks longer arguments
 
 # ---- names of commands, in any case
 
@@ -147,7 +148,7 @@ cdef bint cut(Turn *turn, Request *request, int room) noexcept:
         if at == NULL:
             return False
         if at == MORE or turn.end - at < size + 2:
-            turn.cut_short = at == MORE or size <= KEPT_MOST  # a larger one is never whole here
+            turn.cut_short = at == MORE or size <= BULK_ALLOWED
             return False
         if at[size] != c"\r" or at[size + 1] != c"\n":
             return False

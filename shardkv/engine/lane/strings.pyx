@@ -15,7 +15,7 @@ from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil, sa
 from .requests cimport Request, Word, integer, is_word, word
 
 cdef enum:
-    LARGE = 256 * 1024  #: a longer string is not copied
+    LARGE = 64 * 1024  #: a longer string is not copied
 
 cdef long long LATEST = LLONG_MAX // 4
 

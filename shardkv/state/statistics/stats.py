@@ -66,6 +66,8 @@ class Stats:
     replication_bytes_out: int = 0
     reads: int = 0
     writes: int = 0
+    threaded_reads: int = 0
+    threaded_writes: int = 0
     by_command: defaultdict[str, CommandStats] = field(default_factory=lambda: defaultdict(CommandStats))
     errors: dict[str, int] = field(default_factory=dict)
     commands_rate: Rate = field(default_factory=Rate)

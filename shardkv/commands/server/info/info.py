@@ -56,7 +56,7 @@ def _server(ctx: Context, facts: Facts) -> Fields:
     yield "lru_clock", ctx.now // 1000 & _LRU_MASK
     yield "executable", facts["executable"]
     yield "config_file", facts["config_file"]
-    yield "io_threads_active", 0
+    yield "io_threads_active", int(facts.get("io_threads_active", False))
     if ctx.config.availability_zone:
         yield "availability_zone", ctx.config.availability_zone
     yield from _listeners(ctx)
@@ -144,8 +144,8 @@ def _stats(ctx: Context, facts: Facts) -> Fields:
     yield "dump_payload_sanitizations", 0
     yield "total_reads_processed", stats.reads
     yield "total_writes_processed", stats.writes
-    yield "io_threaded_reads_processed", 0
-    yield "io_threaded_writes_processed", 0
+    yield "io_threaded_reads_processed", stats.threaded_reads
+    yield "io_threaded_writes_processed", stats.threaded_writes
     yield "client_query_buffer_limit_disconnections", stats.query_limit_disconnections
     yield "client_output_buffer_limit_disconnections", stats.output_limit_disconnections
     yield "reply_buffer_shrinks", 0

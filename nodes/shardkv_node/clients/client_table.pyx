@@ -1,0 +1,158 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""The clients of the compiled rounds by descriptor, and which thread serves each socket.
+
+A client moves to an I/O thread when it is often ready together with others. It is *recalled* when it is served alone
+for long, where a thread only adds latency, and whenever Python needs its socket. So Python never shares a socket.
+"""
+
+from cpython.mem cimport PyMem_Free, PyMem_Realloc
+from cpython.ref cimport Py_CLEAR, Py_INCREF
+from libc.stdlib cimport free
+from libc.string cimport memset
+
+from .io_threads cimport INPUT, NOTHING, OUTPUT, clear
+from .system cimport EPOLL_CTL_MOD, EPOLLET, EPOLLIN, EPOLLRDHUP, epoll_ctl, epoll_event, eventfd_write
+
+from functools import partial
+
+from .poller import READ
+
+cdef enum:
+    ATTACH_AFTER = 16  #: rounds shared with other clients
+    RECALL_AFTER = 64  #: consecutive rounds alone
+
+
+cdef void forget(Client *client) noexcept:
+    client.streak = 0
+    Py_CLEAR(client.connection)
+    Py_CLEAR(client.session)
+    Py_CLEAR(client.parser)
+
+
+cdef void poll_for(int epoll, int fd, unsigned int events) noexcept:
+    cdef epoll_event event
+    event.events = events | EPOLLET
+    event.data.fd = fd
+    epoll_ctl(epoll, EPOLL_CTL_MOD, fd, &event)
+
+
+cdef class ClientTable:
+    """The base of ``Rounds``."""
+
+    def __cinit__(self):
+        self.wakeup = -1
+        self.recalled = []
+
+    def __dealloc__(self):
+        cdef int fd
+        self.threads = None  # ends them
+        for fd in range(self.capacity):
+            forget(&self.clients[fd])
+            if self.clients[fd].channel != NULL:
+                clear(self.clients[fd].channel)
+                free(self.clients[fd].channel)
+        PyMem_Free(self.clients)
+
+    def add(self, int fd, connection):
+        """Serve this client from now on."""
+        cdef int capacity
+        if fd >= self.capacity:
+            capacity = max(1024, 2 * fd)
+            clients = <Client *>PyMem_Realloc(self.clients, capacity * sizeof(Client))
+            if clients == NULL:
+                raise MemoryError
+            memset(clients + self.capacity, 0, (capacity - self.capacity) * sizeof(Client))
+            self.clients, self.capacity = clients, capacity
+        session, parser = connection.session, connection.parser
+        Py_INCREF(connection)
+        Py_INCREF(session)
+        Py_INCREF(parser)
+        self.clients[fd].connection = <PyObject *>connection
+        self.clients[fd].session = <PyObject *>session
+        self.clients[fd].parser = <PyObject *>parser
+
+    def drop(self, int fd):
+        """Forget a client. Call this before closing its socket."""
+        if fd < self.capacity:
+            self.recall(fd)
+            forget(&self.clients[fd])
+
+    cdef void rearm(self, int fd) noexcept:
+        """Have epoll report the socket, after those that are ready now, if it has input."""
+        poll_for(self.epoll, fd, EPOLLIN | EPOLLRDHUP)
+
+    # ---- I/O threads
+
+    def start_threads(self, int count):
+        """Start the I/O threads, once. Raises OSError."""
+        self.threads = IoThreads(count, self.epoll)
+        self.wakeup = self.threads.shared.wakeup
+
+    def stop_threads(self):
+        """Recall all clients and end the threads."""
+        self.recall_all()
+        self.threads = None
+        self.wakeup = -1
+
+    cdef int balance(self, int fd, bint crowded) except -1:
+        """Count a client's round, and move the client if it is time. ``crowded``: others were ready, too."""
+        cdef Client *client = &self.clients[fd]
+        if client.place != MAIN:
+            client.streak = 0 if crowded else client.streak + 1
+            if client.streak >= RECALL_AFTER:
+                self.recall(fd)
+            return 0
+        client.streak += crowded
+        if client.streak < ATTACH_AFTER:
+            return 0
+        client.streak = 0
+        connection = <object>client.connection
+        if connection.interest != READ or connection.unsent or connection.prefetched or not connection.session.reader:
+            return 0
+        if client.channel == NULL:
+            client.channel = self.threads.new_channel(fd)
+        if client.channel != NULL and self.threads.attach(client.channel):
+            poll_for(self.epoll, fd, 0)
+            client.place = THREAD
+            self.threaded += 1
+            connection.recall = partial(self.recall, fd)
+        return 0
+
+    cpdef recall(self, int fd):
+        """Move a client to the main thread. Input or output that comes with it is handled in a later round."""
+        cdef Client *client = &self.clients[fd]
+        cdef Channel *channel = client.channel
+        if client.place == MAIN:
+            return
+        self.threads.detach(channel)
+        client.place = MAIN
+        client.streak = 0
+        self.threaded -= 1
+        self.rearm(fd)
+        connection = <object>client.connection
+        connection.recall = None
+        if channel.content == INPUT:
+            connection.prefetched = channel.data[:channel.size]
+        elif channel.content == OUTPUT:
+            connection.unsent.append(channel.data[:channel.size])
+            connection.session.unsent += channel.size
+            self.bytes_out -= channel.size
+        if channel.content != NOTHING:
+            self.recalled.append(connection)
+            eventfd_write(self.wakeup, 1)
+        clear(channel)
+
+    def recall_if_sending(self, int fd):
+        """Call this before writing to a socket, so that a reply that its thread still has is not overtaken."""
+        if self.clients[fd].place == SENDING:
+            self.recall(fd)
+
+    def recall_all(self):
+        """Recall every client. Returns the connections that may have input or output from a thread."""
+        cdef int fd
+        if self.threaded:
+            for fd in range(self.capacity):
+                self.recall(fd)
+        if self.recalled:
+            eventfd_write(self.wakeup, 1)  # the caller's own poll may have consumed the event
+        return self.recalled.copy()

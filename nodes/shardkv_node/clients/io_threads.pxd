@@ -1,0 +1,67 @@
+"""I/O threads (see ``io_threads.pyx``)."""
+
+from .system cimport pthread_mutex_t, pthread_t
+
+cdef enum:
+    RECEIVE = 32 * 1024  #: bytes per read
+
+cdef enum Content:
+    NOTHING  #: on its way to the main thread this means end of input, or an error
+    INPUT
+    OUTPUT  #: on its way to the main thread: what the socket did not accept
+
+
+cdef struct Link:  #: of a circular list, whose head is a Link, too
+    Link *before
+    Link *after
+
+
+cdef struct Shared:
+    pthread_mutex_t lock  #: guards ``ready``, and each worker's ``replies`` and ``sleeping``
+    Link ready  #: channels for the main thread
+    int wakeup  #: an eventfd in the main thread's epoll
+
+
+cdef struct Worker:
+    pthread_t thread
+    pthread_mutex_t busy  #: held while the thread uses sockets or channels
+    Shared *shared
+    Link replies  #: channels that the main thread has returned
+    Link returning  #: the same before ``submit``; only the main thread uses it
+    bint sleeping
+    bint stopping  #: guarded by ``busy``
+    int epoll, wakeup
+
+
+cdef struct Channel:
+    Link link
+    Worker *worker
+    int fd
+    # ---- for the thread that holds the channel
+    Content content
+    char *data
+    size_t size, capacity
+    # ---- guarded by ``Worker.busy``
+    bint listening  #: the worker holds the channel and waits for input
+    bint readable
+    bint hung_up
+
+
+cdef class IoThreads:
+    cdef Shared shared
+    cdef Worker *workers
+    cdef int count  #: of running threads
+    cdef Link collected
+
+    cdef int start_worker(self, Worker *worker) except -1
+    cdef Channel *new_channel(self, int fd) noexcept
+    cdef bint attach(self, Channel *channel) noexcept
+    cdef void detach(self, Channel *channel) noexcept
+    cdef void collect(self, int most) noexcept
+    cdef Channel *next_collected(self) noexcept
+    cdef bint give_back(self, Channel *channel, const char *reply, size_t size) noexcept
+    cdef void submit(self) noexcept
+    cdef void stop(self) noexcept
+
+
+cdef void clear(Channel *channel) noexcept nogil

@@ -1,0 +1,320 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""I/O threads (``io-threads``): they poll, read and write client sockets, and never touch Python or the GIL.
+
+An attached socket has a *channel*: one buffer that its worker and the main thread pass back and forth. The worker reads
+into it; the main thread runs the requests and puts the replies in; the worker sends them, and only then reads again.
+So replies keep their order, and at most one read per client is buffered here. A worker handles nothing unusual: at the
+end of input, an error or a full socket, the main thread detaches the socket and continues as without threads.
+
+Workers sleep in ``epoll_wait`` and never spin. The eventfds are edge-triggered, so they are written but never read.
+"""
+
+from cpython.exc cimport PyErr_SetFromErrno
+from libc.errno cimport EAGAIN, errno
+from libc.stdlib cimport calloc, free, malloc
+from libc.string cimport memcpy, memmove
+from posix.unistd cimport close
+
+from .system cimport (
+    EFD_CLOEXEC, EFD_NONBLOCK, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLLET, EPOLLIN, EPOLLRDHUP, MSG_DONTWAIT,
+    MSG_NOSIGNAL, SHUT_RDWR, SIG_SETMASK, epoll_create1, epoll_ctl, epoll_event, epoll_wait, eventfd, eventfd_write,
+    pthread_create, pthread_join, pthread_mutex_init, pthread_mutex_lock, pthread_mutex_unlock, pthread_setname_np,
+    pthread_sigmask, recv, send, shutdown, sigfillset, sigset_t,
+)
+
+from os import strerror
+
+cdef enum:
+    EVENTS = 32  #: per poll
+    BUFFER_MIN = 256
+    BUFFER_KEPT = 4096  #: a larger buffer is freed when its reply is sent
+
+# ---- lists
+
+cdef inline void reset(Link *link) noexcept nogil:
+    link.before = link.after = link
+
+
+cdef inline bint is_empty(Link *head) noexcept nogil:
+    return head.after == head
+
+
+cdef inline void unlink(Link *link) noexcept nogil:
+    link.before.after = link.after
+    link.after.before = link.before
+    reset(link)
+
+
+cdef inline void append(Link *head, Channel *channel) noexcept nogil:
+    channel.link.before = head.before
+    channel.link.after = head
+    head.before.after = &channel.link
+    head.before = &channel.link
+
+
+cdef inline Channel *pop(Link *head) noexcept nogil:
+    cdef Link *first = head.after
+    unlink(first)
+    return <Channel *>first
+
+
+cdef inline void move_all(Link *source, Link *target) noexcept nogil:
+    if not is_empty(source):
+        source.after.before = target.before
+        target.before.after = source.after
+        source.before.after = target
+        target.before = source.before
+        reset(source)
+
+
+# ---- a channel's buffer
+
+cdef void clear(Channel *channel) noexcept nogil:
+    """Free the buffer."""
+    free(channel.data)
+    channel.data = NULL
+    channel.size = channel.capacity = 0
+    channel.content = NOTHING
+
+
+cdef bint fill(Channel *channel, Content content, const char *data, size_t size) noexcept nogil:
+    """Replace the buffer's content; False if out of memory."""
+    if size > channel.capacity:
+        clear(channel)
+        channel.data = <char *>malloc(size + BUFFER_MIN)
+        if channel.data == NULL:
+            return False
+        channel.capacity = size + BUFFER_MIN
+    memcpy(channel.data, data, size)
+    channel.size = size
+    channel.content = content
+    return True
+
+
+cdef bint send_output(Channel *channel) noexcept nogil:
+    """Send the output, if any; whether none is left."""
+    cdef ssize_t sent
+    if channel.content != OUTPUT:
+        return True
+    sent = send(channel.fd, channel.data, channel.size, MSG_DONTWAIT | MSG_NOSIGNAL)
+    if sent > 0:
+        channel.size -= sent
+        memmove(channel.data, channel.data + sent, channel.size)
+    if channel.size:
+        return False
+    channel.content = NOTHING
+    return True
+
+
+# ---- a worker
+
+cdef void read_input(Channel *channel, Link *done) noexcept nogil:
+    cdef char[RECEIVE] data
+    cdef ssize_t got = recv(channel.fd, data, RECEIVE, MSG_DONTWAIT)
+    if got < 0 and errno == EAGAIN:
+        channel.readable = channel.hung_up = False
+        return
+    channel.readable = got == RECEIVE or channel.hung_up  # no new event reports either
+    if got > 0 and not fill(channel, INPUT, data, got):
+        shutdown(channel.fd, SHUT_RDWR)  # input is lost, so discard what follows it
+        while recv(channel.fd, data, RECEIVE, MSG_DONTWAIT) > 0:
+            pass
+    channel.listening = False
+    append(done, channel)
+
+
+cdef bint exchange(Worker *worker, Link *done, Link *replies) noexcept nogil:
+    """Pass ``done`` to the main thread and fetch ``replies``. With NULL instead, returns whether the worker may sleep."""
+    cdef Shared *shared = worker.shared
+    cdef bint wake, sleeping
+    pthread_mutex_lock(&shared.lock)
+    wake = is_empty(&shared.ready) and not is_empty(done)
+    move_all(done, &shared.ready)
+    if replies != NULL:
+        move_all(&worker.replies, replies)
+    sleeping = worker.sleeping = replies == NULL and is_empty(&worker.replies)
+    pthread_mutex_unlock(&shared.lock)
+    if wake:
+        eventfd_write(shared.wakeup, 1)
+    return sleeping
+
+
+cdef void *work(void *argument) noexcept nogil:
+    cdef Worker *worker = <Worker *>argument
+    cdef epoll_event[EVENTS] events
+    cdef Link done, replies
+    cdef Channel *channel
+    cdef int i, ready
+    cdef bint sleeping = True, stopping = False
+    reset(&done)
+    reset(&replies)
+    while not stopping:
+        ready = epoll_wait(worker.epoll, events, EVENTS, -1 if sleeping else 0)
+        pthread_mutex_lock(&worker.busy)
+        for i in range(ready):
+            channel = <Channel *>events[i].data.ptr  # it may have been detached since, but is not freed
+            if channel != NULL:
+                channel.readable = True
+                channel.hung_up |= events[i].events != EPOLLIN
+                if channel.listening:
+                    read_input(channel, &done)
+        exchange(worker, &done, &replies)
+        while not is_empty(&replies):
+            channel = pop(&replies)
+            if not send_output(channel):
+                append(&done, channel)
+                continue
+            if channel.capacity > BUFFER_KEPT:
+                clear(channel)
+            channel.listening = True
+            if channel.readable:
+                read_input(channel, &done)
+        sleeping = exchange(worker, &done, NULL)
+        stopping = worker.stopping
+        pthread_mutex_unlock(&worker.busy)
+    return NULL
+
+
+# ---- the main thread's side
+
+cdef int checked(int result) except -1:
+    if result < 0:
+        PyErr_SetFromErrno(OSError)
+    return result
+
+
+cdef class IoThreads:
+    """``count`` workers, which wake the main thread through its ``epoll``. Raises OSError."""
+
+    def __cinit__(self, int count, int epoll):
+        cdef epoll_event event
+        self.shared.wakeup = -1
+        pthread_mutex_init(&self.shared.lock, NULL)
+        reset(&self.shared.ready)
+        reset(&self.collected)
+        self.workers = <Worker *>calloc(count, sizeof(Worker))
+        if self.workers == NULL:
+            raise MemoryError
+        self.shared.wakeup = event.data.fd = checked(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))
+        event.events = EPOLLIN | EPOLLET
+        checked(epoll_ctl(epoll, EPOLL_CTL_ADD, self.shared.wakeup, &event))
+        while self.count < count:
+            self.start_worker(&self.workers[self.count])
+            self.count += 1
+            name = b"io_thd_%d" % self.count
+            pthread_setname_np(self.workers[self.count - 1].thread, name)
+
+    def __dealloc__(self):
+        self.stop()
+        close(self.shared.wakeup)
+        free(self.workers)
+
+    cdef int start_worker(self, Worker *worker) except -1:
+        cdef epoll_event event
+        cdef sigset_t everything, before
+        cdef int error
+        worker.shared = &self.shared
+        worker.sleeping = True
+        worker.epoll = worker.wakeup = -1
+        pthread_mutex_init(&worker.busy, NULL)
+        reset(&worker.replies)
+        reset(&worker.returning)
+        try:
+            worker.epoll = checked(epoll_create1(EPOLL_CLOEXEC))
+            worker.wakeup = checked(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))
+            event.events = EPOLLIN | EPOLLET
+            event.data.ptr = NULL
+            checked(epoll_ctl(worker.epoll, EPOLL_CTL_ADD, worker.wakeup, &event))
+            sigfillset(&everything)  # signals are for the main thread
+            pthread_sigmask(SIG_SETMASK, &everything, &before)
+            error = pthread_create(&worker.thread, NULL, work, worker)
+            pthread_sigmask(SIG_SETMASK, &before, NULL)
+            if error:
+                raise OSError(error, strerror(error))
+        except OSError:
+            close(worker.epoll)
+            close(worker.wakeup)
+            raise
+        return 0
+
+    cdef void stop(self) noexcept:
+        """End the workers and wait for them."""
+        cdef Worker *worker
+        while self.count:
+            self.count -= 1
+            worker = &self.workers[self.count]
+            pthread_mutex_lock(&worker.busy)
+            worker.stopping = True
+            pthread_mutex_unlock(&worker.busy)
+            eventfd_write(worker.wakeup, 1)
+            pthread_join(worker.thread, NULL)
+            close(worker.epoll)
+            close(worker.wakeup)
+
+    cdef Channel *new_channel(self, int fd) noexcept:
+        """A channel for all sockets that will have this number, or NULL. It must not be freed before ``stop``."""
+        cdef Channel *channel = <Channel *>calloc(1, sizeof(Channel))
+        if channel != NULL:
+            reset(&channel.link)
+            channel.fd = fd
+            channel.worker = &self.workers[fd % self.count]
+        return channel
+
+    cdef bint attach(self, Channel *channel) noexcept:
+        """Let the worker serve a socket; False if the kernel refuses."""
+        cdef epoll_event event
+        cdef bint added
+        event.events = EPOLLIN | EPOLLRDHUP | EPOLLET
+        event.data.ptr = channel
+        pthread_mutex_lock(&channel.worker.busy)
+        added = channel.listening = epoll_ctl(channel.worker.epoll, EPOLL_CTL_ADD, channel.fd, &event) == 0
+        channel.readable = channel.hung_up = False
+        pthread_mutex_unlock(&channel.worker.busy)
+        return added
+
+    cdef void detach(self, Channel *channel) noexcept:
+        """Take a socket back, wherever its channel is. The buffer may still hold input or output."""
+        pthread_mutex_lock(&channel.worker.busy)
+        epoll_ctl(channel.worker.epoll, EPOLL_CTL_DEL, channel.fd, NULL)
+        channel.listening = False
+        pthread_mutex_lock(&self.shared.lock)
+        unlink(&channel.link)
+        pthread_mutex_unlock(&self.shared.lock)
+        pthread_mutex_unlock(&channel.worker.busy)
+        send_output(channel)
+
+    cdef void collect(self, int most) noexcept:
+        """Fetch up to ``most`` ready channels for ``next_collected``."""
+        cdef bint more
+        pthread_mutex_lock(&self.shared.lock)
+        while most and not is_empty(&self.shared.ready):
+            append(&self.collected, pop(&self.shared.ready))
+            most -= 1
+        more = not is_empty(&self.shared.ready)
+        pthread_mutex_unlock(&self.shared.lock)
+        if more:
+            eventfd_write(self.shared.wakeup, 1)
+
+    cdef Channel *next_collected(self) noexcept:
+        return NULL if is_empty(&self.collected) else pop(&self.collected)
+
+    cdef bint give_back(self, Channel *channel, const char *reply, size_t size) noexcept:
+        """Return a channel with a reply, which may be empty, at the next ``submit``. False: no memory for the reply."""
+        append(&channel.worker.returning, channel)
+        return not size or fill(channel, OUTPUT, reply, size)
+
+    cdef void submit(self) noexcept:
+        cdef Worker *worker
+        cdef bint wake
+        cdef int i
+        for i in range(self.count):
+            worker = &self.workers[i]
+            if is_empty(&worker.returning):
+                continue
+            pthread_mutex_lock(&self.shared.lock)
+            move_all(&worker.returning, &worker.replies)
+            wake = worker.sleeping
+            worker.sleeping = False
+            pthread_mutex_unlock(&self.shared.lock)
+            if wake:
+                eventfd_write(worker.wakeup, 1)
