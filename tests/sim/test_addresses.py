@@ -56,7 +56,7 @@ def test_nodes_that_have_all_moved_meet_again(seed: int, names: tuple[str, ...])
     assert {node.ip for node in world.view("n3").nodes.values()} == set(new_addresses(world).values())
 
 
-def test_nodes_that_have_got_each_others_addresses_copy_nobody_elses_data(seed: int) -> None:
+def test_nodes_that_swap_addresses_never_sync_from_the_wrong_primary(seed: int) -> None:
     world = pairs_with(seed, *(f"n{number}" for number in range(6)))
     places = {name: host.ip for name, host in world.hosts.items()}
     names = list(places)

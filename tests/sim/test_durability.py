@@ -107,7 +107,7 @@ def test_hundreds_of_histories_lose_nothing(seed: int, replicas: int) -> None:
     print(f"\n300 histories with {replicas} replica(s) a shard: {answered} requests answered, nothing lost or stale")
 
 
-def test_who_was_elected_without_the_last_writes_leaves_the_shard_to_a_disk_that_has_them(seed: int) -> None:
+def test_an_elected_replica_without_the_last_writes_yields_to_a_node_whose_disk_has_them(seed: int) -> None:
     """All copies that have every answered write are killed, and the owner of the slots is none of them."""
     world = DurableWorld(9, seed, syncs=True, node_timeout=NODE_TIMEOUT, validity_factor=10)
     world.form_shards(3, 2)
@@ -126,7 +126,7 @@ def test_who_was_elected_without_the_last_writes_leaves_the_shard_to_a_disk_that
     assert answered <= set(world.final(0))
 
 
-def test_a_primary_without_slots_feeds_nobody_who_may_have_more(seed: int) -> None:
+def test_a_primary_without_slots_does_not_overwrite_a_replica_that_may_have_more(seed: int) -> None:
     """Its replica may be the last to have every acknowledged write, and not know its new primary yet."""
     world = DurableWorld(6, seed, syncs=True, node_timeout=NODE_TIMEOUT)
     world.form_shards(3, 1)

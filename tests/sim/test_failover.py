@@ -54,7 +54,7 @@ def test_a_replica_takes_over_as_soon_as_a_majority_has_lost_its_primary(pairs: 
     pairs.check()
 
 
-def test_other_shards_serve_on_while_an_heir_takes_over_and_stop_when_there_is_none(pairs: Cluster) -> None:
+def test_other_shards_keep_serving_during_a_failover_and_stop_if_there_is_no_replica(pairs: Cluster) -> None:
     """With full coverage required, a missing primary takes the cluster down, but not during its failover."""
     pairs.crash("n0")
     until = pairs.now + 2 * NODE_TIMEOUT
@@ -83,7 +83,7 @@ def test_the_former_primary_comes_back_as_a_replica(pairs: Cluster) -> None:
     pairs.check()
 
 
-def test_nobody_takes_over_while_most_primaries_are_out_of_reach(pairs: Cluster) -> None:
+def test_no_replica_takes_over_while_most_primaries_are_unreachable(pairs: Cluster) -> None:
     pairs.crash("n0", "n1")
     pairs.wait(10 * NODE_TIMEOUT)
     assert primaries(pairs) == ["n2"]
@@ -134,7 +134,7 @@ def test_the_second_best_takes_over_when_the_best_is_dead_too(shards: Cluster) -
     assert takeover(shards, other) <= NODE_TIMEOUT + 1.0
 
 
-def test_a_stale_replica_does_not_stand_unless_it_is_allowed_to(seed: int) -> None:
+def test_a_stale_replica_starts_no_election_unless_it_is_allowed_to(seed: int) -> None:
     """It missed eight seconds of writes, so it is too stale to take over."""
     for factor in (1, 10):
         world = Cluster(6, seed, node_timeout=NODE_TIMEOUT, validity_factor=factor)
@@ -157,7 +157,7 @@ def test_an_idle_primary_does_not_make_its_replica_stale(pairs: Cluster) -> None
 
 
 @pytest.mark.parametrize("factor", [0, 10])
-def test_a_replica_that_never_had_a_whole_copy_does_not_stand(seed: int, factor: int) -> None:
+def test_a_replica_that_never_fully_synced_starts_no_election(seed: int, factor: int) -> None:
     """Not even with a validity factor of 0."""
     world = Cluster(6, seed, node_timeout=NODE_TIMEOUT, validity_factor=factor)
     world.form_shards(3, 1)
@@ -182,7 +182,7 @@ def test_a_primary_in_a_minority_stops_writing_within_the_node_timeout(pairs: Cl
     assert pairs.view("n3").me.slots
 
 
-def test_a_primary_that_nobody_hears_stops_writing_though_it_hears_them(pairs: Cluster) -> None:
+def test_a_primary_that_cannot_send_stops_writing_though_it_still_receives(pairs: Cluster) -> None:
     rest = ["n1", "n2", "n3", "n4", "n5"]
     pairs.cut(["n0"], rest)
     cut = pairs.now

@@ -40,7 +40,7 @@ def test_meeting_works_though_a_third_of_all_messages_is_lost(seed: int) -> None
     world.check()
 
 
-def test_meeting_oneself_or_nobody_leaves_no_trace(strangers: Cluster) -> None:
+def test_meeting_itself_or_an_unused_address_leaves_no_trace(strangers: Cluster) -> None:
     strangers.meet("n0", "n0")
     strangers.crash("n1")
     strangers.meet("n0", "n1")
@@ -48,7 +48,7 @@ def test_meeting_oneself_or_nobody_leaves_no_trace(strangers: Cluster) -> None:
     assert list(strangers.view("n0").nodes) == [strangers.id("n0")]
 
 
-def test_a_stranger_that_is_not_met_stays_one(cluster: Cluster) -> None:
+def test_a_node_that_was_not_met_does_not_join(cluster: Cluster) -> None:
     stranger = cluster.add("x", cluster.hosts["n0"].settings)
     cluster.wait(10)
     assert len(cluster.view("x").nodes) == 1

@@ -41,7 +41,7 @@ def test_a_target_serves_on_when_the_source_of_an_import_fails_over(pairs: Clust
 
 
 @pytest.mark.parametrize("first_heard", ["the other", "the successor"])
-def test_who_comes_back_follows_its_successor_though_another_has_some_of_its_slots(
+def test_a_restarted_primary_follows_its_successor_though_another_has_some_of_its_slots(
     pairs: Cluster, first_heard: str
 ) -> None:
     """n0 was away while n3 took its place and n1 was given a slot of it. What n0 has is old, and all at n3."""

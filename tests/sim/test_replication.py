@@ -224,7 +224,7 @@ def test_failover_hands_over_without_losing_a_write() -> None:
     assert replica.replication.syncs.full == 0
 
 
-def test_a_silent_primary_is_given_up_and_dialled_again() -> None:
+def test_a_silent_primary_times_out_and_is_reconnected() -> None:
     world, primary, replica = _pair(**{"repl-timeout": "5"})
     primary("CONFIG", "SET", "repl-timeout", 60)
     world.settle()
@@ -271,7 +271,7 @@ def test_a_refused_link_is_tried_again_less_and_less_often() -> None:
     assert node.log == ["nobody is there"]
 
 
-def test_what_fails_on_a_replica_alone_is_told_of_and_counted() -> None:
+def test_a_command_that_fails_only_on_a_replica_is_logged_and_counted() -> None:
     """Whatever kind of error it is, and also inside of a transaction: the data differ from then on."""
     world, primary, replica = _pair(**{"replica-read-only": "no"})
     world.settle()

@@ -88,7 +88,7 @@ def test_what_is_no_address_is_refused_with_the_cause(text: str, cause: str) -> 
     assert cause in str(caught.value)
 
 
-def test_a_list_of_nodes_may_stand_in_one_word() -> None:
+def test_one_argument_may_hold_a_list_of_nodes() -> None:
     nodes = (Address("a", 1), Address("b", 2))
     for text in ("a:1 b:2", "a:1,b:2", "a:1, b:2,", "\ufeffa:1\r\nb:2\r\n\r\n", "redis://a:1;redis://b:2"):
         assert address_words(text) == nodes, text

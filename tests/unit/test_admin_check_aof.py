@@ -35,7 +35,7 @@ def _log(folder: Path, *parts: bytes) -> tuple[Path, list[Path]]:
     return manifest, paths
 
 
-def test_a_sound_log_is_told_file_by_file(tmp_path: Path) -> None:
+def test_a_valid_aof_is_reported_file_by_file(tmp_path: Path) -> None:
     manifest, [base, first, last] = _log(tmp_path, SNAPSHOT, SET_A, timestamp(7) + MULTI + SET_B + EXEC)
     result = _check(manifest)
     assert result.exit_code == 0
@@ -129,7 +129,7 @@ def test_programs_get_one_document(tmp_path: Path) -> None:
     ]
 
 
-def test_what_cannot_be_read_is_told_in_one_line(tmp_path: Path) -> None:
+def test_an_unreadable_file_is_reported_in_one_line(tmp_path: Path) -> None:
     manifest, [base, _] = _log(tmp_path, SNAPSHOT, SET_A)
     base.unlink()
     assert _check(manifest).output == f"Error: {base}: No such file or directory\n"

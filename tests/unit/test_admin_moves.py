@@ -64,7 +64,7 @@ def test_what_goes_from_one_node_to_another_goes_together(keys: int, steps: int)
     assert len(together) == 3 * steps  # three nodes give 1365 slots each
 
 
-def test_who_leaves_gives_all_it_has_evenly_and_in_runs() -> None:
+def test_a_removed_primary_hands_out_all_its_slots_evenly_and_in_ranges() -> None:
     moves = empty_out(THREE[0], THREE[1:])
     assert len(moves) == 5461
     counts = after(THREE, moves)
@@ -102,7 +102,7 @@ def test_shares_add_up() -> None:
         shares_of({"a": 0}, 1)
 
 
-def test_what_an_interrupted_move_leaves_is_found_and_mended_the_right_way() -> None:
+def test_the_leftovers_of_an_interrupted_move_are_found_and_fixed() -> None:
     one, two, three = "1" * 40, "2" * 40, "3" * 40
     nodes = (
         primary(1, (0, 5460), migrating=((5, two), (6, three))),

@@ -49,7 +49,7 @@ def test_six_nodes_of_one_host_keep_their_order_and_own_up_to_sharing_a_host() -
     assert len(made.conflicts) == 3
 
 
-def test_replicas_stand_on_other_hosts_than_their_primaries() -> None:
+def test_replicas_are_placed_on_other_hosts_than_their_primaries() -> None:
     made = plan(members_on("a", "a", "b", "b", "c", "c"), 1)
     assert made.conflicts == ()
     assert sorted(primary.member.host for primary in made.primaries) == ["a", "b", "c"]
@@ -61,7 +61,7 @@ def test_a_crowded_host_gets_fewer_primaries_so_that_its_replicas_find_foreign_o
     assert [primary.member.host for primary in made.primaries].count("a") == 1
 
 
-def test_the_replicas_of_one_primary_stand_on_different_hosts() -> None:
+def test_the_replicas_of_one_primary_are_placed_on_different_hosts() -> None:
     made = plan(members_on(*"abcabcabc"), 2)
     assert made.conflicts == ()
     assert all(len({replica.host for replica in primary.replicas}) == 2 for primary in made.primaries)

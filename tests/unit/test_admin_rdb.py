@@ -38,7 +38,7 @@ def run(*words: object) -> Result:
     return CliRunner().invoke(main, [str(word) for word in words])
 
 
-def test_a_sound_file_is_told_to_be_one(file: Path) -> None:
+def test_a_valid_file_is_reported_as_valid(file: Path) -> None:
     done = run("check-rdb", file)
     assert done.exit_code == 0, done.output
     assert "RDB version 10, checksum: right" in done.stdout
@@ -84,7 +84,7 @@ def _newer(data: bytes) -> bytes:
         (_newer, "an RDB file of version 99, and only 1 to 15 can be read"),
     ],
 )
-def test_a_damaged_file_is_told_with_place_and_reason_and_left_alone(file: Path, damage: Any, reason: str) -> None:
+def test_a_damaged_file_is_reported_with_offset_and_reason_and_left_alone(file: Path, damage: Any, reason: str) -> None:
     data = damage(file.read_bytes())
     file.write_bytes(data)
     for verb in ("check-rdb",) if damage is _twice else ("check-rdb", "rdb"):

@@ -50,7 +50,7 @@ def test_keys_are_counted_over_all_databases() -> None:
     assert keys_in(info) == 7
 
 
-def test_who_is_in_sync_is_read_from_a_primary_and_shown_at_its_replicas() -> None:
+def test_the_in_sync_set_is_read_from_a_primary_and_shown_at_its_replicas() -> None:
     a, b, r, _ = parse_nodes(TEXT)
     info = parse_info(
         f"durability_state:agreed\r\ndurability_copies_in_sync:2\r\ndurability_copy0:node={R},offset=7\r\n"
@@ -100,7 +100,7 @@ def test_a_whole_cluster_has_nothing_but_a_warning_about_the_bare_primary() -> N
     assert not findings["no-replica"].serious
 
 
-def test_slots_of_nobody_are_found() -> None:
+def test_uncovered_slots_are_found() -> None:
     lines = (line("a", 0, 8000), line("b", 8003, 16383))
     assert "2 of 16384 slots are not covered: 8001-8002" in found([node(one, lines) for one in lines])["uncovered"].text
 

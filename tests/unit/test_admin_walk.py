@@ -46,7 +46,7 @@ def test_keys_are_walked_no_faster_than_asked_for() -> None:
 
 
 @given(st.lists(st.tuples(st.integers(0, 30), st.integers(0, 60))), st.integers(1, 5))
-def test_the_highest_of_many_are_each_told_once(told: list[tuple[int, int]], limit: int) -> None:
+def test_the_top_keys_are_each_listed_once(told: list[tuple[int, int]], limit: int) -> None:
     ranks = {key: rank for rank, key in reversed(told)}  # a key has one rank
     highest = Highest(limit)
     for _, key in told:

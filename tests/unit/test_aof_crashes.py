@@ -300,7 +300,7 @@ def test_a_rewrite_whose_manifest_cannot_be_written_is_thrown_away(tmp_path: Pat
     assert sorted(_recovered(tmp_path, True).kv("KEYS", "*")) == ["a", "b"]
 
 
-def test_a_manifest_whose_folder_cannot_be_synced_stands_and_so_does_what_it_names(tmp_path: Path) -> None:
+def test_a_manifest_and_its_files_stay_if_the_folder_cannot_be_synced(tmp_path: Path) -> None:
     disk = FaultyDisk(Random(0))
     logged = Logged(tmp_path, disk, "everysec")
     logged.do("SET", "a", 1)
@@ -332,7 +332,7 @@ async def _sync(logged: Logged) -> None:
     await logged.log.writer.sync_aside()
 
 
-def test_under_everysec_a_sync_that_fails_refuses_writes_until_it_works_and_the_log_is_written_anew(
+def test_under_everysec_a_failed_fsync_refuses_writes_until_it_works_and_triggers_a_rewrite(
     tmp_path: Path,
 ) -> None:
     disk = FaultyDisk(Random(0))

@@ -105,7 +105,7 @@ def _enabled(**fields: int) -> AofState:
     return state
 
 
-def test_growth_is_a_reason_to_write_the_log_anew() -> None:
+def test_growth_triggers_an_aof_rewrite() -> None:
     assert _enabled(size=2000, base_size=1000).grown(100, 64) == 100
     assert _enabled(size=1999, base_size=1000).grown(100, 64) is None
     assert _enabled(size=2000, base_size=1000).grown(0, 64) is None

@@ -63,7 +63,7 @@ def test_a_slow_write_and_a_slow_sync(tmp_path: Path, disk: SlowDisk) -> None:
     assert latest(logged) == {"aof-write": 20, "aof-write-alone": 20, "aof-fsync-always": 20}
 
 
-def test_what_may_be_to_blame_is_told(tmp_path: Path, disk: SlowDisk) -> None:
+def test_the_likely_cause_of_a_slow_write_is_reported(tmp_path: Path, disk: SlowDisk) -> None:
     logged = Logged(tmp_path, disk, policy="everysec")
     logged.kv("CONFIG", "SET", "latency-monitor-threshold", 10)
     disk.each = 0.03

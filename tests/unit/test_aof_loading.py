@@ -99,7 +99,7 @@ def test_commands_of_older_servers_that_wait_do_not(tmp_path: Path) -> None:
     assert kv("LRANGE", "l", 0, -1) == ["x"]
 
 
-def test_scripts_of_older_servers_write_where_the_log_stands_whatever_this_node_may_write(tmp_path: Path) -> None:
+def test_scripts_in_old_aofs_run_in_the_selected_database_despite_write_restrictions(tmp_path: Path) -> None:
     """Before Redis 7, an AOF held the scripts themselves. They must replay on a replica, despite min-replicas-to-write,
     and in the AOF's database rather than that of a script that calls DEBUG LOADAOF."""
     script = [b"EVAL", b"return redis.call('INCRBY', KEYS[1], 7)", b"1", b"k"]
@@ -116,7 +116,7 @@ def test_scripts_of_older_servers_write_where_the_log_stands_whatever_this_node_
         assert kv("GET", "k") == "22"
 
 
-def test_a_refused_command_is_told_of_and_passed_over(tmp_path: Path) -> None:
+def test_a_refused_command_is_logged_and_skipped(tmp_path: Path) -> None:
     log = Log(tmp_path, SET_A + encode([[b"LPUSH", b"a", b"x"]] * 5) + SET_B)
     assert log.load()("MGET", "a", "b") == ["1", "2"]
     assert sum("WRONGTYPE" in line for line in log.told) == 3

@@ -48,7 +48,7 @@ def test_commands_are_recorded_with_the_database_they_are_meant_for() -> None:
     assert recorder.give() == encode([[b"DEL", b"d"], select, [b"DEL", b"e"]])
 
 
-def test_the_time_is_told_once_a_second_before_what_happens_in_it() -> None:
+def test_a_timestamp_precedes_the_commands_of_each_second() -> None:
     recorder = Recorder()
     database = _database(0)
     for second, key in ((7, b"a"), (7, b"b"), (8, b"c")):
@@ -109,7 +109,7 @@ def test_a_flipped_bit_is_never_taken_for_a_torn_tail_unless_it_is_in_the_last_c
         (b"\0\0\0\0", 0, "expected '*' and a number"),
     ],
 )
-def test_damage_is_told_with_its_place(damage: bytes, offset: int, reason: str) -> None:
+def test_damage_is_reported_with_its_offset(damage: bytes, offset: int, reason: str) -> None:
     log = encode(COMMANDS[:2])
     with pytest.raises(AofFault, match="at offset") as raised:
         _read(log + damage)

@@ -135,7 +135,7 @@ def test_a_node_with_another_secret_gets_no_link_and_both_logs_say_why(
     trio.run(main)
 
 
-def test_a_dial_that_finds_nobody_is_a_lost_link() -> None:
+def test_a_refused_connect_is_a_lost_link() -> None:
     async def main() -> None:
         async with Peer("a").running() as a:
             for link, (ip, port) in enumerate([(HOST, 1), ("no.such.name", 7000), (HOST, 70000), ("", 0)], 1):
@@ -146,7 +146,7 @@ def test_a_dial_that_finds_nobody_is_a_lost_link() -> None:
     trio.run(main)
 
 
-def test_a_peer_that_never_answers_the_set_up_is_given_up() -> None:
+def test_a_peer_that_never_answers_the_handshake_times_out() -> None:
     async def main() -> None:
         mute = listen()
         async with mute, Peer("a", limits=BusLimits(setup_timeout=0.05)).running() as a:
@@ -188,7 +188,7 @@ def test_the_peer_can_be_dialled_again_after_it_restarted() -> None:
 
 
 @pytest.mark.parametrize("secret", [b"", SECRET])
-def test_two_hundred_connections_with_garbage_harm_nobody(secret: bytes) -> None:
+def test_two_hundred_connections_with_garbage_do_no_harm(secret: bytes) -> None:
     async def rubbish(port: int, seed: int) -> None:
         stream = await trio.open_tcp_stream(HOST, port)
         async with stream:
@@ -218,7 +218,7 @@ def test_two_hundred_connections_with_garbage_harm_nobody(secret: bytes) -> None
     trio.run(main)
 
 
-def test_silent_strangers_cannot_keep_a_node_out() -> None:
+def test_silent_connections_cannot_keep_a_node_out() -> None:
     async def main() -> None:
         async with Peer("a").running() as a, Peer("b", limits=BusLimits(strangers=4)).running() as b:
             strangers = [await trio.open_tcp_stream(HOST, b.port) for _ in range(20)]
@@ -287,7 +287,7 @@ def test_a_message_beyond_the_frame_limit_is_counted_and_not_sent() -> None:
 
 
 @pytest.mark.parametrize("secret", [b"", SECRET])
-def test_somebody_on_the_path_can_inject_only_where_there_is_no_secret(secret: bytes) -> None:
+def test_an_on_path_attacker_can_inject_only_without_a_secret(secret: bytes) -> None:
     forged = Fail(header("mallory"), "victim")
 
     async def main() -> None:
@@ -318,7 +318,7 @@ def test_somebody_on_the_path_can_inject_only_where_there_is_no_secret(secret: b
     trio.run(main)
 
 
-def test_a_stranger_reads_nothing_of_an_authenticated_bus() -> None:
+def test_an_unauthenticated_peer_reads_nothing_of_an_authenticated_bus() -> None:
     async def main() -> None:
         async with Peer("b", SECRET).running() as b:
             async with await trio.open_tcp_stream(HOST, b.port) as stream:
@@ -430,7 +430,7 @@ def test_an_event_from_within_an_effect_waits_until_the_effects_are_done() -> No
     assert diary.lines == ["lost", "again", "tick"]
 
 
-def test_nothing_that_binds_the_node_is_told_before_it_is_on_disk_and_events_go_on() -> None:
+def test_commitments_are_announced_only_once_on_disk_while_events_continue() -> None:
     """A route that takes slots over waits as well; one that gives slots away does not."""
     mine = VIEW.assign(VIEW.myself, 0b11)
     story: dict[int, list[Effect]] = {
@@ -509,7 +509,7 @@ def test_ticks_come_at_the_deadline_and_a_sooner_deadline_wakes_the_sleeper() ->
     trio.run(main)
 
 
-def test_a_machine_that_is_always_late_starves_nobody() -> None:
+def test_a_machine_that_is_always_late_starves_no_other_task() -> None:
     async def main() -> None:
         machine = Script(lambda event: [], deadline=0.0)
         async with trio.open_nursery() as nursery:

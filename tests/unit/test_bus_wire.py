@@ -210,7 +210,7 @@ def test_secrets_that_differ_are_refused_and_both_sides_know_why(
     assert not acceptor.garbage
 
 
-def test_a_stranger_that_dials_gets_a_hello_and_nothing_else() -> None:
+def test_an_unauthenticated_dialer_gets_only_a_hello() -> None:
     dialer, acceptor = pair(b"s" * 32, b"s" * 32)
     answer = acceptor.feed(dialer.start())
     assert len(FrameCutter().cut(answer)) == 1

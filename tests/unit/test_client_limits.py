@@ -29,7 +29,7 @@ def test_the_hard_limit_is_reached_at_once(kv: EngineClient) -> None:
     assert limits.output_exceeded(kv.session, 0.0)
 
 
-def test_the_soft_limit_must_last_and_begins_anew(kv: EngineClient) -> None:
+def test_the_soft_limit_must_be_exceeded_continuously(kv: EngineClient) -> None:
     limits = limits_of(kv, client_output_buffer_limit="normal 0 1000 10")
     kv.session.unsent = 1000
     assert not limits.output_exceeded(kv.session, 100.0)
@@ -74,7 +74,7 @@ def test_unfinished_waiting_and_queued_requests_count_together(kv: EngineClient)
     assert not limits.input_exceeded(kv.session)
 
 
-def test_a_stranger_may_leave_a_megabyte(kv: EngineClient) -> None:
+def test_an_unauthenticated_client_may_buffer_a_megabyte(kv: EngineClient) -> None:
     limits = limits_of(kv, client_query_buffer_limit="1gb")
     kv.session.query_pending = 2**20
     kv.session.authenticated = False
@@ -166,7 +166,7 @@ def test_percent_are_of_maxmemory(kv: EngineClient) -> None:
     assert limits.most == 128 * 1024
 
 
-def test_who_is_gone_weighs_nothing(kv: EngineClient) -> None:
+def test_a_closed_client_counts_for_no_memory(kv: EngineClient) -> None:
     limits = kv.engine.clients.limits
     session: Session = kv.session
     session.unsent = 10

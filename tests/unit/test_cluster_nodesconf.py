@@ -84,7 +84,7 @@ def test_a_cluster_is_newborn_only_once() -> None:
     assert "newborn" not in dump(machine.view)
 
 
-def test_what_is_written_is_read_and_strangers_are_not_written() -> None:
+def test_a_view_round_trips_without_its_handshake_nodes() -> None:
     view = a_view()
     again = load(dump(view))
     assert again is not None

@@ -20,7 +20,7 @@ def a_view() -> ClusterView:
     return replace(view, importing={3: OTHER})
 
 
-def test_slots_of_nobody_become_its_own_and_those_of_others_are_imported() -> None:
+def test_unassigned_slots_are_claimed_and_foreign_ones_set_to_importing() -> None:
     orders, said = claims_of(a_view(), [7, 1, 2, 3, 5])
     assert orders == [AddSlots(((5, 5), (7, 7))), SetSlotImporting(2, OTHER)]
     assert said == [

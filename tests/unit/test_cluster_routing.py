@@ -65,7 +65,7 @@ def test_the_first_key_decides_and_the_others_must_share_its_slot(slots: list[in
     assert decide(slots) == decision
 
 
-def test_what_is_imported_is_served_to_who_asks() -> None:
+def test_the_table_of_importing_slots_agrees_with_the_routing_rules() -> None:
     """For every view and slot, the table agrees with the rules for a single missing key."""
     view = a_view()
     open_ = dict.fromkeys((MINE, THEIRS, NOBODYS, LEAVING, COMING), B)
@@ -119,7 +119,7 @@ def test_a_slot_that_migrates_away_serves_what_is_still_here() -> None:
     assert decide([LEAVING], RequestTraits(shard_channels=True), absent=[b"k0"]) == "serve"
 
 
-def test_a_slot_that_is_imported_serves_those_who_ask() -> None:
+def test_an_importing_slot_is_served_after_asking() -> None:
     assert decide([COMING]) == "MOVED 11 2.2.2.2:7001"
     assert decide([COMING], RequestTraits(asking=True), absent=[b"k0"]) == "serve"
     assert decide([COMING] * 2, RequestTraits(asking=True)) == "serve"

@@ -71,7 +71,7 @@ def test_it_asks_for_the_seeds_and_for_the_names_of_those_it_misses_less_and_les
     assert alone.asked == []
 
 
-def test_a_node_that_it_knows_is_found_and_a_stranger_left_alone() -> None:
+def test_a_known_node_is_found_and_an_unknown_one_ignored() -> None:
     node = Lone()
     node.live(0.5)
     links = {dial.ip: dial.link for dial in node.dials("10.0.0.8", "10.0.0.9")}

@@ -72,7 +72,7 @@ def test_unbalanced_quotes_are_a_fault() -> None:
     assert (caught.value.source, caught.value.line_number) == ("a.conf", 2)
 
 
-def test_an_included_file_stands_where_its_line_stood() -> None:
+def test_an_included_file_replaces_its_include_line() -> None:
     lines = list(read("port 1\ninclude deep.conf\nport 9", "a.conf", read_file))
     assert [(line.source, line.number, *line.words) for line in lines] == [
         ("a.conf", 1, "port", "1"),

@@ -137,7 +137,7 @@ def test_a_use_after_the_draw_is_seen() -> None:
     assert sum(int(key[4:]) >= 100 for key in gone) > 45
 
 
-def test_a_key_whose_time_was_taken_back_is_not_given_up() -> None:
+def test_a_key_whose_expiry_was_removed_is_not_evicted() -> None:
     database = a_database()
     for number in range(40):
         put(database, b"key:%d" % number, NOW + 1000 + number)
@@ -181,7 +181,7 @@ def test_the_walk_comes_by_every_key_once_a_round() -> None:
 
 
 @pytest.mark.parametrize("tag", [b"", b"{tag}"])
-def test_what_is_given_up_leaves_nothing_behind(tag: bytes) -> None:
+def test_an_evicted_key_leaves_nothing_behind(tag: bytes) -> None:
     usage = Recency(Now())
     database = a_database(usage)
     accounting = database.accounting
@@ -205,7 +205,7 @@ def test_what_is_given_up_leaves_nothing_behind(tag: bytes) -> None:
     assert not any(usage.slots)
 
 
-def test_a_large_value_that_is_given_up_is_freed_in_the_background() -> None:
+def test_a_large_evicted_value_is_freed_in_the_background() -> None:
     database = a_database()
     accounting = database.accounting
     assert accounting is not None
@@ -248,7 +248,7 @@ def test_a_slot_that_is_dropped_takes_no_neighbour_with_it() -> None:
     assert usage.idle_seconds(8, b"stays") == 0
 
 
-def test_a_last_use_is_told_in_seconds() -> None:
+def test_the_last_access_is_reported_in_seconds() -> None:
     clock = Now()
     usage = Recency(clock)
     usage.new(7, b"k")

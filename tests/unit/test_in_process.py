@@ -36,7 +36,7 @@ def test_time_is_the_tests() -> None:
     assert client.dbsize() == 0
 
 
-def test_the_clock_stands_runs_and_never_goes_back() -> None:
+def test_the_clock_freezes_resumes_and_never_goes_back() -> None:
     source = [1000.0]
     clock = shardkv.Clock(lambda: source[0])
     clock.advance(5)
@@ -51,7 +51,7 @@ def test_the_clock_stands_runs_and_never_goes_back() -> None:
         clock.advance(-1)
 
 
-def test_what_expires_is_told_to_who_listens() -> None:
+def test_expiry_events_reach_their_subscribers() -> None:
     client = shardkv.client()
     client.config_set("notify-keyspace-events", "Ex")
     events = client.pubsub(ignore_subscribe_messages=True)
@@ -178,7 +178,7 @@ def test_every_connection_is_led_here_while_it_lasts() -> None:
         redis.Redis(port=1, retry=NEVER).ping()
 
 
-def test_whoever_polls_the_descriptor_hears_of_a_reply() -> None:
+def test_a_reply_makes_the_descriptor_readable() -> None:
     """This is how kombu's loop waits for BRPOP."""
     server: Any = shardkv.InProcess()
     connection = server.client().connection_pool.get_connection()

@@ -95,7 +95,7 @@ def test_a_cluster_that_is_not_whole_or_moves_slots_is_in_doubt() -> None:
     assert "open slots, migrating" in model_of(seen(moving, B, C)).doubts[0]
 
 
-def test_what_is_wanted_is_what_the_cluster_has_unless_somebody_says_more() -> None:
+def test_the_goal_defaults_to_the_current_shape_of_the_cluster() -> None:
     picture = model_of(seen(A, B, C, line("x", primary="a"), line("y", primary="b")))
     assert (wants_like(picture, None, None, 0.2).shards, wants_like(picture, None, None, 0.2).replicas) == (3, 1)
     assert (wants_like(picture, 4, 0, 0.2).shards, wants_like(picture, 4, 0, 0.2).replicas) == (4, 0)
@@ -141,13 +141,13 @@ def kept(monkeypatch: pytest.MonkeyPatch, *looks: Survey) -> tuple[list[str], li
 REPLICAS = [line(name, primary=head) for name, head in zip("xyz", "abc", strict=True)]
 
 
-def test_who_takes_over_wants_the_replicas_that_there_were(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_keeper_that_takes_over_keeps_the_earlier_replica_count(monkeypatch: pytest.MonkeyPatch) -> None:
     lost = [replace(one, flags=("slave", "fail")) for one in REPLICAS]
     said, _ = kept(monkeypatch, seen(A, B, C, line("s"), *REPLICAS), seen(A, B, C, line("s"), *lost, silent="xyz"))
     assert said[0].endswith("becomes a replica of 127.0.0.1:7097: it has 0 of 1 replica(s)")
 
 
-def test_a_replica_that_was_lost_on_its_way_is_expected_until_it_is_back(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_replica_lost_during_a_step_is_expected_until_it_is_back(monkeypatch: pytest.MonkeyPatch) -> None:
     more = seen(A, B, C, line("w", primary="a"), *REPLICAS)
     fewer = seen(A, B, C, line("w", primary="a"), *REPLICAS[1:])
     said, expected = kept(monkeypatch, more, more, fewer, more, fewer)
@@ -168,7 +168,7 @@ def test_a_replica_that_takes_too_long_to_become_a_spare_is_a_failure(monkeypatc
         )
 
 
-def test_a_load_is_told_by_two_readings_and_outlives_a_move() -> None:
+def test_a_load_needs_two_readings_and_outlives_a_move() -> None:
     meter = Meter()
     meter.read("a", {1: 7.0, 2: 0.0}, 10)
     assert meter.has_read
@@ -187,7 +187,7 @@ def test_keepers_are_known_by_the_names_of_their_connections() -> None:
     assert keepers_in(clients) == [9, 12]
 
 
-def test_a_step_is_told_with_its_reason_and_its_way_back_and_idleness_once(tmp_path: Path) -> None:
+def test_a_step_is_logged_with_its_reason_and_undo_command_and_idleness_once(tmp_path: Path) -> None:
     said: list[str] = []
     diary = KeeperLog(said.append, as_json=False, file=tmp_path / "log")
     step = Attach(Member("s", Address("h", 1)), Member("p", Address("h", 2)), "it has none")
@@ -231,7 +231,7 @@ def test_a_wrong_command_line_is_one_line_and_exit_code_two(tmp_path: Path, word
     assert not (tmp_path / "new").exists()
 
 
-def test_a_start_that_failed_halfway_begins_anew(tmp_path: Path) -> None:
+def test_a_start_that_failed_halfway_starts_over(tmp_path: Path) -> None:
     plan = partial(plan_home, Shape(3, 1, 0), 7000, tmp_path, [], ["shardkv-node"], joins=False)
     (tmp_path / "7002" / "nodes.conf").mkdir(parents=True)
     with pytest.raises(Failure, match="7002"):
@@ -239,7 +239,7 @@ def test_a_start_that_failed_halfway_begins_anew(tmp_path: Path) -> None:
     assert plan().newborn is not None
 
 
-def test_a_folder_that_cannot_be_is_told_in_one_line(tmp_path: Path) -> None:
+def test_an_unusable_folder_is_reported_in_one_line(tmp_path: Path) -> None:
     done = CliRunner().invoke(up, ["--dir", str(tmp_path / ("x" * 300)), "--port", str(free_run_of_ports(6))])
     assert done.exit_code == 1
     assert done.output.endswith("File name too long\n")

@@ -145,7 +145,7 @@ def _wrong_size(blob: bytes) -> bytes:
         (b"list", BLOB[:4] + b"\x07" + BLOB[5:]),
     ],
 )
-def test_what_is_damaged_is_refused_without_a_check_sum_and_told_of_with_one(name: bytes, blob: bytes) -> None:
+def test_damage_is_refused_without_a_checksum_and_reported_with_one(name: bytes, blob: bytes) -> None:
     kv = EngineClient()
     with pytest.raises(RdbFault):
         load(kv.engine, file_of(blob, [name], checked=False))
@@ -273,7 +273,7 @@ def test_a_kept_stream_answers_as_one_that_was_read(words: tuple[Word, ...], see
         assert digest_all(client.engine.keys.databases) == digest_all(kept.engine.keys.databases)
 
 
-def test_a_damaged_stream_is_refused_without_a_check_sum_and_told_of_with_one() -> None:
+def test_a_damaged_stream_is_refused_without_a_checksum_and_reported_with_one() -> None:
     made = EngineClient()
     made("XADD", "s", "1-1", "field", "value")
     body = b"".join(Snapshot(made.engine.keys.databases, Config(), BEGIN))[:-8]

@@ -113,7 +113,7 @@ def test_the_secret_is_made_once_and_only_its_owner_can_read_it(tmp_path: Path) 
     assert cluster_secret(tmp_path) == secret
 
 
-def test_nodes_are_told_where_those_of_their_host_are(tmp_path: Path) -> None:
+def test_nodes_get_the_other_nodes_of_their_host_as_seeds(tmp_path: Path) -> None:
     prepare(plan_launch(2, 7000, tmp_path, ("--bind", "::1")))
     assert "cluster-seeds [::1]:7000 [::1]:7001\n" in (tmp_path / "7001" / "node.conf").read_text()
 
@@ -150,7 +150,7 @@ def test_a_secret_behind_a_link_is_refused(tmp_path: Path) -> None:
         cluster_secret(tmp_path)
 
 
-def test_a_process_is_known_by_pid_and_start_so_that_a_stranger_is_never_signalled() -> None:
+def test_a_process_is_identified_by_pid_and_start_time_so_no_other_is_signalled() -> None:
     with subprocess.Popen([sys.executable, "-c", "import time; time.sleep(60)"]) as child:
         ours = identify(child.pid)
         assert ours is not None

@@ -84,6 +84,6 @@ def test_however_the_bytes_are_cut_the_changes_are_the_same(sizes: list[int]) ->
 
 
 @pytest.mark.parametrize("data", [stream("NEWER a 1"), b"*1\r\n$x\r\n", stream("SET")])
-def test_what_cannot_be_followed_is_told(data: bytes) -> None:
+def test_a_stream_that_cannot_be_followed_is_reported(data: bytes) -> None:
     with pytest.raises(NotUnderstood):
         Cutter(0).feed(data)

@@ -32,7 +32,7 @@ def test_a_scrape_of_a_busy_node_goes_in_short_steps() -> None:
     assert len(families["redis_commands_latencies_usec"].samples) > 5 * len(TABLE)
 
 
-def test_protected_mode_keeps_strangers_out() -> None:
+def test_protected_mode_rejects_remote_peers() -> None:
     kv = EngineClient()
     answers: list[bytes] = []
 

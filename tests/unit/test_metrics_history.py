@@ -45,7 +45,7 @@ def test_a_sample_tells_what_has_happened_since_the_last(kv: EngineClient) -> No
     assert (rows(history)[-1]["commands"], rows(history)[-1]["p99_us"]) == (0, None)
 
 
-def test_counters_that_begin_anew_are_no_negative_rate(kv: EngineClient) -> None:
+def test_reset_counters_give_no_negative_rate(kv: EngineClient) -> None:
     history = History()
     kv.engine.statistics.stats.commands = 1000
     kv.engine.statistics.stats.by_command["get"].durations.add(10, 50)
@@ -60,7 +60,7 @@ def test_counters_that_begin_anew_are_no_negative_rate(kv: EngineClient) -> None
     assert newest["longest_us"] == pytest.approx(20, rel=0.02)
 
 
-def test_whoever_asks_again_is_told_only_what_is_new(kv: EngineClient) -> None:
+def test_a_later_request_gets_only_the_new_samples(kv: EngineClient) -> None:
     history = History()
     for second in range(KEPT + 11):
         history.sample(kv.engine, second)

@@ -34,7 +34,7 @@ def play(monkeypatch: pytest.MonkeyPatch, answer: Callable[[str], list[str]], st
     trio.run(main)
 
 
-def test_a_name_that_takes_its_time_holds_nobody_up(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_slow_lookup_blocks_nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
     """One lookup never returns. The other is still reported, and shutdown does not hang."""
     never = Event()
     questions: list[str] = []
@@ -55,7 +55,7 @@ def test_a_name_that_takes_its_time_holds_nobody_up(monkeypatch: pytest.MonkeyPa
     assert questions.count("slow") == 1  # not repeated while it is pending
 
 
-def test_a_name_that_nobody_knows_is_complained_of_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unknown_name_is_logged_once(monkeypatch: pytest.MonkeyPatch) -> None:
     unknown = gaierror(-2, "Name or service not known")
     faults: list[Exception | None] = [unknown, unknown, UnicodeError("label too long"), None, unknown]
 

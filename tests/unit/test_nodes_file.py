@@ -97,7 +97,7 @@ def test_what_is_waited_for_goes_at_once_and_what_comes_meanwhile_goes_in_one(tm
     assert list(tmp_path.iterdir()) == [path]
 
 
-def test_what_nobody_waits_for_is_written_soon(tmp_path: Path) -> None:
+def test_a_change_that_is_not_urgent_is_written_soon(tmp_path: Path) -> None:
     """Alone, together with an urgent write, and after one."""
     path = tmp_path / "nodes.conf"
 
@@ -141,7 +141,7 @@ def test_whose_time_comes_while_the_thread_is_busy_goes_next(tmp_path: Path, mon
     scenario(path, story)
 
 
-def test_whoever_cannot_wait_writes_himself(tmp_path: Path) -> None:
+def test_a_caller_that_cannot_wait_writes_synchronously(tmp_path: Path) -> None:
     """Before it runs, while the thread has an older view in hand, and after it was cancelled."""
     path = tmp_path / "nodes.conf"
     early = NodesFile(path, refuse, lambda: None, Attending())  # type: ignore[arg-type]  # enough of one

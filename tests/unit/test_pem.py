@@ -43,7 +43,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
         ("node.pem", "nowhere.key", "", "nowhere.key: No such file or directory"),
     ],
 )
-def test_the_cause_is_told(files: Path, certificate: str, key: str, password: str, cause: str) -> None:
+def test_the_cause_is_reported(files: Path, certificate: str, key: str, password: str, cause: str) -> None:
     paths = str(files / certificate), str(files / key)
     with pytest.raises(OSError, match=r".") as refused:
         ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(*paths, password=lambda: password)

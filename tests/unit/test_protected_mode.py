@@ -52,7 +52,7 @@ def test_this_machine_is_let_in(door: Door, host: str) -> None:
 
 
 @pytest.mark.parametrize("host", AWAY)
-def test_others_are_told_why_not(door: Door, host: str) -> None:
+def test_remote_clients_get_an_explanation(door: Door, host: str) -> None:
     assert door.answer(host).startswith(b"-DENIED Redis is running in protected mode because protected mode is enabled")
     assert door.kv.engine.statistics.stats.rejected_connections == 1
 
@@ -66,6 +66,6 @@ def test_others_are_told_why_not(door: Door, host: str) -> None:
         ("ACL", "SETUSER", "default", "resetpass", "off"),
     ],
 )
-def test_whoever_protects_the_node_otherwise_lets_others_in(door: Door, request_line: tuple[str, ...]) -> None:
+def test_a_node_that_is_protected_otherwise_accepts_remote_clients(door: Door, request_line: tuple[str, ...]) -> None:
     door.kv(*request_line)
     assert door.answer(AWAY[0]) == b""

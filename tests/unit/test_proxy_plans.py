@@ -81,11 +81,11 @@ def array(*items: object) -> bytes:
         (b"-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n", Verdict.DONE),
     ],
 )
-def test_a_refusal_is_told_from_an_answer(reply: bytes, verdict: Verdict) -> None:
+def test_a_refusal_is_distinguished_from_a_result(reply: bytes, verdict: Verdict) -> None:
     assert judge(RemoteRequest(((b"GET", b"a"),), A), [reply]) == (verdict, reply)
 
 
-def test_a_transaction_of_which_one_request_was_sent_on_goes_on_as_a_whole() -> None:
+def test_one_redirected_request_redirects_the_whole_transaction() -> None:
     remote = RemoteRequest(((b"MULTI",), (b"GET", b"a"), (b"EXEC",)), A)
     assert judge(remote, [b"+OK\r\n", MOVED, b"-EXECABORT discarded\r\n"]) == (Verdict.ELSEWHERE, MOVED)
 
@@ -113,7 +113,7 @@ def test_values_come_in_the_order_of_their_keys() -> None:
     assert steps == [["a: MGET a {a}x", "b: MGET b"]]
 
 
-def test_counts_are_added_and_an_error_stands_for_all() -> None:
+def test_counts_are_added_and_any_error_becomes_the_reply() -> None:
     division = divide("del", [b"DEL", b"a", b"b"])
     assert division is not None
     assert carry_out(divided(division, repeatable=False), answers(b":1\r\n", b":1\r\n"))[0] == b":2\r\n"
@@ -258,7 +258,7 @@ def whole(words: Sequence[bytes], slot: int) -> Division:
     return Division([(slot, words)], lambda replies: replies[0])
 
 
-def test_each_slots_part_of_a_transaction_is_carried_out_as_a_whole() -> None:
+def test_each_slots_part_of_a_transaction_is_atomic() -> None:
     parted = divide("mget", [b"MGET", b"b", b"a"])
     assert parted is not None
     requests = [whole([b"INCR", b"a"], A), whole([b"INCR", b"b"], B), parted]
@@ -272,7 +272,7 @@ def test_each_slots_part_of_a_transaction_is_carried_out_as_a_whole() -> None:
     assert carry_out(split_transaction(requests, ["high"], b"*-1\r\n"), answers(b"*-1\r\n"))[0] == b"*-1\r\n"
 
 
-def test_an_element_that_somebody_else_has_taken_is_theirs() -> None:
+def test_a_move_is_undone_if_another_client_popped_the_element() -> None:
     wish = Move(b"a", A, True, b"b", B, False)
     plan = move(wish, Timeout("lmove", [b"LMOVE"], lambda: 0.0), b"$-1\r\n")
     reply, steps = carry_out(plan, answers(b"$1\r\nx\r\n", b":1\r\n", b":0\r\n", b":1\r\n", b"$-1\r\n"))

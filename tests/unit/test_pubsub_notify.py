@@ -49,7 +49,7 @@ def test_a_stands_for_all_classes_but_misses_and_new_keys() -> None:
     assert asked.events == {event for event, letter in CLASS_OF.items() if letter not in "mnoc"}
 
 
-def test_what_could_reach_nobody_is_not_wanted() -> None:
+def test_events_that_no_subscriber_could_receive_are_skipped() -> None:
     assert [wanted(letters) for letters in ("", "K", "E", "KE", "A", "g$")] == [None] * 6
 
 

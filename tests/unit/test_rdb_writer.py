@@ -146,7 +146,7 @@ def test_compression_and_the_check_sum_can_be_switched_off() -> None:
     assert data.endswith(bytes(8))
 
 
-def test_of_a_key_that_is_there_twice_the_later_value_counts_and_it_is_told() -> None:
+def test_a_duplicate_key_is_reported_and_its_later_value_wins() -> None:
     late = b"\xfc" + (NOW + 1000).to_bytes(8, "little")
     loader, databases = loaded(make_file(late + b"\x00\x01a\x01b" + b"\x00\x01a\x01c"))
     assert dict(databases[0].items()) == {b"a": b"c"}
@@ -155,7 +155,7 @@ def test_of_a_key_that_is_there_twice_the_later_value_counts_and_it_is_told() ->
     assert loader.repairs == ["the key 'a' in database 0 was repaired: duplicate key, the later value is used"]
 
 
-def test_of_many_keys_that_were_put_right_the_first_are_told_and_all_are_counted() -> None:
+def test_the_first_repaired_keys_are_listed_and_all_are_counted() -> None:
     loader, _ = loaded(make_file(b"".join(b"\x00\x04%04d\x01b" % (number // 2) for number in range(300))))
     assert len(loader.repairs) == 100
     assert loader.repaired == 150

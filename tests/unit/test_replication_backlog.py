@@ -16,7 +16,7 @@ def test_a_new_backlog_goes_on_from_its_offset() -> None:
     assert backlog.since(9) is None
 
 
-def test_what_was_appended_can_be_had_from_any_offset() -> None:
+def test_appended_bytes_can_be_read_from_any_offset() -> None:
     backlog = Backlog(100, end=0)
     backlog.append(b"hello ")
     backlog.append(b"world")

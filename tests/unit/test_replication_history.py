@@ -25,7 +25,7 @@ def test_a_replica_goes_on_where_it_is() -> None:
     assert history.since(OLD, 11) == b""
 
 
-def test_nobody_goes_on_from_the_future_or_from_another_history() -> None:
+def test_no_partial_resync_from_a_future_offset_or_another_history() -> None:
     history = primary(b"12345")
     assert history.since(OLD, 7) is None
     assert history.since(NEW, 1) is None
@@ -33,7 +33,7 @@ def test_nobody_goes_on_from_the_future_or_from_another_history() -> None:
     assert history.since("?", -1) is None
 
 
-def test_nobody_goes_on_without_a_backlog() -> None:
+def test_no_partial_resync_without_a_backlog() -> None:
     assert History(OLD).since(OLD, 1) is None
 
 

@@ -87,7 +87,7 @@ def test_a_history_that_is_known_is_offered() -> None:
     assert effects[3:] == [Streamed(b"stream")]
 
 
-def test_a_continuation_that_nobody_asked_for_is_not_believed() -> None:
+def test_an_unrequested_continue_is_rejected() -> None:
     made = link()
     made.received(GREETED, 0.0)
     assert without_notes(made.received(b"+CONTINUE\r\n", 0.0)) == [Hangup()]
@@ -168,7 +168,7 @@ def test_a_primary_of_old_is_asked_for_sync() -> None:
     assert without_notes(made.received(b"$3\r\nabc", 0.0)) == [Incoming(3), Chunk(b"abc"), Transferred()]
 
 
-def test_pauses_double_and_a_line_is_not_told_again() -> None:
+def test_delays_double_and_a_failure_is_logged_once() -> None:
     made = ReplicaLink(Settings(60.0, b"", b"", b"", 1), 0.0)
     told: list[Effect] = []
     now, pauses = 0.0, []

@@ -75,12 +75,12 @@ def test_what_the_work_raises_is_the_reason() -> None:
     assert outcome.reason == "KeyError: 'two\\nlines'"
 
 
-def test_a_child_that_is_killed_by_a_stranger_has_failed() -> None:
+def test_a_child_killed_from_outside_has_failed() -> None:
     outcome = outcome_of(lambda report: os.kill(os.getpid(), signal.SIGKILL))
     assert (outcome.ok, outcome.aborted, outcome.reason) == (False, False, "it was ended by signal 9")
 
 
-def test_a_child_that_is_told_to_end_has_not() -> None:
+def test_an_aborted_child_has_not_failed() -> None:
     for way in (Children.kill, Children.end):
         outcome = outcome_of(for_ever, lambda told, way=way: way(told.children))  # type: ignore[misc]  # mypy knows no default of a lambda
         assert (outcome.ok, outcome.aborted) == (False, True)

@@ -21,7 +21,7 @@ class Lines(list[tuple[str, str]]):
 
 
 @pytest.mark.parametrize("abstract", [False, True])
-def test_systemd_is_told_each_step(tmp_path: Path, abstract: bool) -> None:
+def test_systemd_is_notified_of_each_step(tmp_path: Path, abstract: bool) -> None:
     name = str(tmp_path / "notify")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as listening:
         listening.bind("\0" + name if abstract else name)
@@ -56,14 +56,14 @@ def test_a_supervisor_that_is_not_there_is_complained_of(option: str, variable: 
     assert log == [("warning", f"{option} supervision requested, but {variable} not found!")]
 
 
-def test_nobody_supervises_unless_asked_to() -> None:
+def test_supervision_is_off_unless_requested() -> None:
     log = Lines()
     assert not Supervisor("no", {"NOTIFY_SOCKET": "x", "UPSTART_JOB": "y"}, log)
     assert not Supervisor("auto", {}, log)
     assert log == []
 
 
-def test_a_socket_that_nobody_reads_is_no_reason_to_stop(tmp_path: Path) -> None:
+def test_a_socket_without_a_reader_does_not_stop_the_node(tmp_path: Path) -> None:
     log = Lines()
     supervisor = Supervisor("systemd", {"NOTIFY_SOCKET": str(tmp_path / "nobody")}, log)
     supervisor.ready()

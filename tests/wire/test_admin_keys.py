@@ -45,11 +45,11 @@ def fill(client: Client) -> None:
     client.must("SELECT", 0)
 
 
-def test_the_largest_keys_of_redis_are_told(oracle: Redis) -> None:
+def test_the_largest_keys_of_redis_are_reported(oracle: Redis) -> None:
     largest_are_told(oracle)
 
 
-def test_the_largest_keys_of_other_servers_are_told(valkey: Valkey, node: Node) -> None:
+def test_the_largest_keys_of_other_servers_are_reported(valkey: Valkey, node: Node) -> None:
     for server in (valkey, node):
         largest_are_told(server)
 
@@ -74,11 +74,11 @@ def largest_are_told(server: Server) -> None:
     assert "small" not in shown.stdout
 
 
-def test_the_most_used_keys_of_redis_are_told(oracle: Redis) -> None:
+def test_the_most_used_keys_of_redis_are_reported(oracle: Redis) -> None:
     most_used_are_told(oracle)
 
 
-def test_the_most_used_keys_of_other_servers_are_told(valkey: Valkey, node: Node) -> None:
+def test_the_most_used_keys_of_other_servers_are_reported(valkey: Valkey, node: Node) -> None:
     for server in (valkey, node):
         most_used_are_told(server)
 

@@ -203,7 +203,7 @@ def test_problems_are_found_and_counted(start: Start) -> None:
     assert f"127.0.0.1:{ports[1]} has open slots, migrating: 6000" in lines
 
 
-def test_a_node_that_never_answers_is_given_up_in_time() -> None:
+def test_a_node_that_never_answers_times_out() -> None:
     with socket.create_server(("127.0.0.1", 0)) as deaf:
         address = f"127.0.0.1:{deaf.getsockname()[1]}"
         assert refused(admin("check", address, "--timeout", "0.3"), "did not answer within 0.3 s")

@@ -29,7 +29,7 @@ def problems(node: Node) -> dict[str, str]:
     }
 
 
-def test_a_cluster_that_stands_has_its_copies_and_one_that_lost_them_is_not_well(cluster_nodes: Start) -> None:
+def test_a_new_cluster_has_synced_replicas_and_check_reports_lost_ones(cluster_nodes: Start) -> None:
     """``repl-diskless-sync-delay`` ends early, because a primary knows when all its replicas have connected."""
     nodes = cluster_nodes(6, requirepass="pw", repl_diskless_sync_delay=600)
     refused = admin("create-cluster", *addresses(nodes), "--yes", "--replicas", 1)

@@ -103,7 +103,7 @@ def test_the_terminal_is_given_back_whatever_ends_it(node: Node) -> None:
         assert left_as_it_was(terminal)
 
 
-def test_hot_keys_are_looked_for_when_somebody_asks(node: Node) -> None:
+def test_hot_keys_are_scanned_on_request(node: Node) -> None:
     with node.client() as client, top(node) as terminal:
         client.pipeline([("SET", "much\x1b", "x"), *[("GET", "much\x1b")] * 100])
         terminal.shows("ops/s")
@@ -146,7 +146,7 @@ def seen_once(server: Server) -> None:
     assert "INFO" in {command["name"] for command in document["commands"]}
 
 
-def test_a_server_that_is_not_there_is_told_in_a_line(node: Node) -> None:
+def test_an_unreachable_server_is_reported_in_one_line(node: Node) -> None:
     refused = admin("top", f"127.0.0.1:{node.port + 1 if node.port < 65535 else 1}", code=1)
     assert refused.stderr.startswith("Error: ")
 

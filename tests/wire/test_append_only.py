@@ -165,7 +165,7 @@ def test_the_single_file_of_an_older_redis_becomes_the_base(folder: Path) -> Non
         assert client.must("MGET", "a", "b", "c") == [b"1", b"2", b"3"]
 
 
-def test_a_log_that_was_on_its_way_into_its_folder_is_found(folder: Path) -> None:
+def test_an_interrupted_upgrade_of_a_single_file_aof_is_completed(folder: Path) -> None:
     (folder / "appendonly.aof").write_bytes(request("SET", "a", 1))
     (folder / FOLDER).mkdir()
     (folder / FOLDER / "appendonly.aof.manifest").write_text("file appendonly.aof seq 1 type b\n")
@@ -260,7 +260,7 @@ def test_a_node_says_truly_that_writes_cannot_be_logged_and_recovers(start_node:
         assert client.must("DEBUG", "DIGEST") == digest
 
 
-def test_a_log_grows_and_is_written_anew_by_itself_under_full_load(start_node: StartNode) -> None:
+def test_a_growing_aof_is_rewritten_automatically_under_full_load(start_node: StartNode) -> None:
     node = start_node(**LOGGED, auto_aof_rewrite_min_size="20kb", auto_aof_rewrite_percentage=50)
     with node.client() as client:
         number = 0
@@ -334,7 +334,7 @@ def test_a_first_base_that_is_being_written_keeps_the_node_from_ending(start_nod
         wait_for(node.process_ended)
 
 
-def test_the_time_is_told_in_the_log_if_asked_for(start_node: StartNode) -> None:
+def test_the_aof_has_timestamps_if_enabled(start_node: StartNode) -> None:
     node = start_node(**LOGGED, aof_timestamp_enabled="yes")
     with node.client() as client:
         client.must("SET", "a", 1)

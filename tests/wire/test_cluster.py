@@ -88,7 +88,7 @@ def test_redis_cli_creates_and_checks_a_cluster(cluster_nodes: Start, count: int
     assert len(re.findall(r"^S: ", out, re.MULTILINE)) == count - 3
 
 
-def test_a_node_timeout_of_a_millisecond_is_no_more_than_hasty(cluster_nodes: Start) -> None:
+def test_a_cluster_survives_a_node_timeout_of_one_millisecond(cluster_nodes: Start) -> None:
     """Redis checks its peers ten times a second, so its clusters stay up with this timeout."""
     nodes = cluster_nodes(3, cluster_node_timeout=1)
     redis_cli("--cluster", "create", *addresses(nodes), "--cluster-yes")

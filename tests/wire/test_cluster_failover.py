@@ -63,7 +63,7 @@ def test_a_stale_replica_does_not_cost_what_its_primary_has_on_disk() -> None:
 
 
 @pytest.mark.long
-def test_after_a_power_cut_nothing_is_missing_and_the_topology_stands() -> None:
+def test_data_and_topology_survive_a_power_cut() -> None:
     with World(Node, appendfsync="always") as world:
         before = [world.shard_of(tag) for tag in TAGS]
         load, began, ended = tell(world, cut_the_power)

@@ -120,7 +120,7 @@ def test_a_slot_that_another_claims_keeps_its_keys(cluster_nodes: Start) -> None
     assert sorted(len(held(node, 100)) for node in nodes) == [0, 0, KEYS]
 
 
-def test_a_node_that_lost_all_slots_but_has_keys_follows_nobody(cluster_nodes: Start) -> None:
+def test_a_node_that_lost_all_slots_but_has_keys_stays_a_primary(cluster_nodes: Start) -> None:
     """Redis would make it a replica of the empty winner, which would erase its keys."""
     nodes = cluster_nodes(3, **OPTIONS)
     make(nodes)

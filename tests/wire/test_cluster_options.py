@@ -54,7 +54,7 @@ def place_of(witness: Node, subject: str) -> list[Any]:
     return places[0]
 
 
-def test_what_a_node_announces_is_what_others_and_their_clients_are_told(pair: list[Node]) -> None:
+def test_peers_and_their_clients_see_the_announced_addresses(pair: list[Node]) -> None:
     one, two = pair
     two_id = id_of(two)
     bus = two.port + 10_000
@@ -86,7 +86,7 @@ def test_what_a_node_announces_is_what_others_and_their_clients_are_told(pair: l
     wait_for(lambda: "(second)" in one.log() or "second" in (one.directory / "nodes.conf").read_text(), 20)
 
 
-def test_others_tell_in_which_zone_a_node_stands(pair: list[Node]) -> None:
+def test_peers_report_the_zone_of_a_node(pair: list[Node]) -> None:
     one, two = pair
     configure(two, availability_zone="eu-1a")
     with one.client() as client:
@@ -108,7 +108,7 @@ def test_a_node_whose_port_has_changed_is_found_again_by_its_id(pair: list[Node]
     wait_for(lambda: state_of(one) == "ok" and moved(one) == f"MOVED 15495 127.0.0.1:{two.port}", 20)
 
 
-def test_a_replica_that_is_told_not_to_says_so_and_never_takes_over(pair: list[Node], cluster_nodes: Start) -> None:
+def test_a_nofailover_replica_shows_its_flag_and_never_takes_over(pair: list[Node], cluster_nodes: Start) -> None:
     one, two = pair
     (three,) = cluster_nodes(1, cluster_node_timeout=5000, cluster_replica_no_failover="yes")
     with three.client() as client:

@@ -161,7 +161,7 @@ def test_a_person_sees_what_the_node_does(browser: Browser, start_node: Start) -
     assert all(url.startswith((f"http://127.0.0.1:{port}/", "data:")) for url in browser.requested)
 
 
-def test_a_page_that_nobody_sees_asks_for_nothing(browser: Browser, start_node: Start) -> None:
+def test_a_hidden_page_sends_no_requests(browser: Browser, start_node: Start) -> None:
     port = free_port()
     start_node(metrics_port=port)
     browser.open(f"http://127.0.0.1:{port}/")

@@ -69,7 +69,7 @@ def test_clients_get_what_they_get_without_it(shard: tuple[Server, Server]) -> N
         assert [client.read() for _ in range(1000)] == [n for length in range(1, 501) for n in (length, length)]
 
 
-def test_status_shows_who_has_every_answered_write(shard: tuple[Server, Server]) -> None:
+def test_status_shows_which_replicas_are_in_sync(shard: tuple[Server, Server]) -> None:
     primary, replica = shard
     done = subprocess.run(
         [sys.executable, "-m", "shardkv_cli.admin", "status", f"127.0.0.1:{primary.port}", "--json"],

@@ -47,7 +47,7 @@ def throw(port: int, data: bytes) -> None:
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
 @example(data=b"*1\r\n\xae\r\n")  # the error echoes the byte, which is not valid UTF-8
 @given(data=garbage)
-def test_random_bytes_on_the_client_port_harm_nobody(target: Node, data: bytes) -> None:
+def test_random_bytes_on_the_client_port_do_no_harm(target: Node, data: bytes) -> None:
     """An error or silence, then the end of that connection; never of the node."""
     throw(target.port, data)
     assert target.answers()
@@ -55,7 +55,7 @@ def test_random_bytes_on_the_client_port_harm_nobody(target: Node, data: bytes) 
 
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(data=garbage)
-def test_random_bytes_on_the_bus_port_harm_nobody(target: Node, data: bytes) -> None:
+def test_random_bytes_on_the_bus_port_do_no_harm(target: Node, data: bytes) -> None:
     """The link is closed and counted."""
     throw(target.port + BUS_OFFSET, data)
     assert target.answers()
@@ -89,7 +89,7 @@ def test_a_thousand_connections_of_garbage_at_once_are_survived(start_node: Call
     assert "BUG" not in node.log()
 
 
-def test_a_client_that_stops_reading_is_bounded_and_harms_nobody(start_node: Callable[..., Node]) -> None:
+def test_a_client_that_stops_reading_is_bounded_and_harms_no_other(start_node: Callable[..., Node]) -> None:
     """With an output limit it is closed; others are served all the while."""
     node = start_node(client_output_buffer_limit=("normal", "8mb", "0", "0"))
     with node.client() as other, node.client() as lazy:

@@ -169,7 +169,7 @@ def test_what_was_killed_at_any_moment_goes_on(tmp_path: Path, seed: int) -> Non
         assert not (tmp_path / "position").exists()
 
 
-def test_a_source_that_has_begun_anew_does_not_go_over_what_clients_may_use(tmp_path: Path) -> None:
+def test_a_new_full_sync_does_not_overwrite_a_target_that_may_be_in_use(tmp_path: Path) -> None:
     position = tmp_path / "position"
     with lone(RedisOfWheel) as old, lone(Node) as new:
         with old.client() as client:

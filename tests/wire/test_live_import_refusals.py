@@ -106,7 +106,7 @@ def test_without_a_yes_and_with_dry_run_nothing_is_copied(old: Server, new: Serv
     assert not list(tmp_path.iterdir())
 
 
-def test_who_ends_a_hold_too_early_has_not_changed_over(
+def test_an_interrupted_hold_is_not_a_cutover(
     old: Server, new: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A script must not switch the clients then, and their writes resume at once."""
@@ -139,7 +139,7 @@ def test_a_server_is_not_copied_into_itself(old: Server, tmp_path: Path) -> None
     assert "are the same server" in bring(old, old, tmp_path, "--yes", "--replace").output
 
 
-def test_databases_that_a_cluster_lacks_are_told_before_anything_is_written(old: Server, tmp_path: Path) -> None:
+def test_missing_databases_are_reported_before_anything_is_written(old: Server, tmp_path: Path) -> None:
     with old.client() as client:
         client.must("SELECT", 5)
         client.must("SET", "a", 1)

@@ -79,7 +79,7 @@ def connected(node: Node, count: int, stack: ExitStack) -> list[socket.socket]:
 
 
 @pytest.mark.usefixtures("many_descriptors")
-def test_ten_thousand_idle_connections_cost_little_and_slow_nobody(node: Node) -> None:
+def test_ten_thousand_idle_connections_cost_little_and_slow_no_client(node: Node) -> None:
     with ExitStack() as stack:
         before = resident(node)
         began = time.monotonic()
@@ -94,7 +94,7 @@ def test_ten_thousand_idle_connections_cost_little_and_slow_nobody(node: Node) -
         holds(latency, f"beside {IDLE} idle ones, {(node.cpu_seconds() - cpu) / 5:.0%} of a core")
 
 
-def test_a_client_that_never_reads_is_bounded_and_slows_nobody(node: Node) -> None:
+def test_a_client_that_never_reads_is_bounded_and_slows_no_other(node: Node) -> None:
     with node.client() as owner, ExitStack() as stack:
         owner.must("SET", "big", b"x" * 1_000_000)
         before = resident(node)
@@ -113,7 +113,7 @@ def test_a_client_that_never_reads_is_bounded_and_slows_nobody(node: Node) -> No
         holds(latency, "beside five that never read")
 
 
-def test_twenty_that_read_large_values_as_fast_as_they_can_slow_nobody(node: Node) -> None:
+def test_twenty_fast_readers_of_large_values_slow_no_other_client(node: Node) -> None:
     seconds, room, got = 4.0, bytearray(1 << 20), 0
     with node.client() as owner, ExitStack() as stack, selectors.DefaultSelector() as ready:
         owner.must("SET", "big", b"x" * 10_000_000)
@@ -131,7 +131,7 @@ def test_twenty_that_read_large_values_as_fast_as_they_can_slow_nobody(node: Nod
         holds(latency, f"beside twenty that take {got / 2**20 / seconds:.0f} MiB a second")
 
 
-def test_the_output_limit_ends_those_who_never_read(node: Node) -> None:
+def test_the_output_limit_closes_clients_that_never_read(node: Node) -> None:
     with node.client() as owner, ExitStack() as stack:
         owner.must("SET", "big", b"x" * 1_000_000)
         owner.must("CONFIG", "SET", "client-output-buffer-limit", "normal 16mb 0 0")
@@ -143,7 +143,7 @@ def test_the_output_limit_ends_those_who_never_read(node: Node) -> None:
         holds(latency, "while twenty are closed by their output limit")
 
 
-def test_senders_byte_by_byte_slow_nobody(node: Node) -> None:
+def test_byte_by_byte_senders_slow_no_other_client(node: Node) -> None:
     data = request("SET", "slow", "x" * 200)
     with ExitStack() as stack:
         socks = connected(node, 500, stack)
@@ -158,7 +158,7 @@ def test_senders_byte_by_byte_slow_nobody(node: Node) -> None:
         holds(latency, f"beside 500 that send {len(data)} bytes one by one")
 
 
-def test_a_gigabyte_of_garbage_slows_nobody(node: Node) -> None:
+def test_a_gigabyte_of_garbage_slows_no_other_client(node: Node) -> None:
     rng = Random(1)
     garbage = b"".join(request(rng.randbytes(12).hex(), *[rng.randbytes(500)] * 4) for _ in range(500))
     noise = rng.randbytes(1 << 20)

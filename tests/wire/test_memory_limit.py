@@ -62,7 +62,7 @@ def test_a_lower_limit_is_kept_without_a_request() -> None:
         assert client.must("DBSIZE") > 0
 
 
-def test_full_memory_is_told_and_ends_when_keys_are_deleted() -> None:
+def test_out_of_memory_is_reported_and_ends_when_keys_are_deleted() -> None:
     with Node(**(LIMITED | {"maxmemory_policy": "noeviction"})) as node, node.client() as client:
         refusals = 0
         for number in range(20_000):

@@ -239,7 +239,7 @@ def test_a_password_is_asked_for_where_one_is_set(start_node: Start) -> None:
         (b"GET /metrics HTTP/1.1\r\nHost: a\r\n", b""),  # incomplete, and the client is gone
     ],
 )
-def test_a_bad_request_is_told_so_and_changes_nothing(
+def test_a_bad_request_gets_an_error_and_changes_nothing(
     metered: tuple[Node, int], request_bytes: bytes, status: bytes
 ) -> None:
     node, port = metered

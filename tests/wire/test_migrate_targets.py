@@ -117,7 +117,7 @@ def test_what_a_kept_connection_does_not_answer_goes_by_a_new_one(node: Client, 
     assert node("DBSIZE") == 0
 
 
-def test_a_target_that_falls_silent_is_given_up_in_time(node: Client, target: Target) -> None:
+def test_a_target_that_falls_silent_times_out(node: Client, target: Target) -> None:
     """Its key stays, and may be written to again."""
     send_off(node, target, "first")
     target.accept()

@@ -65,14 +65,14 @@ def test_all_doors_are_open(start_node: Start, tmp_path: Path) -> None:
     assert not path.exists()
 
 
-def test_a_group_that_nobody_knows_is_named(tmp_path: Path) -> None:
+def test_an_unknown_group_is_named_in_the_error(tmp_path: Path) -> None:
     node = Node(unixsocket=str(tmp_path / "socket"), unixsocketgroup="nobody-knows-it")
     with pytest.raises(RuntimeError, match="unixsocketgroup: no such group: 'nobody-knows-it'"):
         node.start()
     node.stop()
 
 
-def test_one_client_too_many_is_told_so_and_room_is_used_again(start_node: Start) -> None:
+def test_one_client_too_many_gets_an_error_and_room_is_reused(start_node: Start) -> None:
     node = start_node(maxclients=2)
     with node.client() as one, node.client() as two:
         one("PING")
@@ -117,7 +117,7 @@ def test_only_idle_clients_are_closed(start_node: Start) -> None:
             got += len(piece)
 
 
-def test_who_sends_a_request_slowly_is_not_idle(start_node: Start) -> None:
+def test_a_client_that_sends_a_request_slowly_is_not_idle(start_node: Start) -> None:
     node = start_node(timeout=1)
     with node.client() as client:
         client.send_bytes(b"*2\r\n$4\r\nECHO\r\n$10\r\n")
@@ -238,7 +238,7 @@ def test_a_pause_holds_writes_back_and_ends_by_itself(node: Node) -> None:
         boss.close()
 
 
-def test_limits_of_buffers_close_who_exceeds_them(start_node: Start) -> None:
+def test_clients_that_exceed_buffer_limits_are_closed(start_node: Start) -> None:
     node = start_node(client_query_buffer_limit="1mb", client_output_buffer_limit=("normal", "0", "1mb", "1"))
     with node.client() as other:
         other.must("CONFIG", "SET", "client-query-buffer-limit", "64mb")
@@ -264,7 +264,7 @@ def test_limits_of_buffers_close_who_exceeds_them(start_node: Start) -> None:
     assert "reached max query buffer length" in node.log()
 
 
-def test_who_asks_for_more_than_the_hard_limit_is_closed_whether_it_reads_or_not(start_node: Start) -> None:
+def test_a_reply_above_the_hard_limit_closes_the_client_whether_it_reads_or_not(start_node: Start) -> None:
     node = start_node(client_output_buffer_limit=("normal", "100000", "0", "0"))
     with node.client() as other:
         other.must("SET", "big", b"x" * 10_000)

@@ -64,7 +64,7 @@ def messages(log: str) -> list[str]:
     return [line.split(" ", 6)[-1] for line in lines]
 
 
-def test_a_bad_option_is_told_with_its_place(tmp_path: Path, refused: Refused) -> None:
+def test_a_bad_option_is_reported_with_its_location(tmp_path: Path, refused: Refused) -> None:
     (tmp_path / "main.conf").write_text("# first\nport 7000\ninclude more.conf\n")
     (tmp_path / "more.conf").write_text("\nloglevel loud\n")
     (tmp_path / "quotes.conf").write_text('port 7000\nlogfile "a\n')
@@ -82,13 +82,13 @@ def test_a_bad_option_is_told_with_its_place(tmp_path: Path, refused: Refused) -
     assert "missing.conf': No such file or directory" in refused("missing.conf")
 
 
-def test_a_bad_option_elsewhere_is_told_as_well(refused: Refused) -> None:
+def test_a_bad_option_elsewhere_is_reported_as_well(refused: Refused) -> None:
     assert "the command line, line 2: 'maxclients \"x\"'" in refused("--port", "7000", "--maxclients", "x")
     assert "standard input, line 2: 'maxclients x'" in refused("-", stdin="port 7000\nmaxclients x\n")
     assert "'logfile \"/nonexistent/log\"': No such file" in refused("--logfile", "/nonexistent/log")
 
 
-def test_what_cannot_be_had_ends_the_start_with_one_clear_line_in_the_log(tmp_path: Path) -> None:
+def test_an_unavailable_resource_ends_the_start_with_one_clear_log_line(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         done = run(tmp_path, "--port", port, "--bind", "127.0.0.1")
@@ -174,7 +174,7 @@ def test_a_signal_ends_a_node_with_many_clients_in_good_order(start_node: Start,
 
 
 @pytest.mark.parametrize("name", ["SIGTERM", "SIGINT"])
-def test_who_insists_does_not_wait_for_the_last_snapshot(start_node: Start, name: str) -> None:
+def test_a_second_signal_does_not_wait_for_the_last_snapshot(start_node: Start, name: str) -> None:
     node = start_node(save="3600 1", rdb_key_save_delay=1_000_000)
     with node.client() as client:
         client.pipeline([["SET", f"key{number}", 1] for number in range(100)])

@@ -119,7 +119,7 @@ def score(pid: int) -> int:
     return int(Path(f"/proc/{pid}/oom_score_adj").read_text())
 
 
-def test_the_kernel_is_told_whom_to_kill_first(start_node: Start) -> None:
+def test_the_oom_score_is_set_as_configured(start_node: Start) -> None:
     primary = start_node()
     node = start_node(oom_score_adj="yes", oom_score_adj_values="100 250 800", rdb_key_save_delay=10_000)
     first = score(primary.pid)
@@ -144,7 +144,7 @@ def test_the_kernel_is_told_whom_to_kill_first(start_node: Start) -> None:
         assert score(node.pid) == first + 22
 
 
-def test_a_node_runs_where_it_is_told_to(start_node: Start) -> None:
+def test_a_node_runs_on_the_configured_processors(start_node: Start) -> None:
     allowed = sorted(os.sched_getaffinity(0))
     node = start_node(server_cpulist=str(allowed[0]), bgsave_cpulist="nonsense")
     assert os.sched_getaffinity(node.pid) == {allowed[0]}

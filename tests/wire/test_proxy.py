@@ -282,7 +282,7 @@ def test_what_has_no_one_place_is_refused_as_ever(client: Client) -> None:
     assert client("EXISTS", A, B) == 0
 
 
-def test_who_has_written_elsewhere_can_not_wait_for_replicas(cluster: Cluster, client: Client) -> None:
+def test_a_client_that_wrote_through_the_proxy_cannot_wait_for_replicas(cluster: Cluster, client: Client) -> None:
     with Client(cluster.nodes[0].host, cluster.nodes[0].port) as fresh:
         for key in (A, B, C):
             fresh("GET", key)
@@ -304,7 +304,7 @@ def test_a_pause_holds_back_what_is_for_others_too(cluster: Cluster, client: Cli
         assert other.reply() == "OK"
 
 
-def test_who_can_be_sent_on_is_sent_on(cluster: Cluster, client: Client) -> None:
+def test_a_client_that_supports_redirects_is_redirected(cluster: Cluster, client: Client) -> None:
     elsewhere = next(key for key in (A, B, C) if cluster.primary_of(key) is not cluster.nodes[0])
     for line in ("CLIENT CAPA redirect", "CLIENT CAPA cluster", "READONLY", "CLIENT TRACKING ON"):
         with Client(cluster.nodes[0].host, cluster.nodes[0].port, resp3=True) as other:
@@ -361,7 +361,7 @@ def unblocks(client: Client, number: Reply, how: bytes) -> bool:
     return bool(client("CLIENT", "UNBLOCK", str(number), how) == 1)
 
 
-def test_who_waits_for_a_key_waits_on_where_that_goes(cluster: Cluster, client: Client) -> None:
+def test_a_blocked_client_follows_its_key_to_the_new_owner(cluster: Cluster, client: Client) -> None:
     here = next(key for key in (A, B, C) if cluster.primary_of(key) is cluster.nodes[0])
     with Client(cluster.nodes[0].host, cluster.nodes[0].port) as waiting, Client(*address(cluster.nodes[0])) as brief:
         waiting.send("BLPOP", here, 0)
@@ -442,9 +442,7 @@ LMOVE a two LEFT LEFT
 
 
 @pytest.mark.parametrize("resp3", [False, True])
-def test_transactions_and_moves_over_several_slots_for_who_asks_for_that(
-    cluster: Cluster, single: Redis, resp3: bool
-) -> None:
+def test_cross_slot_transactions_and_moves_work_when_enabled(cluster: Cluster, single: Redis, resp3: bool) -> None:
     node = cluster.nodes[0]
     node.request("CONFIG", "SET", "cluster-proxy-cross-slot", "yes")
     try:
@@ -489,7 +487,7 @@ def test_a_watch_that_has_ended_elsewhere_ends_everywhere(cluster: Cluster, clie
         cluster.nodes[0].request("CONFIG", "SET", "cluster-proxy-cross-slot", "no")
 
 
-def test_a_node_that_is_full_is_told_of_as_that(cluster: Cluster) -> None:
+def test_a_node_that_is_full_is_reported_as_full(cluster: Cluster) -> None:
     here = cluster.nodes[0]
     there = next(cluster.primary_of(key) for key in (A, B, C) if cluster.primary_of(key) is not here)
     key = next(key for key in (A, B, C) if cluster.primary_of(key) is there)

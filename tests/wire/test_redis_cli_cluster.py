@@ -165,7 +165,7 @@ def _bring_in(outside: Server, nodes: list[Node], place: str) -> None:
         assert [cluster.get(f"outside:{number}") for number in range(40)] == [b"%d" % number for number in range(40)]
 
 
-def test_fix_mends_a_reshard_that_was_killed_half_way(cluster_nodes: Start) -> None:
+def test_fix_repairs_a_reshard_that_was_killed_half_way(cluster_nodes: Start) -> None:
     """kill -9 of redis-cli, of the source and of the target while the keys of a slot are being migrated."""
     # A key that is on both sides is compared with DEBUG DIGEST-VALUE, which Redis does not allow by default either.
     options = {"appendonly": "yes", "appendfsync": "always", "enable_debug_command": "local"}

@@ -113,7 +113,7 @@ def test_a_primary_that_lies_costs_nothing_but_a_line(fault: str, load: str) -> 
     [["NEWSET", "a", "1"], ["SET", "a", "1", "IFNEWER", "7"], ["SELECT", "99"], ["MULTI", "NEWSET", "EXEC"]],
     ids=" ".join,
 )
-def test_a_replica_that_does_not_understand_its_primary_says_so_and_asks_for_everything_anew(
+def test_a_replica_that_does_not_understand_its_primary_logs_it_and_requests_a_full_sync(
     unknown: list[str],
 ) -> None:
     """An older replica may not understand a newer primary's commands. Its copy is then invalid and the link is down."""
@@ -162,7 +162,7 @@ def test_protocol_garbage_in_the_stream_ends_the_link_and_keeps_the_data() -> No
         client.must("REPLICAOF", "NO", "ONE")
 
 
-def test_a_wrong_password_is_told_once_and_the_right_one_is_taken_when_it_comes() -> None:
+def test_a_wrong_password_is_logged_once_and_the_right_one_works_when_set() -> None:
     with (
         Node(**OPTIONS, requirepass="secret") as primary,
         Node(**OPTIONS, masterauth="wrong") as replica,
@@ -200,7 +200,7 @@ def test_a_host_without_a_name_is_a_line_in_the_log() -> None:
         assert client("PING") == "PONG"
 
 
-def test_a_slow_replica_is_dropped_and_stalls_nobody() -> None:
+def test_a_slow_replica_is_dropped_and_stalls_no_client() -> None:
     """It never reads its stream. The primary drops it at the output limit, and it resyncs later."""
     limits = ("replica", "1mb", 0, 0)
     with (
@@ -275,7 +275,7 @@ def test_waitaof_counts_logs_here_and_there() -> None:
 
 
 @pytest.mark.parametrize("diskless", ["yes", "no"])
-def test_a_snapshot_that_nobody_waits_for_any_more_is_given_up(diskless: str) -> None:
+def test_a_snapshot_without_recipients_is_aborted(diskless: str) -> None:
     options = {**OPTIONS, "repl_diskless_sync": diskless, "rdb_key_save_delay": 1_000_000}
     with Node(**options) as primary, Node(**OPTIONS) as replica, primary.client() as one, replica.client() as two:
         one.pipeline([["SET", f"key{number}", 1] for number in range(100)])

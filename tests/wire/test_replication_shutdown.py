@@ -64,7 +64,7 @@ def has_logged(server: Server, text: str) -> bool:
     return text in server.log()
 
 
-def test_what_waits_for_a_replica_is_told_among_the_replication_buffers(start: Start) -> None:
+def test_pending_output_of_a_replica_counts_as_replication_buffers(start: Start) -> None:
     primary, _ = start()
     with primary.client() as client:
         client.pipeline([["SET", f"key:{number}", "x" * 100_000] for number in range(150)])

@@ -123,7 +123,7 @@ def test_redis_cli_moves_slots_and_nodes_while_clients_write(cluster_nodes: Star
         assert {number: int(client.get(f"{{f}}:{number}")) for number in told} == told
 
 
-def test_a_move_that_was_killed_half_way_is_mended_by_redis_cli_and_by_shardkv_admin(cluster_nodes: Start) -> None:
+def test_a_move_killed_half_way_is_fixed_by_redis_cli_and_by_shardkv_admin(cluster_nodes: Start) -> None:
     """Keys of the slot are on both sides; then both sides are killed."""
     nodes = cluster_nodes(3, **OPTIONS, appendonly="yes", appendfsync="always")
     places = make(nodes)
@@ -332,7 +332,7 @@ def test_a_reshard_by_shardkv_admin_may_be_killed_at_any_moment(cluster_nodes: S
     assert "All well" in admin("check", places[0])
 
 
-def test_slots_move_as_a_whole_to_a_node_that_was_loading(cluster_nodes: Start) -> None:
+def test_slots_move_atomically_to_a_node_that_was_loading(cluster_nodes: Start) -> None:
     """The tool waits for it. LOADING must not be mistaken for missing support for atomic migration."""
     nodes = cluster_nodes(3, **OPTIONS)
     places = make(nodes)

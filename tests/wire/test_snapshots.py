@@ -156,7 +156,7 @@ def test_a_save_point_saves(start: Start) -> None:
     assert (node.directory / "dump.rdb").read_bytes().startswith(b"REDIS0010")
 
 
-def test_a_snapshot_in_the_background_is_told_of_and_can_be_ended(start: Start) -> None:
+def test_a_background_save_is_reported_and_can_be_cancelled(start: Start) -> None:
     node = start(save="3600 1", rdb_key_save_delay=20_000)
     with node.client() as client, node.client() as other:
         client.must("DEBUG", "POPULATE", 500)
@@ -244,7 +244,7 @@ def test_a_folder_that_is_gone_stops_writes_and_the_shutdown(start: Start, tmp_p
     assert re.search("Failed saving the DB to .*dump.rdb: No such file or directory", node.log())
 
 
-def test_clients_are_told_of_loading_and_how_far_it_is(start: Start) -> None:
+def test_clients_see_the_loading_state_and_its_progress(start: Start) -> None:
     node = start(save="")
     with node.client() as client:
         client.must("DEBUG", "POPULATE", 3000, "key", 100)

@@ -136,7 +136,7 @@ def test_both_doors_lead_to_the_same_keys(secure: Secure) -> None:
         assert outside("GET", "a") == b"1"
 
 
-def test_who_must_show_a_certificate_is_an_option(secure: Secure) -> None:
+def test_requiring_client_certificates_is_an_option(secure: Secure) -> None:
     without = secure.authority.client(None)
     stranger = Authority(Path(secure.authority.folder / "..").resolve()).client("eve")
     stranger.load_verify_locations(secure.authority.file)
@@ -213,7 +213,7 @@ def test_the_port_can_be_moved_and_closed(secure: Secure) -> None:
             secure.client()
 
 
-def test_who_does_not_speak_tls_harms_nobody(secure: Secure) -> None:
+def test_a_client_without_tls_does_no_harm(secure: Secure) -> None:
     with secure.client() as client:
         for data in (b"PING\r\n", b"\x16\x03\x01" + b"\xff" * 1000, b"\x16"):
             with socket.create_connection(("127.0.0.1", secure.port)) as stranger:

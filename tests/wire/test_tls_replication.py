@@ -47,7 +47,9 @@ def test_a_replica_copies_its_primary_by_tls(tmp_path: Path, above: str, below: 
             assert copied(primary, replica)
 
 
-def test_a_primary_that_nobody_vouches_for_is_not_followed(tmp_path: Path, start_node: Callable[..., Node]) -> None:
+def test_a_primary_with_an_untrusted_certificate_is_not_followed(
+    tmp_path: Path, start_node: Callable[..., Node]
+) -> None:
     (tmp_path / "ours").mkdir()
     (tmp_path / "theirs").mkdir()
     ours, theirs = Authority(tmp_path / "ours"), Authority(tmp_path / "theirs")
