@@ -29,6 +29,7 @@ from . import (
     retention,
     scripts,
     search,
+    search_scale,
     snapshots,
     stalls,
     sweep,
@@ -171,9 +172,15 @@ def _retention(chosen: argparse.Namespace) -> list[str]:
 
 
 def _search(chosen: argparse.Namespace) -> list[str]:
-    rows = search.compare(search.DOCUMENTS // (10 if chosen.quick else 1), 20 * (chosen.rounds or 2), _tell)
+    rows = search.compare(search.DOCUMENTS // (10 if chosen.quick else 1), chosen.rounds or 5, _tell)
     print(f"\n{modules.as_table(rows)}")
     return modules.missed(rows)
+
+
+def _search_scale(chosen: argparse.Namespace) -> list[str]:
+    rows = search_scale.measure(search_scale.DOCUMENTS // (10 if chosen.quick else 1), _tell)
+    print(f"\n{search_scale.as_table(rows)}")
+    return search_scale.missed(rows)
 
 
 def _fixtures(chosen: argparse.Namespace) -> list[str]:
@@ -210,6 +217,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "modules": ("the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory", _modules),
     "retention": ("time series: memory and waits during ten million TS.ADD with a retention period", _retention),
     "search": ("100,000 documents beside Redis Stack: indexing, twelve queries, memory", _search),
+    "search-scale": ("a million small documents: growth of costs, waits of other clients", _search_scale),
     "fixtures": ("how long tests wait for a client, a node and a cluster; CPU beside fakeredis", _fixtures),
     "watching": ("what the dashboard and a scrape of the metrics cost a node", _watching),
     "cluster": ("two nodes beside one redis-server, and how fast slots move", _clustered),
@@ -223,7 +231,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--quick", action="store_true", help="few tests, one round, short runs: a first impression")
     parser.add_argument("--speed", action="store_true", help="throughput and CPU, by redis-benchmark")
     for name, (about, _) in TABLES.items():
-        parser.add_argument(f"--{name}", action="store_true", help=about)
+        parser.add_argument(f"--{name}", dest=name, action="store_true", help=about)
     parser.add_argument(
         "--beside",
         type=beside.server_kind,

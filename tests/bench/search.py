@@ -8,8 +8,9 @@ from __future__ import annotations
 from array import array
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache
-from itertools import accumulate, chain
+from itertools import accumulate, islice
 from random import Random
+from statistics import median
 from typing import Final
 
 from tests.support.processes import Server
@@ -17,6 +18,8 @@ from tests.support.processes import Server
 from .modules import Request, Row, both_servers, cpu_seconds, load, resident_bytes
 
 DOCUMENTS: Final = 100_000
+_TURN: Final = 2000  #: documents
+_INSTANCES: Final = 40  #: of a query in one turn
 _DIMENSION: Final = 128
 _CREATE: Final = (
     "FT.CREATE docs PREFIX 1 doc: SCHEMA title TEXT WEIGHT 2 body TEXT category TAG SORTABLE labels TAG "
@@ -67,7 +70,7 @@ def queries(n: int) -> dict[str, Request]:
         "prefix": (f"{medium[:3]}*",),
         "fuzzy word": (f"%{medium}%",),
         "tag and range": (f"@category:{{c{n % 20}}} @year:[1990 2010]",),
-        "sorted range": (f"@price:[{n * 10} {n * 10 + 82}]", "SORTBY", "price", "DESC"),
+        "sorted range": (f"@price:[{n % 90 * 10} {n % 90 * 10 + 82}]", "SORTBY", "price", "DESC"),
         "within 100 km": (f"@place:[{5 + n % 10} 48 100 km]",),
         "10 nearest vectors": ("*=>[KNN 10 @vector $q AS d]", *nearest),
         "10 nearest with a tag": (f"@category:{{c{n % 20}}}=>[KNN 10 @vector $q AS d]", *nearest),
@@ -80,30 +83,38 @@ def queries(n: int) -> dict[str, Request]:
     return {name: (*words, "DIALECT", 2, "TIMEOUT", 0) for name, words in found.items()}
 
 
-def _microseconds(server: Server, requests: Iterable[Request], count: int) -> float:
+def microseconds(server: Server, requests: Iterable[Request], count: int) -> float:
+    """The server's CPU time for these requests, divided by ``count``."""
     before = cpu_seconds(server)
     load(server, requests)
     return (cpu_seconds(server) - before) / count * 1e6
 
 
-def _measure(server: Server, count: int, repeats: int) -> Iterator[Row]:
-    load(server, [_CREATE.split(), *documents(1), *queries(0).values()])  # code that is loaded now is not data
-    before = resident_bytes(server)
-    yield Row("indexed HSET", "µs", 1.5, _microseconds(server, chain(documents(count), [_COUNT]), count))
-    yield Row("memory of a document with its index", "bytes", 1.2, (resident_bytes(server) - before) / count)
-    instances = list(map(queries, range(repeats)))
-    for name in instances[0]:
-        yield Row(name, "µs", 1.0, _microseconds(server, [each[name] for each in instances], repeats))
+def _writes(servers: list[Server], count: int) -> Iterator[Row]:
+    for server in servers:
+        load(server, [_CREATE.split(), *documents(1), *queries(0).values()])  # code that is loaded now is not data
+    before = {server: resident_bytes(server) for server in servers}
+    taken, rest = dict.fromkeys(servers, 0.0), documents(count)
+    while some := list(islice(rest, _TURN)):
+        for server in servers:
+            taken[server] += microseconds(server, [*some, _COUNT], count)
+    yield Row("indexed HSET", "µs", 1.5, *taken.values())
+    grown = [(resident_bytes(server) - before[server]) / count for server in servers]
+    yield Row("memory of a document with its index", "bytes", 1.2, *grown)
 
 
-def compare(count: int, repeats: int, tell: Callable[[str], None]) -> list[Row]:
-    """Measures shardkv and, if ``SHARDKV_REDIS_STACK`` is set, Redis Stack."""
-    results = []
-    with both_servers() as running:
-        for server in running:
-            tell(f"{type(server).__name__}: {count:,} documents")
-            results.append(list(_measure(server, count, repeats)))
-    return [
-        Row(row.name, row.unit, row.most, row.ours, *(each.ours for each in others))
-        for row, *others in zip(*results, strict=True)
-    ]
+def _queries(servers: list[Server], rounds: int) -> Iterator[Row]:
+    turns = [[queries(turn * _INSTANCES + n) for n in range(_INSTANCES)] for turn in range(rounds)]
+    for name in queries(0):
+        taken = [
+            [microseconds(server, [each[name] for each in turn], _INSTANCES) for server in servers] for turn in turns
+        ]
+        yield Row(name, "µs", 1.0, *map(median, zip(*taken, strict=True)))
+
+
+def compare(count: int, rounds: int, tell: Callable[[str], None]) -> list[Row]:
+    """Measures shardkv and, if ``SHARDKV_REDIS_STACK`` is set, Redis Stack. They take turns, since the speed of a
+    shared machine changes from minute to minute. A query's time is the median of ``rounds`` turns."""
+    with both_servers() as servers:
+        tell(f"{count:,} documents")
+        return [*_writes(servers, count), *_queries(servers, rounds)]

@@ -24,7 +24,7 @@ from ..session import Blocked
 from ..sharding.sharding import Sharding
 from .services import Services
 from .shards import replies_of, send_to_shards
-from .steps import AskShards, Steps
+from .steps import CHECKPOINT, AskShards, Steps
 
 #: How long a command runs before other clients are served.
 SLICE_SECONDS: Final = 0.004
@@ -101,7 +101,7 @@ class SteppedCommand:
             if isinstance(asked, AskShards):
                 if self._ask(ctx, asked.words):
                     return NO_REPLY
-            elif sliced and not ctx.dirty and self._time.stopwatch() >= until:
+            elif sliced and (asked is CHECKPOINT or not ctx.dirty) and self._time.stopwatch() >= until:
                 self._wait(ctx, self._time.now + 1)
                 return NO_REPLY
 

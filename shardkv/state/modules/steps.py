@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Generator, Sequence
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 
 class AskShards:
@@ -16,5 +16,12 @@ class AskShards:
         self.words = list(words)
 
 
+class Checkpoint:
+    """A command that has written is not interrupted at a bare ``yield``, but it may be at ``yield CHECKPOINT``. What it
+    gave to ``Context.replicate`` so far is propagated then, and stays done if the command is cancelled."""
+
+
+CHECKPOINT: Final = Checkpoint()
+
 #: A bare ``yield`` lets other clients be served. The generator returns the reply.
-Steps: TypeAlias = Generator[AskShards | None, Any, Any]
+Steps: TypeAlias = Generator[AskShards | Checkpoint | None, Any, Any]

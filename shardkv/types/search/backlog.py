@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 if TYPE_CHECKING:
     from shardkv.module import Keyspace
+
+#: Indexes a key. It returns the rest of that work if it takes long.
+Update: TypeAlias = Callable[[bytes], Iterator[None] | None]
 
 #: In a database with at most this many keys, queries wait for the scan instead of giving partial results.
 _SMALL_DATABASE: Final = 1000
@@ -24,13 +27,14 @@ def slice_seconds(behind: bool) -> float:
 class Backlog:
     """Works through keys in the background. A query first finishes the writes that came before it."""
 
-    def __init__(self, keyspace: Keyspace, prefixes: tuple[bytes, ...], update: Callable[[bytes], None]) -> None:
+    def __init__(self, keyspace: Keyspace, prefixes: tuple[bytes, ...], update: Update) -> None:
         self._keyspace = keyspace
         self._prefixes = prefixes
-        self._update: Callable[[bytes], None] | None = update
+        self._update: Update | None = update
         self._written: dict[bytes, None] = {}  #: in the order of their last write; they follow the queue
         self._queue: deque[bytes] = deque()
         self._done = 0  #: keys taken from the queue so far
+        self._rest: Iterator[None] | None = None  #: of the work on the last of them
         self._running = False
         self._scan: Iterator[list[bytes]] | None = None
         self._scan_is_awaited = False
@@ -50,6 +54,10 @@ class Backlog:
     def progress(self) -> float:
         """The share of the keys that the scan has seen."""
         return min(0.99, self._scanned / max(1, self._keyspace.size(0))) if self.scanning else 1.0
+
+    def is_empty(self) -> bool:
+        """Whether all keys are indexed."""
+        return not (self._written or self._queue or self._rest or self._scan)
 
     def note(self, keys: Iterable[bytes]) -> None:
         """These keys may have changed."""
@@ -77,7 +85,7 @@ class Backlog:
 
     def close(self) -> None:
         """Forget all work."""
-        self._scan = self._update = None
+        self._scan = self._update = self._rest = None
         self._prefixes = ()
         self._written.clear()
         self._queue.clear()
@@ -91,7 +99,7 @@ class Backlog:
         yield from self._drain()
 
     def _has_work(self) -> bool:
-        return bool(self._written or self._queue) or (self.scanning and not self.paused)
+        return bool(self._written or self._queue or self._rest) or (self.scanning and not self.paused)
 
     def _work(self) -> Iterator[None]:
         try:
@@ -117,12 +125,15 @@ class Backlog:
         self._written.clear()
         goal = self._done + len(self._queue)
         stopwatch = self._keyspace.stopwatch
-        while self._done < goal and self._update is not None:
+        while self._done - bool(self._rest) < goal and self._update is not None:
             now = started = stopwatch()
             behind = background and len(self._queue) + len(self._written) >= _FAR_BEHIND
-            while self._done < goal and now < started + slice_seconds(behind):
-                self._done += 1
-                self._update(self._queue.popleft())
+            while self._done - bool(self._rest) < goal and now < started + slice_seconds(behind):
+                if self._rest is None:
+                    self._done += 1
+                    self._rest = self._update(self._queue.popleft())
+                elif next(self._rest, True):
+                    self._rest = None
                 now = stopwatch()
             self.seconds += now - started
             yield

@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import lru_cache
+from types import GeneratorType
 from typing import TYPE_CHECKING, Any, Final
 
 from pyroaring import BitMap
@@ -99,12 +100,14 @@ class Index:
         self._filter = None if schema.filter is None else compile_filter(schema.filter)
         self.last_id = 0
         self.live = BitMap()
+        self._snapshot: BitMap | None = None
         self.ids: SplitDict[int] = SplitDict()
         self.keys: Column[bytes] = Column()
         #: The keys of removed documents until they are swept: a running query may have found them already.
         self.retired: Column[bytes] = Column()
         self._dead = BitMap()
         self._sweeping = False
+        self._emptying = 0
         self.sweeps = Sweeps()
         self.default_score = array("f", [schema.score])[0]
         self.scores: Column[float] = Column()  #: those that SCORE_FIELD gave
@@ -143,6 +146,12 @@ class Index:
 
     # ---- reading
 
+    def snapshot(self) -> BitMap:
+        """A copy of ``live`` that must not be changed: queries share it until the next write."""
+        if self._snapshot is None:
+            self._snapshot = self.live.copy()
+        return self._snapshot
+
     def source(self, key: bytes) -> Source | None:
         """The current value of a key, if it has the type of the index."""
         try:
@@ -166,12 +175,31 @@ class Index:
             pass
         return [key for key in self.keys.values(self.live.to_array()) if self.keyspace.visible(0, key)]
 
+    def keys_to_delete(self, count: int) -> Iterator[list[bytes]]:
+        """The keys that this node serves, ``count`` at a time, until no more than that are left.
+
+        Documents that are written meanwhile are left out. Sweeps wait, as the index is about to be dropped.
+        """
+        self._emptying += 1
+        try:
+            docs = self.live.to_array()
+            for start in range(0, len(docs) - count, count):
+                keys = self.keys.values(docs[start : start + count])
+                yield [key for key in keys if key is not None and self.keyspace.visible(0, key)]
+        finally:
+            self._emptying -= 1
+            self._start_sweep_if_needed()
+
     def language_of(self, source: Source) -> str:
         """The language that LANGUAGE_FIELD names, else that of the index."""
         name = _special(source, self.schema.language_field)
         return (isinstance(name, bytes) and language_named(name)) or self.schema.language
 
     # ---- writing
+
+    def is_current(self) -> bool:
+        """Whether ``catch_up`` is known to have nothing to do."""
+        return self.backlog.is_empty() and not self._field_expiries.records
 
     def catch_up(self) -> Iterator[None]:
         """Take in all earlier writes, and hash fields that have expired but are not deleted yet."""
@@ -181,8 +209,11 @@ class Index:
             self.backlog.note(self.keys[doc] for doc in due & self.live)
             yield from self.backlog.catch_up()
 
-    def update(self, key: bytes) -> None:
-        """Make the index agree with the current value of a key that has one of its prefixes."""
+    def update(self, key: bytes) -> Iterator[None] | None:
+        """Make the index agree with the current value of a key that has one of its prefixes.
+
+        Returns the rest of that work, if there is any. It has to be done before the next update.
+        """
         if (doc := self.ids.pop(key)) is not None:
             self._remove(doc, key)
         source = self.source(key)
@@ -190,6 +221,23 @@ class Index:
             prepared = self._prepare(source)
             if prepared is not None:
                 self._add(source, prepared)
+                if slow := [(field, steps) for field, _, steps in prepared if type(steps) is GeneratorType]:
+                    return self._add_slowly(self.last_id, key, slow)
+        return None
+
+    def _add_slowly(self, doc: int, key: bytes, fields: list[tuple[Field, Any]]) -> Iterator[None]:
+        for field, steps in fields:
+            try:
+                prepared = yield from steps
+            except Unindexable as failure:
+                self._count_failure(field, failure, key)
+            else:
+                if not field.noindex:
+                    self.fields[field.name].add(doc, prepared)
+
+    def _count_failure(self, field: Field, failure: Unindexable, key: bytes) -> None:
+        for scope in (None, field.name):
+            self.failures[scope] = Failures(self.failures[scope].count + 1, failure.text, key)
 
     def _prepare(self, source: Source) -> list[tuple[Field, list[Any], Any]] | None:
         """Each field with its values as stored and as converted; None if one of them keeps the document out."""
@@ -205,8 +253,7 @@ class Index:
                 else:
                     prepared = self.fields[field.name].prepare(values)
             except Unindexable as failure:
-                for scope in (None, field.name):
-                    self.failures[scope] = Failures(self.failures[scope].count + 1, failure.text, source.key)
+                self._count_failure(field, failure, source.key)
                 if failure.whole:
                     return None
             found.append((field, values, prepared))
@@ -217,6 +264,7 @@ class Index:
         self.ids[source.key] = doc
         self.keys.add(doc, source.key)
         self.live.add(doc)
+        self._snapshot = None
         self.used_at = self.keyspace.now
         if (expiry := self.keyspace.expiry(0, source.key)) is not None:
             self.expiries.add(doc, [expiry])
@@ -228,7 +276,7 @@ class Index:
                 self.missing[field.name].add(doc)
             if field.sortable and values:
                 self._keep(self.columns[field.name], doc, self._sortable(field, source))
-            if prepared is None or field.noindex:
+            if prepared is None or field.noindex or type(prepared) is GeneratorType:
                 continue
             if field.kind == "TEXT":
                 texts.append((field, prepared))
@@ -265,15 +313,19 @@ class Index:
         self.keys.pop(doc)
         self.retired.add(doc, key)
         self.live.remove(doc)
+        self._snapshot = None
         self._dead.add(doc)
         self.text.remove(doc)
         for each in self.fields.values():
             each.remove(doc)
-        if not self._sweeping and self._needs_sweep():
-            self._sweeping = True
-            self.keyspace.run_in_background(self._sweep_while_needed())
+        self._start_sweep_if_needed()
 
     # ---- freeing
+
+    def _start_sweep_if_needed(self) -> None:
+        if not (self._sweeping or self._emptying) and self._needs_sweep():
+            self._sweeping = True
+            self.keyspace.run_in_background(self._sweep_while_needed())
 
     def _needs_sweep(self) -> bool:
         return len(self.retired) > (_SWEEP_THRESHOLD + len(self.keys) // 4 if self.keys else 0)

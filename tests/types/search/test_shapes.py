@@ -18,7 +18,7 @@ CUP = "POLYGON((0 0, 0 9, 3 9, 3 3, 6 3, 6 9, 9 9, 9 0))"
 def index_of(*shapes: str, flat: bool = True) -> ShapeIndex:
     index = ShapeIndex(Field(b"s", b"s", "GEOSHAPE", flat=flat), on_json=False)
     for doc, shape in enumerate(shapes):
-        index.add(doc, read_shape(shape.encode(), not flat))
+        index.add(doc, finished(read_shape(shape.encode(), not flat)))
     return index
 
 
@@ -87,4 +87,4 @@ def test_edges_on_the_globe_are_great_circles() -> None:
 )
 def test_an_invalid_shape_is_refused_with_the_reason(text: str, reason: str) -> None:
     with pytest.raises(BadShape, match=reason):
-        read_shape(text.encode(), spherical=False)
+        finished(read_shape(text.encode(), spherical=False))

@@ -33,7 +33,7 @@ def _results(kernels: Any, rng: Random) -> Iterator[Any]:
             sealed.setdefault(term, []).append(tails[term])
             tails[term] = bytearray(plain_kernels.HEADER)
     some = array("I", sorted(rng.sample(docs, rng.choice([0, 3, 20, 20, 30]))))
-    pages = {doc >> plain_kernels.PAGE_BITS: array("d", range(256)) for doc in docs[::2]}
+    pages = {doc >> plain_kernels.PAGE_BITS: array(rng.choice("Hd"), range(2048)) for doc in docs[::2]}
     damping, scores = kernels.norms(pages, some, rng.randrange(2), 0.3, 0.07), array("d", [0.0] * len(some))
     parts = [array("Q")] * 3
     for term, tail in sorted(pair for tails in tables for pair in tails.items()):

@@ -55,7 +55,7 @@ class Matching(Origin):
         span = BitMap()  # much cheaper than a slice of the bitmap
         span.add_range(matches.ids[self._read], matches.ids[min(self._read + wanted, self.found) - 1] + 1)
         ids = matches.ids & span
-        for doc in ids - index.live:
+        for doc in () if len(index.keys) == index.last_id else ids - index.live:
             if index.retired.get(doc) not in index.ids:  # deleted, not just written again
                 ids.remove(doc)
         docs = ids.to_array()

@@ -105,7 +105,7 @@ class _Totals(Reducer):
         return 0.0
 
     def grow(self, count: int) -> None:
-        for totals in (self._sums, self._counts):
+        for totals in (self._sums, self._counts) if count > len(self._sums) else ():
             totals.extend([self.initial()] * (count - len(totals)))
 
     def add(self, groups: Sequence[int], batch: Batch) -> None:

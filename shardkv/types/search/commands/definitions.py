@@ -6,16 +6,20 @@ Replicas and the AOF get the forms that end in IFNX or IFX, which succeed if the
 from __future__ import annotations
 
 from functools import wraps
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from shardkv.declaration.grammar import block, double, flag, integer, maybe, one_of, value
 from shardkv.module import OK, Context, ReplyError
 from shardkv.resp.replies import Reply, SetReply
+from shardkv.state.modules.steps import CHECKPOINT
 
 from ..arguments import Arguments, Steps, shown, simple
 from ..declaration import GROWS, READS, WRITES, command
 from ..service import UNKNOWN_INDEX, Indexes, check_rights, open_index
 from .cluster import Body, on_all_nodes
+
+if TYPE_CHECKING:
+    from ..index import Index
 
 _INDEX: Final = value("index")
 _ALIAS: Final = value("alias")
@@ -44,6 +48,9 @@ _CREATE: Final = (
     _FIELDS,
 )
 _ALTER: Final = (_INDEX, _SKIP, flag("SCHEMA"), flag("ADD"), _FIELDS)
+_DELETED_AT_ONCE: Final = 128
+#: Each pass deletes the documents that were written during the one before.
+_DELETION_PASSES: Final = 8
 _DROP_ACL: Final = "write slow dangerous"
 
 
@@ -140,16 +147,40 @@ def _drop(ctx: Context, words: list[bytes], deletes: bool) -> Steps[Reply]:
         check_rights(ctx, index.schema, write=True)
         if ctx.db.index != 0:
             raise ReplyError("Cannot delete the documents of an index from db != 0")
-        yield from index.backlog.catch_up(scan=True)
-        ctx.service(Indexes)  # reports the writes that came meanwhile
-        if index.dropped:
-            raise ReplyError("Unknown Index name")
-        for key in index.current_keys():
-            if ctx.delete(key):
-                ctx.replicate(b"DEL", key)
-        index.backlog.close()
+        yield from _delete_documents(ctx, index)
     ctx.service(Indexes).drop(index)
     return _done(ctx, b"FT._DROPINDEXIFX", index.schema.name, b"_FORCEKEEPDOCS")
+
+
+def _delete_documents(ctx: Context, index: Index) -> Steps[None]:
+    """Many are deleted in slices. The last ones go without a break before the index, so that none is left behind."""
+    passes = 0 if ctx.inside else _DELETION_PASSES
+    yield from _catch_up(ctx, index)
+    for _ in range(passes):
+        for keys in index.keys_to_delete(_DELETED_AT_ONCE):
+            _delete(ctx, keys)
+            yield from _catch_up(ctx, index)
+    _delete(ctx, index.current_keys())
+    index.backlog.close()
+
+
+def _catch_up(ctx: Context, index: Index) -> Steps[None]:
+    """Afterwards the index has seen every write, so a key that has left it is not deleted."""
+    yield CHECKPOINT
+    ctx.service(Indexes)  # reports the writes that came meanwhile
+    for _ in index.backlog.catch_up(scan=True):
+        yield CHECKPOINT
+    ctx.service(Indexes)
+    for _ in index.backlog.catch_up():
+        pass
+    if index.dropped:
+        raise ReplyError("Unknown Index name")
+
+
+def _delete(ctx: Context, keys: list[bytes]) -> None:
+    for key in keys:
+        if ctx.delete(key):
+            ctx.replicate(b"DEL", key)
 
 
 @command("FT._LIST", READS, acl="slow admin", since="2.0.0", complexity="O(N)")

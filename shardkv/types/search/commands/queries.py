@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import cache
 from heapq import merge
 from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
@@ -51,12 +53,18 @@ _PROFILE: Final = (
 )
 
 
+@cache
+def _searcher() -> Callable[[Context, list[bytes]], Steps[Reply]]:
+    """An import in the command itself would be a twentieth of a short query."""
+    from ..results.search import search
+
+    return search
+
+
 @command("FT.SEARCH", READS, _INDEX, _QUERY, *_SEARCH, arity=-2, acl="read", complexity="O(N) for N matches")
 def search(ctx: Context, words: list[bytes]) -> Reply:
     """Returns the number of documents that match a query, and the first of them by score or by a field."""
-    from ..results.search import search
-
-    return ctx.run_steps(search(ctx, words))
+    return ctx.run_steps(_searcher()(ctx, words))
 
 
 @command("_FT.SEARCH", READS, value("mode"), value("statistics"), _INDEX, _QUERY, _MORE, acl="read", internal=True)

@@ -37,7 +37,8 @@ class FieldIndex(ABC):
     def prepare(self, values: list[Any]) -> Any:
         """Convert a hash field's value or a JSONPath's matches for ``add``; None if there is nothing to index.
 
-        Changes nothing. Raises Unindexable.
+        Changes nothing. Raises Unindexable. If it would take long, it may return a generator that does it in slices;
+        a failure there keeps only this field out.
         """
 
     @abstractmethod

@@ -80,7 +80,9 @@ class NumberIndex(FieldIndex):
         """The documents with a value from ``low`` to ``high``, both included."""
         parts = [BitMap()]
         for block, span in self.spans(low, high):
-            parts.append(block.documents if span.stop - span.start == len(block.ids) else BitMap(block.ids[span]))
+            parts.append(
+                block.documents if span.stop - span.start == len(block.ids) else BitMap(block.ids[span], optimize=False)
+            )
             if len(parts) > _BLOCKS_PER_SLICE:
                 parts = [BitMap.union(*parts)]
                 yield

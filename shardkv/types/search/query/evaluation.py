@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from array import array
 from collections.abc import Callable
 from functools import partial
 from math import inf, nextafter
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
 FULL_EXPANSIONS: Final = 50
 _TRUNCATED: Final = "Max prefix expansions limit was reached"
 _NEEDS_INDEXEMPTY: Final = "Use `INDEXEMPTY` in field creation in order to index and query for empty strings"
+_NONE: Final = BitMap()
 _UNITED_AT_ONCE: Final = 64
 _FIELD_KINDS: Final[dict[type[Node], str]] = {
     nodes.Tags: "TAG",
@@ -42,10 +44,12 @@ _FIELD_KINDS: Final[dict[type[Node], str]] = {
 
 
 def nothing() -> Hits:
-    return Hits("EMPTY", BitMap())
+    return Hits("EMPTY", _NONE)
 
 
 def _union(children: list[Hits], description: bytes) -> Steps[Hits]:
+    if len(children) == 2:
+        return Hits("UNION", children[0].ids | children[1].ids, children, term=description)
     ids = BitMap()
     for start in range(0, len(children), _UNITED_AT_ONCE):
         ids = ids.union(*[child.ids for child in children[start : start + _UNITED_AT_ONCE]])
@@ -65,7 +69,7 @@ class Evaluator:
         self._index = index
         self._options = options
         self._warnings = warnings
-        self._live = index.live.copy()
+        self._live = index.snapshot()
         self._live_count = len(self._live)
         self._expansions_left = FULL_EXPANSIONS * options.settings.search_max_prefix_expansions
         self._terms: dict[tuple[bytes, frozenset[bytes] | None], tuple[BitMap, int, Postings]] = {}  #: read once
@@ -242,7 +246,7 @@ class Evaluator:
         unfiltered = not children and len(allowed) == self._live_count
         distances = yield from vectors.nearest(node.blob, node.k, None if unfiltered else allowed, node.attributes)
         self.distances[node.alias or b""] = distances
-        return Hits("VECTOR", BitMap(distances), children)
+        return Hits("VECTOR", BitMap(array("I", distances), optimize=False), children)
 
     def _tags(self, node: nodes.Tags, values: TagIndex) -> Steps[Hits]:
         children = []

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from copy import copy
 from typing import TYPE_CHECKING, Final
 
 from shardkv.errors import ReplyError
@@ -39,8 +38,7 @@ class Expander:
         for child in node.children:
             children.append((yield from self.expand(child)))
             yield
-        node = copy(node)
-        node.children = children
+        node = node.with_children(children)
         if isinstance(node, Phrase):
             node.children = [word for child in node.children for word in child.children or [child]]
         return node

@@ -26,6 +26,14 @@ class Node:
             if node.children:
                 waiting += reversed(node.children)
 
+    def with_children(self, children: list[Node]) -> Node:
+        """A copy with other children."""
+        twin = object.__new__(type(self))
+        for name in self.__dataclass_fields__:
+            setattr(twin, name, getattr(self, name))
+        twin.children = children
+        return twin
+
     @property
     def has_attributes(self) -> bool:
         return self.weight != 1 or self.slop >= 0 or self.in_order is not None

@@ -81,7 +81,7 @@ class Matches:
         self._index = index
         self._options = options
         self.root: Hits = nothing()
-        self.ids = BitMap()
+        self.ids: BitMap = self.root.ids
         self.distances: dict[bytes, dict[int, float]] = {}
         self.warnings: list[str] = []
         self.deadline = Deadline(index, options, self.warnings)
@@ -132,7 +132,8 @@ class Matches:
 
 def run_query(index: Index, root: Node, options: QueryOptions) -> Steps[Matches]:
     """Find the documents of a query, including all that were written before it."""
-    yield from index.catch_up()
+    if not index.is_current():
+        yield from index.catch_up()
     index.dialects.add(options.dialect)
     matches = Matches(index, options)
     if index.backlog.paused:

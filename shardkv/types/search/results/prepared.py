@@ -20,7 +20,15 @@ _KEPT: Final = 16
 _MOST_WORDS: Final = 64
 _LONGEST_QUERY: Final = 256
 _MOST_BYTES: Final = 32_768
-_SETTINGS: Final = attrgetter(*(option.attribute for option in SearchOptions.options.values()))
+#: The options that parsing reads.
+PARSING_SETTINGS: Final = (
+    "search_bm25std_tanh_factor",
+    "search_default_dialect",
+    "search_default_scorer",
+    "search_max_search_results",
+    "search_timeout",
+)
+_SETTINGS: Final = attrgetter(*PARSING_SETTINGS)
 
 
 class Prepared(NamedTuple):

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
-from functools import cached_property
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import Final, TypeAlias
 
 from ..arguments import Steps
+from ..slicing import in_slices
 
 Point: TypeAlias = tuple[float, float]
 Edge: TypeAlias = tuple[Point, Point]
@@ -20,6 +20,7 @@ BOUNDARY: Final = 0
 INSIDE: Final = 1
 _FANOUT: Final = 8
 _EDGES_PER_SLICE: Final = 16
+POINTS_PER_SLICE: Final = 256
 
 
 def box_of(points: Sequence[Point]) -> Box:
@@ -61,46 +62,59 @@ def contacts(one: Edge, other: Edge) -> set[Point]:
 class Shape:
     """A polygon as closed rings with the interior on their left, the outer one first. A point is one ring of one."""
 
-    def __init__(self, rings: list[list[Point]]) -> None:
+    def __init__(self, rings: list[list[Point]], box: Box) -> None:
         self.rings = rings
         self.is_point = len(rings[0]) == 1
-        self.box = box_of(rings[0])
+        self.box = box
+        self.edges: list[Edge] = []  #: of all rings
+        self._tree: list[list[Box]] = [[]]  #: levels of bounding boxes over runs of consecutive edges, the root first
 
-    def shifted(self, by: float) -> Shape:
+    @classmethod
+    def of(cls, rings: list[list[Point]]) -> Steps[Shape]:
+        """The shape with these rings."""
+        if len(rings[0]) == 1:
+            return cls(rings, rings[0][0] * 2)
+        outline = (rings[0][at : at + POINTS_PER_SLICE] for at in range(0, len(rings[0]), POINTS_PER_SLICE))
+        shape = cls(rings, _union((yield from in_slices(map(box_of, outline), _FANOUT))))
+        shape.edges = yield from in_slices(chain.from_iterable(map(pairwise, rings)), POINTS_PER_SLICE)
+        shape._tree = [(yield from in_slices(map(box_of, shape.edges), POINTS_PER_SLICE))]
+        while len(below := shape._tree[0]) > _FANOUT:
+            runs = (below[at : at + _FANOUT] for at in range(0, len(below), _FANOUT))
+            shape._tree.insert(0, (yield from in_slices(map(_union, runs), POINTS_PER_SLICE)))
+        return shape
+
+    def shifted(self, by: float) -> Steps[Shape]:
         """The shape moved east."""
-        return Shape([[(x + by, y) for x, y in ring] for ring in self.rings]) if by else self
+        if not by:
+            return self
+        rings = []
+        for ring in self.rings:
+            rings.append((yield from in_slices(((x + by, y) for x, y in ring), POINTS_PER_SLICE)))
+        return (yield from Shape.of(rings))
 
-    @cached_property
-    def edges(self) -> list[Edge]:
-        """The edges of all rings."""
-        return [edge for ring in self.rings for edge in pairwise(ring)]
-
-    @cached_property
-    def _tree(self) -> list[list[Box]]:
-        """Levels of bounding boxes over runs of consecutive edges, the root first."""
-        levels = [[box_of(edge) for edge in self.edges]]
-        while len(below := levels[0]) > _FANOUT:
-            levels.insert(0, [_union(below[at : at + _FANOUT]) for at in range(0, len(below), _FANOUT)])
-        return levels
-
-    def edges_near(self, box: Box) -> list[int]:
+    def edges_near(self, box: Box) -> Iterator[int]:
         """The positions of the edges whose bounding boxes meet ``box``."""
         west, south, east, north = box
-        found = [0]
-        for level in self._tree:
+        waiting = [(0, 0)]
+        while waiting:
+            depth, start = waiting.pop()
             found = [
                 at
-                for parent in found
-                for at, other in enumerate(level[parent * _FANOUT : (parent + 1) * _FANOUT], parent * _FANOUT)
+                for at, other in enumerate(self._tree[depth][start : start + _FANOUT], start)
                 if other[0] <= east and other[2] >= west and other[1] <= north and other[3] >= south
             ]
-        return found
+            if depth + 1 == len(self._tree):
+                yield from found
+            else:
+                waiting += [(depth + 1, at * _FANOUT) for at in reversed(found)]
 
-    def locate(self, point: Point, ignored: range = range(0)) -> int:
+    def locate(self, point: Point, ignored: range = range(0)) -> Steps[int]:
         """INSIDE, OUTSIDE or BOUNDARY, by the number of edges east of the point."""
         x, y = point
         side = OUTSIDE
-        for at in self.edges_near((x, y, math.inf, y)):
+        for count, at in enumerate(self.edges_near((x, y, math.inf, y)), 1):
+            if not count % _EDGES_PER_SLICE:
+                yield
             if at in ignored:
                 continue
             start, end = edge = self.edges[at]
@@ -115,15 +129,16 @@ def intersects(one: Shape, other: Shape) -> Steps[bool]:
     """Whether two shapes have a point in common."""
     if one.is_point and other.is_point:
         return one.rings == other.rings
-    if other.locate(one.rings[0][0]) != OUTSIDE or one.locate(other.rings[0][0]) != OUTSIDE:
+    if (yield from other.locate(one.rings[0][0])) != OUTSIDE or (yield from one.locate(other.rings[0][0])) != OUTSIDE:
         return True
-    for count, at in enumerate(one.edges_near(other.box), 1):
+    for at in one.edges_near(other.box):
         edge = one.edges[at]
-        near = (other.edges[at] for at in other.edges_near(box_of(edge)))
-        if any(cross(edge, theirs) or contacts(edge, theirs) for theirs in near):
-            return True
-        if not count % _EDGES_PER_SLICE:
-            yield
+        for count, near in enumerate(other.edges_near(box_of(edge)), 1):
+            if cross(edge, other.edges[near]) or contacts(edge, other.edges[near]):
+                return True
+            if not count % _EDGES_PER_SLICE:
+                yield
+        yield
     return False
 
 
@@ -132,27 +147,33 @@ def within(inner: Shape, outer: Shape) -> Steps[bool]:
     if outer.is_point or _union((inner.box, outer.box)) != outer.box:
         return False
     if inner.is_point:
-        return outer.locate(inner.rings[0][0]) == INSIDE
+        return (yield from outer.locate(inner.rings[0][0])) == INSIDE
     for shape, against, forbidden in ((inner, outer, OUTSIDE), (outer, inner, INSIDE)):
         for count, at in enumerate(shape.edges_near(inner.box), 1):
-            if forbidden in _sides(shape.edges[at], against):
+            if (yield from _reaches(shape.edges[at], against, forbidden)):
                 return False
             if not count % _EDGES_PER_SLICE:
                 yield
     return True
 
 
-def _sides(edge: Edge, polygon: Shape) -> Iterator[int]:
-    """Where the parts of an edge lie. Along the boundary but against its direction counts as outside."""
+def _reaches(edge: Edge, polygon: Shape, side: int) -> Steps[bool]:
+    """Whether a part of an edge lies on a side. Along the boundary but against its direction counts as outside."""
     cuts = set(edge)
     shared = {}
-    for at in polygon.edges_near(box_of(edge)):
+    for count, at in enumerate(polygon.edges_near(box_of(edge)), 1):
+        if not count % _EDGES_PER_SLICE:
+            yield
         other = polygon.edges[at]
         if cross(edge, other):
-            yield from (INSIDE, OUTSIDE)
+            return True
         touching = contacts(edge, other)
         cuts |= touching
         if len(touching) > 1:
             shared[min(touching)] = BOUNDARY if (edge[0] < edge[1]) == (other[0] < other[1]) else OUTSIDE
     for start, end in pairwise(sorted(cuts)):
-        yield shared[start] if start in shared else polygon.locate(((start[0] + end[0]) / 2, (start[1] + end[1]) / 2))
+        middle = (start[0] + end[0]) / 2, (start[1] + end[1]) / 2
+        if side == (shared[start] if start in shared else (yield from polygon.locate(middle))):
+            return True
+        yield
+    return False

@@ -29,12 +29,12 @@ class ShapeIndex(FieldIndex):
     def __init__(self, field: Field, on_json: bool) -> None:
         super().__init__(field, on_json)
         self._spherical = not field.flat
-        self._rings: Column[list[list[Point]]] = Column()
+        self._rings: Column[tuple[list[list[Point]], tuple[float, ...]]] = Column()  #: and the entry in ``_boxes``
         self._boxes: dict[float, SortedList] = {}
         self._documents = BitMap()
         self._points = 0
 
-    def prepare(self, values: list[Any]) -> Shape | None:
+    def prepare(self, values: list[Any]) -> Steps[Shape] | None:
         """See FieldIndex."""
         if len(values) > 1:
             raise Unindexable("GEOSHAPE field does not support multiple values")
@@ -43,23 +43,27 @@ class ShapeIndex(FieldIndex):
             return None
         if not isinstance(text, bytes):
             raise Unindexable("Invalid JSON type: a GEOSHAPE must be a string")
+        return self._read(text)
+
+    def _read(self, text: bytes) -> Steps[Shape]:
         try:
-            return read_shape(text, self._spherical)
+            return (yield from read_shape(text, self._spherical))
         except BadShape as error:
             raise Unindexable(f"Error indexing geoshape: {error}", whole=False) from None
 
     def add(self, doc: int, prepared: Shape) -> None:
         """See FieldIndex."""
-        self._rings.add(doc, prepared.rings)
-        self._boxes.setdefault(_width_class(prepared.box), SortedList()).add((*prepared.box, doc))
+        entry = (*prepared.box, doc)
+        self._rings.add(doc, (prepared.rings, entry))
+        self._boxes.setdefault(_width_class(prepared.box), SortedList()).add(entry)
         self._documents.add(doc)
         self._points += sum(map(len, prepared.rings))
 
     def remove(self, doc: int) -> None:
         """See FieldIndex."""
-        if rings := self._rings.pop(doc):
-            box = Shape(rings).box
-            self._boxes[_width_class(box)].remove((*box, doc))
+        if held := self._rings.pop(doc):
+            rings, entry = held
+            self._boxes[_width_class(entry)].remove(entry)
             self._documents.discard(doc)
             self._points -= sum(map(len, rings))
 
@@ -78,16 +82,20 @@ class ShapeIndex(FieldIndex):
     def matching(self, relation: str, wkt: bytes) -> Steps[BitMap]:
         """The documents whose shape is WITHIN, CONTAINS, INTERSECTS or is DISJOINT from this one."""
         try:
-            shape = read_shape(wkt, self._spherical)
+            shape = yield from read_shape(wkt, self._spherical)
         except BadShape as error:
             raise ReplyError(f"Error querying geoshape index: {error}") from None
         holds = within if relation in ("WITHIN", "CONTAINS") else intersects
         everything, found = self._documents.copy(), BitMap()
-        for query in map(shape.shifted, (0, -360, 360) if self._spherical else (0,)):
-            for docs in self._candidates(query.box):
+        west, south, east, north = shape.box
+        for shift in (0, -360, 360) if self._spherical else (0,):
+            query = None
+            for docs in self._candidates((west + shift, south, east + shift, north)):
                 for doc in docs:
-                    if rings := self._rings.get(doc):
-                        pair = (query, Shape(rings)) if relation == "CONTAINS" else (Shape(rings), query)
+                    if held := self._rings.get(doc):
+                        query = query or (yield from shape.shifted(shift))
+                        stored = yield from Shape.of(held[0])
+                        pair = (query, stored) if relation == "CONTAINS" else (stored, query)
                         if (yield from holds(*pair)):
                             found.add(doc)
                     yield
@@ -104,7 +112,7 @@ class ShapeIndex(FieldIndex):
                 after = page[-1]
 
 
-def _width_class(box: Box) -> float:
+def _width_class(box: tuple[float, ...]) -> float:
     """The next power of two above the width of a box."""
     width = box[2] - box[0]
     return math.ldexp(1, math.frexp(width)[1]) if width else 0.0

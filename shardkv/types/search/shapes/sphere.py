@@ -6,7 +6,7 @@ Edges are great circles, so long ones are divided. Longitudes run past 180 degre
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import pairwise
+from itertools import islice
 from math import atan, ceil, copysign, degrees, radians, sin, tan
 from typing import Final
 
@@ -18,15 +18,12 @@ _STEP: Final = 0.5
 
 def flattened(ring: list[Point], near: float) -> Iterator[Point]:
     """The points of a closed ring on the plane, beginning within 180 degrees of the longitude ``near``."""
-    points = []
-    for longitude, latitude in ring:
-        near = longitude + 360 * round((near - longitude) / 360)
-        points.append((near, latitude))
-    first, last = points[0], points[-1]
+    first = last = (ring[0][0] + 360 * round((near - ring[0][0]) / 360), ring[0][1])
     yield first
-    for start, end in pairwise(points):
-        yield from _between(start, end) if start < end else reversed(_between(end, start))
-        yield end
+    for longitude, latitude in islice(ring, 1, None):
+        start, last = last, (longitude + 360 * round((last[0] - longitude) / 360), latitude)
+        yield from _between(start, last) if start < last else reversed(_between(last, start))
+        yield last
     if first != last:  # the ring runs around a pole
         pole = copysign(90, sum(latitude for _, latitude in ring))
         yield from ((last[0], pole), (first[0], pole), first)

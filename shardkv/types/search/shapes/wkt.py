@@ -6,13 +6,15 @@ import re
 from itertools import accumulate, groupby, islice, pairwise
 from typing import Final
 
-from ..arguments import shown, to_number
-from .geometry import OUTSIDE, Point, Shape, box_of, contacts, cross, turn
+from ..arguments import Steps, shown, to_number
+from ..slicing import in_slices
+from .geometry import OUTSIDE, POINTS_PER_SLICE, Point, Shape, box_of, contacts, cross, turn
 from .sphere import flattened
 
 MAX_POINTS: Final = 50_000
 #: Pairs of nearby edges that validation may compare, beyond a few for each edge.
 _SPARE_COMPARISONS: Final = 50_000
+_COMPARISONS_PER_SLICE: Final = 32
 _LARGEST_COORDINATE: Final = 1e150  # products of two stay finite
 _TOKEN: Final = re.compile(rb"[(),]|[^\s(),]+")
 
@@ -21,7 +23,7 @@ class BadShape(Exception):
     """The text is not a valid shape."""
 
 
-def read_shape(text: bytes, spherical: bool) -> Shape:
+def read_shape(text: bytes, spherical: bool) -> Steps[Shape]:
     """The shape that a text describes. Open rings are closed, and rings may run either way."""
     kind = {b"POI": b"POINT", b"POL": b"POLYGON"}.get(text[:3])
     if kind is None:
@@ -30,13 +32,13 @@ def read_shape(text: bytes, spherical: bool) -> Shape:
     if not reader.accept(kind):
         raise BadShape(f"Should start with '{kind.decode()}' in '{shown(text)}'")
     reader.expect(b"(")
-    rings = [[reader.point()]] if kind == b"POINT" else reader.rings()
+    rings = [[reader.point()]] if kind == b"POINT" else (yield from reader.rings())
     reader.expect(b")")
     if reader.token:
         raise reader.error("Too many tokens")
     if kind == b"POINT":
-        return Shape([list(flattened(rings[0], 0))] if spherical else rings)
-    return _polygon(rings, spherical)
+        return (yield from Shape.of([list(flattened(rings[0], 0))] if spherical else rings))
+    return (yield from _polygon(rings, spherical))
 
 
 class _Reader:
@@ -76,7 +78,7 @@ class _Reader:
         _check_count(self._points)
         return self._coordinate(), self._coordinate()
 
-    def rings(self) -> list[list[Point]]:
+    def rings(self) -> Steps[list[list[Point]]]:
         """Lists of points in parentheses, at least one."""
         rings: list[list[Point]] = []
         while not rings or self.token != b")":
@@ -87,6 +89,9 @@ class _Reader:
             while not self.accept(b")"):
                 self.accept(b",")
                 rings[-1].append(self.point())
+                if self._points % POINTS_PER_SLICE == 0:
+                    yield
+            yield
             self.accept(b",")
         return rings
 
@@ -100,51 +105,56 @@ def _invalid(what: str) -> BadShape:
     return BadShape(f"invalid geometry: Geometry has {what}")
 
 
-def _polygon(given: list[list[Point]], spherical: bool) -> Shape:
+def _polygon(given: list[list[Point]], spherical: bool) -> Steps[Shape]:
     rings: list[list[Point]] = []
     points, middle = 0, 0.0
     for ring in given:
         ring = [*ring, ring[0]]
         if spherical:
-            ring = list(islice(flattened(ring, middle), MAX_POINTS + 1))
+            ring = yield from in_slices(islice(flattened(ring, middle), MAX_POINTS + 1), POINTS_PER_SLICE)
             middle = middle if rings else (min(ring)[0] + max(ring)[0]) / 2
         _check_count(points := points + len(ring))
-        ring = [point for point, _ in groupby(ring)]
+        ring = yield from in_slices((point for point, _ in groupby(ring)), POINTS_PER_SLICE)
         if len(ring) < 4:
             raise _invalid("too few points")
-        clockwise = sum(turn(ring[0], *edge) for edge in pairwise(ring)) < 0
+        turns = yield from in_slices((turn(ring[0], *edge) for edge in pairwise(ring)), POINTS_PER_SLICE)
+        clockwise = sum(turns) < 0
         rings.append(ring if clockwise == bool(rings) else ring[::-1])
-    shape = Shape(rings)
+    shape = yield from Shape.of(rings)
     spans = [range(*ends) for ends in pairwise(accumulate((len(ring) - 1 for ring in rings), initial=0))]
-    _check_edges(shape, spans)
-    _check_holes(shape, spans)
+    yield from _check_edges(shape, spans)
+    yield from _check_holes(shape, spans)
     return shape
 
 
-def _check_edges(shape: Shape, spans: list[range]) -> None:
+def _check_edges(shape: Shape, spans: list[range]) -> Steps[None]:
     """Edges of one ring meet only their neighbours; different rings may touch at points."""
     for ring in shape.rings:
         for (before, point), after in zip(pairwise(ring), [*ring[2:], ring[1]], strict=True):
             if turn(before, point, after) == 0 and (before < point) == (after < point):
                 raise _invalid("spikes")
+            yield
     edges = shape.edges
     budget = _SPARE_COMPARISONS + 8 * len(edges)
     for span in spans:
         for at in span:
-            near = shape.edges_near(box_of(edges[at]))
-            if (budget := budget - len(near)) < 0:
-                raise _invalid("too many edges with overlapping bounding boxes")
-            for other in near:
+            for other in shape.edges_near(box_of(edges[at])):
+                if (budget := budget - 1) < 0:
+                    raise _invalid("too many edges with overlapping bounding boxes")
+                if budget % _COMPARISONS_PER_SLICE == 0:
+                    yield
                 if other <= at or (other in span and other - at in (1, len(span) - 1)):
                     continue
                 if cross(edges[at], edges[other]) or len(contacts(edges[at], edges[other])) > (other not in span):
                     raise _invalid("invalid self-intersections")
 
 
-def _check_holes(shape: Shape, spans: list[range]) -> None:
+def _check_holes(shape: Shape, spans: list[range]) -> Steps[None]:
     holes = range(spans[0].stop, spans[-1].stop)
     for ring, span in zip(shape.rings[1:], spans[1:], strict=True):
-        if any(shape.locate(point, holes) == OUTSIDE for point in ring[:2]):
-            raise _invalid("interior rings defined outside the outer boundary")
-        if any(shape.locate(point, span) == OUTSIDE for point in ring[:2]):
-            raise _invalid("nested interior rings")
+        faults = {"interior rings defined outside the outer boundary": holes, "nested interior rings": span}
+        for fault, ignored in faults.items():
+            for point in ring[:2]:
+                if (yield from shape.locate(point, ignored)) == OUTSIDE:
+                    raise _invalid(fault)
+        yield

@@ -3,6 +3,7 @@
 
 from cpython cimport array
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_Resize
+from cpython.tuple cimport PyTuple_GET_ITEM
 from libc.math cimport sqrt
 from libc.stdlib cimport llabs
 from libc.string cimport memcmp, memcpy
@@ -20,7 +21,7 @@ cdef extern from *:
 
 cdef enum:
     HEADER = 4
-    PAGE_BITS = 7
+    PAGE_BITS = 10
     SMALLEST_POSTING = 4
     LONGEST_VARINT = 10
 
@@ -132,9 +133,13 @@ def gather(dict terms, list words, variants, int64 position, weight, bit):
     cdef tuple found
     cdef bytes term
     cdef list entry
+    cdef Py_ssize_t at
     stem_weight = max(1, weight // 5)
-    for word in words:
-        found = variants[word]
+    cdef list all_found = [variants[word] for word in words]
+    for found in all_found:  # short loops let the processor wait for many cache misses at once
+        for at in range(len(found)):
+            __builtin_prefetch(PyTuple_GET_ITEM(found, at))
+    for found in all_found:
         if found:
             position += 1
         for term in found:
@@ -183,8 +188,9 @@ def post(list tables, uint32 doc, dict terms, bint counts, bint offsets, Py_ssiz
     cdef list new = [], full = [], entry
     cdef bytearray block, scratch = bytearray(256)
     cdef dict tails
-    cdef Py_ssize_t part
-    for term, entry in terms.items():
+    cdef Py_ssize_t part, at = 0
+    cdef list blocks = []
+    for term in terms:
         part = hash(term) % len(tables)  # C's remainder has the sign of the hash
         tails = tables[part + len(tables) if part < 0 else part]
         block = tails.get(term)
@@ -192,6 +198,13 @@ def post(list tables, uint32 doc, dict terms, bint counts, bint offsets, Py_ssiz
             block = bytearray(HEADER)
             tails[term] = block
             new.append(term)
+        blocks.append(block)
+    for block in blocks:
+        __builtin_prefetch(_start(block))
+        __builtin_prefetch(_start(block) + len(block))
+    for term, entry in terms.items():
+        block = blocks[at]
+        at += 1
         size = _encode(scratch, entry, counts, offsets)
         added += _append(block, doc, _start(scratch), size)
         highest = max(highest, <uint64>entry[0])
@@ -355,18 +368,22 @@ def copy_live(bytearray block, array.array dead, bytearray target):
 
 
 def norms(dict pages, array.array ids, int which, double base, double factor):
-    cdef array.array out = array.clone(REALS, len(ids), False), page = None
+    cdef Py_ssize_t at, count = len(ids), place
+    cdef array.array out = array.clone(REALS, count, False), page = None
+    cdef double* found = out.data.as_doubles
+    cdef uint32* docs = ids.data.as_uints
     cdef int64 number = -1
-    cdef Py_ssize_t at
-    cdef uint32 doc
-    cdef double norm
-    for at in range(len(ids)):
-        doc = ids.data.as_uints[at]
-        if doc >> PAGE_BITS != number:
-            number = doc >> PAGE_BITS
+    cdef bint narrow = False
+    for at in range(count):
+        if docs[at] >> PAGE_BITS != number:
+            number = docs[at] >> PAGE_BITS
             page = pages.get(number)
-        norm = 0.0 if page is None else page.data.as_doubles[2 * (doc % (1 << PAGE_BITS)) + which]
-        out.data.as_doubles[at] = base + factor * norm
+            narrow = page is not None and page.itemsize == 2
+        place = (which << PAGE_BITS) + docs[at] % (1 << PAGE_BITS)
+        if narrow:
+            found[at] = base + factor * page.data.as_ushorts[place]
+        else:
+            found[at] = base + factor * (0.0 if page is None else page.data.as_doubles[place])
     return out
 
 
@@ -564,6 +581,8 @@ cpdef uint64 signature(str word):
 cdef inline bint _may_be_near(uint64 one, uint64 other, int64 most) noexcept:
     cdef uint64 lost = (one & ~other) >> 8, gained = (other & ~one) >> 8
     cdef int64 _
+    if most == 1 and (lost & lost - 1) | (gained & gained - 1):
+        return False
     for _ in range(most):
         lost &= lost - 1
         gained &= gained - 1

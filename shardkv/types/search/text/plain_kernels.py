@@ -14,11 +14,12 @@ from collections.abc import Iterator, Mapping
 from heapq import heappush, heappushpop
 from itertools import pairwise
 from math import isqrt
-from typing import Final
+from typing import Any, Final
 
 HEADER: Final = 4
-#: A page of norms has two numbers for each of ``1 << PAGE_BITS`` consecutive documents.
-PAGE_BITS: Final = 7
+#: A page of norms has the lengths of ``1 << PAGE_BITS`` consecutive documents, and then their highest frequencies.
+#: Its type is H, or d if a number needs that.
+PAGE_BITS: Final = 10
 
 
 def varint(number: int) -> bytes:
@@ -172,12 +173,12 @@ def copy_live(block: bytearray, dead: array[int], target: bytearray) -> int:
     return dropped
 
 
-def norms(pages: dict[int, array[float]], ids: array[int], which: int, base: float, factor: float) -> array[float]:
+def norms(pages: dict[int, array[Any]], ids: array[int], which: int, base: float, factor: float) -> array[float]:
     """``base + factor * norm`` for each document: its length (``which`` 0) or highest frequency (1)."""
     out = array("d")
     for doc in ids:
         page = pages.get(doc >> PAGE_BITS)
-        out.append(base + factor * (0.0 if page is None else page[2 * (doc % (1 << PAGE_BITS)) + which]))
+        out.append(base + factor * (0.0 if page is None else page[(which << PAGE_BITS) + doc % (1 << PAGE_BITS)]))
     return out
 
 

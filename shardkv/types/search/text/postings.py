@@ -5,7 +5,7 @@ from __future__ import annotations
 from array import array
 from collections.abc import Iterator
 from itertools import chain
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from pyroaring import BitMap
 
@@ -58,7 +58,7 @@ class TextIndex:
         self._sealed: dict[bytes, list[bytearray]] = {}  #: the blocks before it
         self._sealed_ids: dict[bytes, BitMap] = {}
         self._term_count = 0
-        self._pages: dict[int, array[float]] = {}
+        self._pages: dict[int, array[Any]] = {}
         self._derived = Vocabulary()
         self.words = Vocabulary()
         self.total_length = 0  #: of the live documents
@@ -79,7 +79,7 @@ class TextIndex:
         return term in self._tails
 
     def memory(self) -> int:
-        return self.posting_bytes * 5 // 4 + self._term_count * _TERM_OVERHEAD + len(self._pages) * 17 * _PAGE
+        return self.posting_bytes * 5 // 4 + self._term_count * _TERM_OVERHEAD + len(self._pages) * 4 * _PAGE
 
     # ---- writing
 
@@ -114,7 +114,9 @@ class TextIndex:
 
     def _seal(self, term: bytes) -> None:
         self._sealed.setdefault(term, []).append(self._tails[term].copy())  # a copy has no spare capacity
-        self._sealed_ids.setdefault(term, BitMap()).update(loops.read([self._tails[term]], b""))
+        ids = self._sealed_ids.setdefault(term, BitMap())
+        ids |= BitMap(loops.read([self._tails[term]], b""), optimize=False)
+        ids.shrink_to_fit()
         self._tails[term] = bytearray(HEADER)
         self.sealed_blocks += 1
 
@@ -125,9 +127,11 @@ class TextIndex:
         number, place = divmod(doc, _PAGE)
         page = self._pages.get(number)
         if page is None:
-            page = self._pages[number] = array("d", [0.0]) * (2 * _PAGE)
-        page[2 * place + LENGTH] = length
-        page[2 * place + HIGHEST_FREQUENCY] = highest
+            page = self._pages[number] = array("H", [0]) * (2 * _PAGE)
+        if length | highest > 0xFFFF and page.typecode == "H":
+            page = self._pages[number] = array("d", page)
+        page[LENGTH * _PAGE + place] = length
+        page[HIGHEST_FREQUENCY * _PAGE + place] = highest
         self.total_length += length
 
     def remove(self, doc: int) -> None:

@@ -23,19 +23,13 @@ class Graph:
         """Geometrically distributed, and the same on every node."""
         return int(-math.log(1 - slot * _GOLDEN_RATIO % 1, self._degree))
 
-    def _descend(self, blob: bytes, layer: int) -> int:
-        at = self._entry
-        for above in range(self._top, layer, -1):
-            at = self._space.walk(blob, at, above, 1)[0][1]
-        return at
-
     def link_next(self) -> None:
         """Add the first slot that is not in the graph."""
         space, slot = self._space, self.size
         blob, level = space.vector(slot), self._level_of(slot)
         space.add_node(level)
         self.size += 1
-        at = self._descend(blob, level)
+        at = space.descend(blob, self._entry, self._top, level)
         neighbours = {}
         for layer in range(min(level, self._top), -1, -1):
             neighbours[layer] = space.walk(blob, at, layer, self._width)
@@ -50,4 +44,4 @@ class Graph:
 
     def search(self, blob: bytes, width: int) -> list[Near]:
         """About the ``width`` nearest nodes, nearest first."""
-        return self._space.walk(blob, self._descend(blob, 0), 0, width)
+        return self._space.walk(blob, self._space.descend(blob, self._entry, self._top, 0), 0, width)

@@ -79,6 +79,7 @@ cdef enum:
     L2 = 0
     COSINE = 2
     FLOAT64 = 1
+    AHEAD = 4  # vectors that are fetched while one is compared
 
 cdef struct Near:
     double distance
@@ -161,7 +162,7 @@ cdef list ascending(Buffer *heap):
 cdef class Space:
     """See PlainSpace. A node's links are, for each layer, their count followed by room for the most that it may have."""
 
-    cdef Buffer vectors, scales, links, starts, visits, ahead, best
+    cdef Buffer vectors, scales, links, starts, visits, ahead, best, fresh
     cdef Py_ssize_t size, degree, count
     cdef int element, metric
     cdef uint16_t visit  # marks the nodes that the current walk has seen
@@ -179,6 +180,7 @@ cdef class Space:
         PyMem_Free(self.visits.data)
         PyMem_Free(self.ahead.data)
         PyMem_Free(self.best.data)
+        PyMem_Free(self.fresh.data)
 
     cdef Query query_of(self, bytes blob) except *:
         if len(blob) != self.size:
@@ -225,8 +227,8 @@ cdef class Space:
         cdef double distance
         self.best.used = 0
         for at in range(slots.shape[0] if most > 0 else 0):
-            if at + 4 < slots.shape[0]:
-                self.prefetch(slots[at + 4])
+            if at + AHEAD < slots.shape[0]:
+                self.prefetch(slots[at + AHEAD])
             distance = self.measure(query, self.checked(slots[at]))
             if distance <= bound:
                 push(&self.best, Near(distance, slots[at]))
@@ -241,7 +243,22 @@ cdef class Space:
         memset(extend(&self.visits, sizeof(uint16_t)), 0, sizeof(uint16_t))
 
     def walk(self, bytes blob not None, Py_ssize_t entry, Py_ssize_t layer, Py_ssize_t width):
+        self.explore(self.query_of(blob), entry, layer, width)
+        return ascending(&self.best)
+
+    def descend(self, bytes blob not None, Py_ssize_t entry, Py_ssize_t start, Py_ssize_t layer):
         cdef Query query = self.query_of(blob)
+        cdef Py_ssize_t above
+        for above in range(start, layer, -1):
+            self.explore(query, entry, above, 1)
+            entry = top(&self.best).slot
+        return entry
+
+    cdef int explore(self, Query query, Py_ssize_t entry, Py_ssize_t layer, Py_ssize_t width) except -1:
+        """Leaves the result of ``walk`` in ``best``."""
+        self.fresh.used = 0
+        cdef uint32_t *fresh = <uint32_t *>extend(&self.fresh, (2 * self.degree + 1) * sizeof(uint32_t))
+        cdef Py_ssize_t count
         cdef uint16_t *visits = <uint16_t *>self.visits.data
         cdef uint32_t *links
         cdef Py_ssize_t at
@@ -259,13 +276,18 @@ cdef class Space:
             links = self.links_of(-current.slot, layer)
             if self.ahead.used:
                 prefetch_bytes(<char *>self.links_of(-top(&self.ahead).slot, layer), 128)
+            count = 0
             for at in range(1, links[0] + 1):
-                if visits[links[at]] != self.visit:
-                    self.prefetch(links[at])
-            for at in range(1, links[0] + 1):
-                if visits[links[at]] != self.visit:
-                    self.consider(query, links[at], width)
-        return ascending(&self.best)
+                fresh[count] = links[at]
+                count += visits[links[at]] != self.visit
+            for at in range(count):  # the first byte of each, so that all addresses are translated at once
+                prefetch_bytes(self.vectors.data + fresh[at] * self.size, 0)
+            for at in range(-AHEAD, count):
+                if at + AHEAD < count:
+                    self.prefetch(fresh[at + AHEAD])
+                if at >= 0:
+                    self.consider(query, fresh[at], width)
+        return 0
 
     cdef inline int consider(self, Query query, Py_ssize_t slot, Py_ssize_t width) except -1:
         cdef double distance = self.measure(query, slot)

@@ -87,6 +87,12 @@ class PlainSpace:
                         (heappush if len(best) < width else heappushpop)(best, (-distance, -other))
         return sorted((-distance, -slot) for distance, slot in best)
 
+    def descend(self, blob: bytes, entry: int, start: int, layer: int) -> int:
+        """Where greedy walks on the layers from ``start`` down to the one above ``layer`` end."""
+        for above in range(start, layer, -1):
+            entry = self.walk(blob, entry, above, 1)[0][1]
+        return entry
+
     def connect(self, slot: int, layer: int, found: list[Near]) -> None:
         """Link a new node with some of its nearest, both ways. A neighbour without room chooses its links anew."""
         room = self._degree if layer else 2 * self._degree

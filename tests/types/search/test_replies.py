@@ -1,0 +1,99 @@
+"""The short ways to a reply (compiled loops, pages of plain hashes, prepared requests) give that of the long way."""
+
+from __future__ import annotations
+
+from array import array
+from math import inf
+from random import Random
+from typing import Any
+
+import pytest
+
+from shardkv.types.search.options import SearchOptions
+from shardkv.types.search.results import loops, plain_kernels, rows
+from shardkv.types.search.results.prepared import PARSING_SETTINGS
+from shardkv.types.search.results.request import SearchRequest
+from shardkv.types.search.service import Indexes
+from shardkv.types.search.slicing import finished
+from tests.support.engine_client import EngineClient, encode_words
+
+_OPTIONS = (
+    "NOCONTENT;WITHSCORES;WITHSORTKEYS;WITHPAYLOADS;SORTBY d;SORTBY n DESC;SORTBY t;LIMIT 1 2;RETURN 2 t d;"
+    "RETURN 3 n AS d;RETURN 3 number other none;RETURN 1 __key;INKEYS 2 k1 k2;FILTER n 0 3;DIALECT 3;DIALECT 2"
+)
+_QUERIES = ("*=>[KNN 3 @v $q AS d]", "red=>[KNN $k @v $q AS d]", "*=>[KNN 3 @v $q AS $q]", "*=>[KNN 0 @v $q AS d]")
+_CHANGES = (
+    "CONFIG SET search-max-search-results 2;CONFIG SET search-max-search-results 99;"
+    "CONFIG SET search-default-scorer DOCSCORE;CONFIG SET search-default-scorer TFIDF;DEL k3;HSET k4 t blue;"
+    "FT.ALTER i SCHEMA ADD other NUMERIC;PEXPIRE k5 1;HPEXPIRE k6 1 FIELDS 1 t;HELLO 2;HELLO 3;PING;PING"
+)
+
+
+@pytest.fixture
+def client() -> EngineClient:
+    client = EngineClient()
+    schema = "t TEXT number AS n NUMERIC v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
+    client("FT.CREATE", "i", "SCHEMA", *schema.split())
+    client("CONFIG", "SET", "search-default-dialect", 2)
+    for n in range(8):
+        client("HSET", f"k{n}", "t", "red " * n, "other" if n % 3 else "number", f"{n}.50", "v", bytes(array("f", [n])))
+    return client
+
+
+def test_the_chosen_loops_of_replies_equal_the_plain_ones() -> None:
+    rng = Random(1)
+    numbers = [0.0, -0.0, inf, 1e-4, 0.99999999999996, 9999999999.9999, 0.5 + 2**-13, 1e300]
+    numbers += [float(f"{rng.uniform(-10, 10):.{rng.randrange(17)}f}e{rng.randrange(-6, 14)}") for _ in range(5000)]
+    hashes = [{rng.choice([b"a", b"b"]): rng.choice([b"", b"1.50", b"x" * 200])} for _ in numbers]
+    picks: list[tuple[bytes, Any, bool]] = [(b"d", dict(enumerate(numbers, 1)), True)]
+    picks += [(b"a", b"a", True), (b"c", b"b", False)]
+    for flag in (False, True):
+        replies = []
+        for kernels in (loops, plain_kernels):
+            fields = kernels.pick_fields(range(len(numbers)), hashes, picks, flag)
+            replies.append(kernels.encode_rows([b"", b"+x"], [[{b"a": None}, {}, *fields[2:]], numbers], b"|", flag))
+            assert kernels.encode_rows([b""], [[]], b"|", flag) == b""
+        assert replies[0].split(b"|") == replies[1].split(b"|")
+
+
+def test_a_repeated_request_is_answered_like_a_new_one(client: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
+    rng = Random(1)
+    for _ in range(100):
+        query, options = rng.choice(_QUERIES), " ".join(rng.sample(_OPTIONS.split(";"), 2)).split()
+        for _ in range(3):
+            blob = bytes(array("f", [rng.uniform(0, 8)] * rng.choice([1] * 9 + [2])))
+            words: list[Any] = ["FT.SEARCH", "i", query, "PARAMS", 4, "q", blob, "k", rng.choice("2223"), *options]
+            reply = client.raw(*words)
+            with monkeypatch.context() as long_way:
+                long_way.setattr(rows, "plain_hashes", lambda values: None)
+                assert reply == client.raw(*words[:2], query + " " * 300, *words[3:]), words
+            client.raw(*rng.choice(_CHANGES.split(";")).split())
+            client.wait(1)
+
+
+def test_prepared_requests_know_every_option_that_parsing_reads(client: EngineClient) -> None:
+    class Watched:
+        def __getattr__(self, name: str) -> Any:
+            assert name in PARSING_SETTINGS
+            return getattr(SearchOptions(), name)
+
+    settings: Any = Watched()
+    index = client.engine.keys.services.get(Indexes).indexes[b"i"]
+    query = '(a* %b% "c d" @n:[1 2])=>[KNN 3 @v $q AS d]'
+    for option in _OPTIONS.split(";"):
+        words = encode_words(["FT.SEARCH", "i", query, "PARAMS", 2, "q", "abcd", "DIALECT", 2, *option.split()])
+        finished(SearchRequest(index, words, settings, False).parsed())
+
+
+def test_a_script_gets_the_reply_that_a_client_gets(client: EngineClient) -> None:
+    for words in (["FT.SEARCH", "i", "red"], ["FT.AGGREGATE", "i", "red", "LOAD", "1", "t"]):
+        assert client.raw("EVAL", "return redis.call(unpack(ARGV))", 0, *words) == client.raw(*words)
+
+
+def test_lengths_beyond_sixteen_bits_count_in_full() -> None:
+    client = EngineClient()
+    client("FT.CREATE", "i", "SCHEMA", "t", "TEXT", "WEIGHT", 30_000)
+    client("HSET", "short", "t", "x y")
+    client("HSET", "long", "t", "x y y y")
+    found = client("FT.SEARCH", "i", "x", "NOCONTENT", "WITHSCORES", "SCORER", "TFIDF.DOCNORM")
+    assert found == [2, "short", "0.5", "long", "0.25"]

@@ -1,0 +1,85 @@
+"""Other clients are served in the middle of long commands, and what they write there is respected."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from shardkv.state.modules import stepped_command
+from shardkv.types.search import backlog
+from shardkv.types.search.commands import definitions
+from tests.support.engine_client import EngineClient
+
+_POLYGON = f"POLYGON(({','.join(f'{x} {x * x}' for x in range(300))}))"
+
+
+@pytest.fixture
+def client(monkeypatch: pytest.MonkeyPatch) -> EngineClient:
+    """Of an engine that takes every chance to interrupt a command."""
+    client = EngineClient()
+    client("FT.CREATE", "i", "FILTER", "@n>=0", "SCHEMA", "n", "NUMERIC", "c", "TAG", "s", "GEOSHAPE", "FLAT")
+    for n in range(60):
+        client("HSET", f"k{n}", "n", n)
+    client("FT.INFO", "i")
+    client.engine.keys.services.scheduler = lambda: None
+    monkeypatch.setattr(stepped_command, "SLICE_SECONDS", 0)
+    monkeypatch.setattr(backlog, "_SLICE", 1e-7)
+    monkeypatch.setattr(definitions, "_DELETED_AT_ONCE", 4)
+    return client
+
+
+def _slices_until(client: EngineClient, reached: Callable[[], Any]) -> int:
+    for count in range(10_000):
+        if reached():
+            return count
+        client.wait(1)
+    raise AssertionError("the command does not end")
+
+
+def _reply(client: EngineClient, *words: Any) -> bytes:
+    if words:
+        client.send(*words)
+    _slices_until(client, lambda: client.session.out)
+    return client.taken()
+
+
+@pytest.mark.parametrize("command", ["FT.SEARCH", "FT.AGGREGATE", "FT.EXPLAIN", "FT.SPELLCHECK"])
+@pytest.mark.parametrize("query", ["x " * 2000, "@c:{" + "x|" * 1000], ids=["words", "tags"])
+def test_a_long_query_is_parsed_in_slices(client: EngineClient, command: str, query: str) -> None:
+    client.send(command, "i", query + ")")
+    assert _slices_until(client, lambda: client.session.out) > 10
+    assert b"Syntax error" in client.taken()
+
+
+def test_a_polygon_can_be_replaced_while_it_is_being_indexed(client: EngineClient) -> None:
+    other = client.other()
+    query = ("FT.SEARCH", "i", "@s:[CONTAINS $p]", "NOCONTENT", "PARAMS", 2, "p", "POINT(5 30)", "DIALECT", 2)
+    other("HSET", "k1", "s", _POLYGON)
+    for _ in range(20):
+        assert client.engine.keys.services.step(lambda: True)
+    other("HSET", "k1", "s", "POINT(0 0)")
+    other("HSET", "k2", "s", _POLYGON)
+    assert _reply(client, *query) == b"*2\r\n:1\r\n$2\r\nk2\r\n"
+
+
+def test_dropping_deletes_exactly_the_keys_that_are_documents_at_their_turn(client: EngineClient) -> None:
+    other = client.other()
+    client.send("FT.DROPINDEX", "i", "DD")
+    _slices_until(client, lambda: other("DBSIZE") < 50)
+    other("HSET", "k12", "n", -1)
+    other("SET", "k40", "text")
+    for key in ("k0", "k41", "new"):
+        other("HSET", key, "n", 1)
+    assert _reply(client) == b"+OK\r\n"
+    assert sorted(other("KEYS", "*")) == ["k12", "k40"]
+    assert other("FT._LIST") == []
+
+
+def test_a_cancelled_drop_leaves_an_index_of_the_remaining_keys(client: EngineClient) -> None:
+    other = client.other()
+    client.send("FT.DROPINDEX", "i", "DD")
+    _slices_until(client, lambda: other("DBSIZE") < 50)
+    other("CLIENT", "KILL", "ID", client.session.id)
+    assert _reply(other, "FT.SEARCH", "i", "*", "LIMIT", 0, 0) == b"*1\r\n:48\r\n"
