@@ -20,6 +20,7 @@ from shardkv.config import Config, ConfigFault, Line, cmdline, conffile
 from shardkv.config.texts import doubt
 from shardkv.engine.engine import Engine
 from shardkv.engine.modules.tables import load_config, tables_of
+from shardkv.keyspace.table import seed_hash
 from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 
 from .clients.listeners import Listeners, ListenFault, listen_unix
@@ -181,6 +182,7 @@ class Node:
         self.config = config
         self.log = log
         self.random = Random(secrets.randbits(128))
+        seed_hash(secrets.randbits(64))
         self.world = NodeWorld(config, log, config_file, secrets.token_hex(20))
         self.engine = self.world.engine = Engine(config, self.world, self.random, clock.stopwatch)
         self.world.children.forked = partial(self.engine.statistics.instruments.held_up, "fork")

@@ -12,18 +12,21 @@ so each is packed once, a moment after it was made.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
-from ..keyspace.slots import SLOT_COUNT
+from ..keyspace.slots import SLOT_COUNT, key_slot
+from ..keyspace.table import embedded_size
 from ..module import Value
 from ..state.modules.faults import FAULTS, log_fault
+from ..values.corruption import DamagedValue
 from ..values.hashes import HashValue
 from ..values.lists import ListValue
 from ..values.sets import SetValue
 from ..values.zsets import ZSetValue
 
 if TYPE_CHECKING:
-    from ..keyspace.database import Database, Slot
+    from ..keyspace.database import Database
     from .engine import Engine
 
 #: Seconds after which a slot counts as idle.
@@ -52,16 +55,14 @@ class NewCollections:
         a second. True if there are more."""
         more = False
         for database in list(self._engine.keys.databases.opened):
-            newborn = database.newborn
-            grown = min(self._grown.get(database, 0), len(newborn))
+            to_pack = database.to_pack
+            grown = min(self._grown.get(database, 0), len(to_pack))
             while grown and not spent():
                 for _ in range(min(grown, PACKED)):
                     grown -= 1
-                    value = database.get(newborn.popleft())
-                    if _rest(value, self._engine) and database.accounting is not None:
-                        database.accounting.reweigh(value)
+                    _pack(database, to_pack.popleft(), self._engine)
             more = more or bool(grown)
-            self._grown[database] = grown or len(newborn)
+            self._grown[database] = grown or len(to_pack)
         return more
 
 
@@ -110,29 +111,46 @@ class IdlePacking:
                     self._young = True
                     if not sweep:
                         continue
-                for values in _portions(database.values[slot]):
-                    for value in values:
-                        if type(value) is not bytes and _rest(value, self._engine):
-                            looked += PACKED
-                            if database.accounting is not None:
-                                database.accounting.reweigh(value)
+                for keys in _object_keys(database, slot):
+                    for key in keys:
+                        looked += PACKED if _pack(database, key, self._engine) else 1
                         if looked >= PORTION:
                             looked = 0
                             yield
-                    looked += len(values)
+                    looked += 1
+                    if looked >= PORTION:
+                        looked = 0
+                        yield
 
 
-def _portions(slot: Slot) -> Iterator[list[Any]]:
-    """The values of a slot, which may change between two portions."""
-    if isinstance(slot, dict):
-        yield list(slot.values())
-        return
+def _object_keys(database: Database, slot: int) -> Iterator[list[bytes]]:
+    """The keys of a slot whose values are objects, by bucket. The slot may change in between."""
     cursor = 0
     while True:
-        cursor, bucket = slot.step(cursor)
-        yield list(bucket.values())
+        keys: list[bytes] = []
+        cursor = database.values[slot].scan_objects(cursor, keys)
+        yield keys
         if not cursor:
             return
+
+
+def _pack(database: Database, key: bytes, engine: Engine) -> bool:
+    """Pack the value of a key, and embed it in the table if it fits. Returns whether there was work to do."""
+    slot = key_slot(key)
+    value = database.values[slot].view(key)
+    if type(value) is bytes or value is None:
+        return False
+    packed = _rest(value, engine)
+    embeds = embedded_size(value) > 0
+    if embeds:
+        with suppress(DamagedValue):  # the next command that reads it reports that
+            value.unfold()  # the lane does not read listpacks
+    if (packed or embeds) and database.accounting is not None and database.accounting.has_counted(database, slot):
+        database.accounting.reweigh(value)
+    if embeds:
+        del value  # the table must hold the only reference
+        database.values[slot].embed(key)
+    return packed or embeds
 
 
 def _rest(value: Any, engine: Engine) -> bool:

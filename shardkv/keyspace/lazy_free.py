@@ -13,6 +13,8 @@ from io import BytesIO
 from sys import getrefcount
 from typing import Any, Final
 
+from .table import KeyTable
+
 #: A collection with no more elements is freed on the spot.
 SMALL: Final = 1024
 #: So is a string with no more bytes: the system takes a tenth of a millisecond for each megabyte that it gets back.
@@ -48,20 +50,18 @@ class Freeing:
         self.pending += 1
         self._jobs.append(_whole(parts))
 
-    def give_all(self, slots: list[Any], times: list[dict[bytes, int] | None], count: int) -> None:
-        """Take over these lists: slots of a database, which have ``count`` keys, and the expiry times beside them.
-        Empty slots among them cost little. Few keys are freed on the spot, but for the large ones among them."""
-        if count <= SMALL:
-            before = self.pending
-            for slot in slots:
-                for value in slot.values() if slot else ():
-                    if type(value) is not bytes or len(value) > LONG:
-                        self.give(value)
-            self.freed += count - (self.pending - before)
-        else:
+    def give_all(self, tables: list[KeyTable], count: int) -> None:
+        """Take over a list of tables that have ``count`` keys. Few keys are freed at once, except for large values."""
+        if count > SMALL:
             self.pending += count
-            self._jobs.append(_database(slots))
-            self._jobs.append(_unseen(times))
+            self._jobs.append(_database(tables))
+            return
+        before = self.pending
+        for table in tables:
+            for _, values in table.take_apart():
+                for value in values:
+                    self.give(value)
+        self.freed += count - (self.pending - before)
 
     def step(self, spent: Callable[[], bool]) -> bool:
         """Free portions until nothing is left or ``spent()``. True if there is more."""
@@ -105,16 +105,6 @@ def _pieces(held: list[bytes]) -> Iterator[None]:
         yield
 
 
-def _unseen(dicts: list[dict[bytes, int] | None]) -> Iterator[int]:
-    """What nobody counts."""
-    while dicts:
-        times = dicts.pop()
-        while times:
-            for _ in range(min(len(times), PORTION)):
-                times.popitem()
-            yield 0
-
-
 def _whole(parts: Iterable[object]) -> Iterator[int]:
     """One value: it counts when the last part is gone."""
     for _ in parts:
@@ -122,21 +112,18 @@ def _whole(parts: Iterable[object]) -> Iterator[int]:
     yield 1
 
 
-def _database(slots: list[Any]) -> Iterator[int]:
-    """Slots with all their keys; a large value among them goes part by part."""
-    gone = 0
-    while slots:
-        slot = slots.pop()
-        for held in slot.take_apart() if not isinstance(slot, dict) else (slot,):
-            while held:
-                _, value = held.popitem()
-                gone += 1
-                if type(value) is not bytes or len(value) > LONG:
-                    parts = _parts(value)
-                    del value  # else the parts would not be the only ones to hold it
-                    for _ in parts or ():
-                        yield 0
-                if gone == PORTION:
-                    yield gone
-                    gone = 0
-    yield gone
+def _database(tables: list[KeyTable]) -> Iterator[int]:
+    """Tables with all their keys; a large value is freed part by part."""
+    freed = 0
+    while tables:
+        for count, values in tables.pop().take_apart():
+            while values:
+                for _ in _parts(values.pop()) or ():
+                    yield 0
+                if len(values) % PORTION == PORTION - 1:
+                    yield 0
+            freed += count
+            if freed >= PORTION or not count:
+                yield freed
+                freed = 0
+    yield freed

@@ -17,8 +17,8 @@ from sys import getsizeof
 from typing import Any, Final
 
 from ..values.memory_account import Account
-from .database import STRINGS, Database
-from .size_estimate import BLOCKS, ENTRY, EXPIRY, TEXT, string_weight
+from .size_estimate import ENTRY, EXPIRY, STRINGS, collection_weight, string_weight
+from .slot_tables import SlotTables
 from .slots import SLOT_COUNT
 
 #: Collections with no more elements are weighed element by element, of others so many are looked at.
@@ -43,14 +43,16 @@ class MemoryAccounting:
 
     __slots__ = ("_buffers", "_databases", "_uncounted", "alarm", "early_limit", "limit", "used")
 
-    def __init__(self, databases: Sequence[Database], alarm: Callable[[], None]) -> None:
+    def __init__(self, databases: Sequence[SlotTables], alarm: Callable[[], None]) -> None:
         self._databases = databases
         self.alarm = alarm
         self.limit: float = inf
         self.early_limit: float = inf  #: a little less, where room is made before many keys come at once
         self.used = 0
-        self._buffers: dict[tuple[Database, bytes], int] = {}  #: strings that are changed in place
-        self._uncounted: dict[Database, int] = {}  #: databases that are not counted to the end, each with its next slot
+        self._buffers: dict[tuple[SlotTables, bytes], int] = {}  #: strings that are changed in place
+        self._uncounted: dict[
+            SlotTables, int
+        ] = {}  #: databases that are not counted to the end, each with its next slot
         self.recount()
 
     # ---- counting
@@ -88,28 +90,27 @@ class MemoryAccounting:
             del uncounted[database]
         return False
 
-    def _slot(self, database: Database, slot: int) -> int:
-        held = database.values[slot]
-        times = database.expires[slot]
+    def _slot(self, database: SlotTables, slot: int) -> int:
+        table = database.values[slot]
         if database.usage is not None:
-            database.usage.fill(slot, held, database.access[slot])
-        total = ENTRY * len(held) + (0 if times is None else EXPIRY * len(times))
-        for key, value in held.items():
-            total += (len(key) + TEXT) & BLOCKS
-            total += (len(value) + TEXT) & BLOCKS if type(value) is bytes else self._open(database, key, value)
+            database.usage.fill(slot, database.access[slot])
+        total = ENTRY * len(table) + EXPIRY * table.expiring
+        for key, value in table.items():
+            total += len(key) + (string_weight(value) if type(value) is bytes else self._open(database, key, value))
         return total
 
-    def _skips(self, database: Database, slot: int) -> bool:
-        return slot >= self._uncounted.get(database, SLOT_COUNT)
+    def has_counted(self, database: SlotTables, slot: int) -> bool:
+        """Whether a slot is part of ``used``."""
+        return slot < self._uncounted.get(database, SLOT_COUNT)
 
     # ---- keys
 
-    def put(self, database: Database, slot: int, key: bytes, old: Any, value: Any) -> None:
+    def put(self, database: SlotTables, slot: int, key: bytes, old: Any, value: Any) -> None:
         """``value`` has taken the place of ``old`` (None: of nothing)."""
-        if self._uncounted and self._skips(database, slot):
+        if self._uncounted and not self.has_counted(database, slot):
             return
         if old is None:
-            self.used += ENTRY + ((len(key) + TEXT) & BLOCKS)
+            self.used += ENTRY + len(key)
         elif old is not value:
             self.used -= self._close(database, key, old)
         else:
@@ -119,36 +120,17 @@ class MemoryAccounting:
         if self.used > self.limit:
             self.alarm()
 
-    def gone(self, database: Database, slot: int, key: bytes, value: Any) -> None:
+    def gone(self, database: SlotTables, slot: int, key: bytes, value: Any) -> None:
         """A key has been removed."""
-        if type(value) is bytes and not self._uncounted:
-            self.used -= ENTRY + ((len(key) + TEXT) & BLOCKS) + ((len(value) + TEXT) & BLOCKS)
-        elif not (self._uncounted and self._skips(database, slot)):
-            self.used -= self.closed(database, key, value)
+        if not self._uncounted or self.has_counted(database, slot):
+            self.used -= ENTRY + len(key) + self._close(database, key, value)
 
-    def closed(self, database: Database, key: bytes, value: Any) -> int:
-        """What a key that is counted and has been removed weighed: for those who take the sum of many."""
-        return ENTRY + ((len(key) + TEXT) & BLOCKS) + self._close(database, key, value)
-
-    def timed(self, database: Database, slot: int, count: int) -> None:
+    def timed(self, database: SlotTables, slot: int, count: int) -> None:
         """So many expiry times have come (or gone: less than none)."""
-        if count and not (self._uncounted and self._skips(database, slot)):
+        if count and (not self._uncounted or self.has_counted(database, slot)):
             self.used += EXPIRY * count
 
-    def cleared(self) -> None:
-        """A database has been emptied at once. What the others hold is counted anew, if they hold anything."""
-        self.recount()
-
-    def dropped(self, database: Database, slot: int) -> None:
-        """All keys of a slot are about to go."""
-        if not (self._uncounted and self._skips(database, slot)):
-            times = database.expires[slot]
-            held = database.values[slot]
-            self.used -= ENTRY * len(held) + (0 if times is None else EXPIRY * len(times))
-            for key, value in held.items():
-                self.used -= ((len(key) + TEXT) & BLOCKS) + self._close(database, key, value)
-
-    def _open(self, database: Database, key: bytes, value: Any) -> int:
+    def _open(self, database: SlotTables, key: bytes, value: Any) -> int:
         """The weight of a value that is new to the accounting."""
         if type(value) not in STRINGS:
             account = value.account = Account(_weigh(value), len(value), value.rests)
@@ -158,7 +140,7 @@ class MemoryAccounting:
             self._buffers[database, key] = weight
         return weight
 
-    def _close(self, database: Database, key: bytes, value: Any) -> int:
+    def _close(self, database: SlotTables, key: bytes, value: Any) -> int:
         """What the accounting hold of a value that goes."""
         if type(value) not in STRINGS:
             account: Account | None = getattr(value, "account", None)
@@ -169,11 +151,11 @@ class MemoryAccounting:
 
     # ---- values that change in place
 
-    def changed(self, database: Database, slot: int, key: bytes, written: int) -> None:
+    def changed(self, database: SlotTables, slot: int, key: bytes, written: int) -> None:
         """The value at a key may have changed by a request of so many bytes."""
-        if self._uncounted and self._skips(database, slot):
+        if self._uncounted and not self.has_counted(database, slot):
             return
-        value = database.values[slot].get(key)
+        value = database.values[slot].view(key)
         if type(value) not in STRINGS:
             if value is not None:
                 self._settle(value, written)
@@ -214,9 +196,9 @@ class MemoryAccounting:
             account.packed = value.rests
             account.loose = 0
 
-    def looked_at(self, database: Database, slot: int, value: Any, *, writes: bool) -> None:
+    def looked_at(self, database: SlotTables, slot: int, value: Any, *, writes: bool) -> None:
         """A collection has been found for a command: the last one may have unpacked it, or written into it unsaid."""
-        if self._uncounted and self._skips(database, slot):
+        if self._uncounted and not self.has_counted(database, slot):
             return
         account: Account | None = getattr(value, "account", None)
         if account is not None:
@@ -228,7 +210,7 @@ class MemoryAccounting:
 
 def _weigh(value: Any) -> int:
     try:
-        return int(value.memory(None if len(value) <= EXACT else EXACT))
+        return collection_weight(value, None if len(value) <= EXACT else EXACT)
     except Exception:
         if not value.weighed_each_write:
             raise

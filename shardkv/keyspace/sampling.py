@@ -6,14 +6,14 @@ A few keys are drawn (``maxmemory-samples`` for each that goes), and a pool keep
 from __future__ import annotations
 
 from bisect import bisect
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import accumulate, chain, islice
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from collections.abc import Callable, Iterator, Sequence
+from itertools import accumulate, chain
+from operator import attrgetter
+from typing import TYPE_CHECKING, Final, TypeAlias
 
-from ..values.buckets import Buckets
-from .database import LARGE_SLOT, Database
-from .key_usage import Keys
+from .database import Database
 from .slots import SLOT_COUNT, key_slot
+from .table import LARGE_SLOT, KeyTable
 
 if TYPE_CHECKING:
     from random import Random
@@ -30,8 +30,6 @@ _REFUSALS: Final = 64
 _DRAWS: Final = 64
 #: More slots than this are not asked for one draw.
 _TRIES: Final = 1024
-#: A time beyond all times.
-_NEVER: Final = 1 << 63
 
 #: Keys of a database.
 Batch: TypeAlias = tuple[Database, list[bytes]]
@@ -44,11 +42,12 @@ _PLACES: Final = (1 << _PLACE_BITS) - 1
 class Drawing:
     """Chooses keys by one order: lru, lfu, ttl or random. ``volatile``: only keys that expire may go."""
 
-    __slots__ = ("_known", "_order", "_pool", "_random", "_rng", "_turn", "_volatile")
+    __slots__ = ("_known", "_order", "_pool", "_random", "_rng", "_size", "_turn", "_volatile")
 
     def __init__(self, order: str, rng: Random, *, volatile: bool) -> None:
         self._order = order
         self._volatile = volatile
+        self._size: Callable[[KeyTable], int] = attrgetter("expiring") if volatile else len  #: eligible keys
         self._rng = rng
         self._random = rng.random
         self._pool: dict[Database, list[bytes]] = {}
@@ -109,60 +108,43 @@ class Drawing:
             for _ in range(WINDOWS):
                 start = database.live[int(self._random() * len(database.live))] - int(self._random() * width)
                 start = max(0, min(start, SLOT_COUNT - width))
-                keys += chain.from_iterable(database.values[start : start + width])
+                for table in database.values[start : start + width]:
+                    table.scan(0, keys)
             return
         drawn = self._draw(database, count)
+        for key in self._pool.get(database, ()):
+            if database.expiry(key) is not None:
+                drawn.setdefault(key_slot(key), []).append(key)
         keys += chain.from_iterable(drawn.values())
-        worths += self._worths(database, drawn, drawn)
-        places = [key for key in self._pool.get(database, ()) if not self._volatile or database.expiry(key) is not None]
-        keys += places
-        for key in places:
-            slot = key_slot(key)
-            worths += self._worths(database, (slot,), {slot: (key,)})
+        worths += self._worths(database, drawn)
 
-    def _worths(self, database: Database, slots: Iterable[int], keys: Keys) -> list[int]:
-        """The same for the keys of these slots."""
+    def _worths(self, database: Database, keys: dict[int, list[bytes]]) -> list[int]:
+        """The worths of keys, which are given by slot."""
         if self._order == "ttl":
-            expires = database.expires
-            return [(expires[slot] or {}).get(key, _NEVER) for slot in slots for key in keys[slot]]
-        usage = database.usage
-        return [] if usage is None else usage.worths_of(slots, keys, database.access)
+            tables = database.values
+            return [tables[slot].expiry(key) or 0 for slot, names in keys.items() for key in names]
+        return [] if database.usage is None else database.usage.worths_of(keys)
 
     # ---- drawing
 
     def _draw(self, database: Database, count: int) -> dict[int, list[bytes]]:
         """About so many random keys that may go by slot, a few from each of several slots; fewer if there are few."""
-        held_in = self._held_in(database)
         drawn: dict[int, list[bytes]] = {}
         found = 0
         for slot, most in self._slots(database):
-            keys = self._some(held_in[slot], min(most, count))
+            keys = database.values[slot].sample(self._rng, min(most, count), self._volatile)
             drawn[slot] = drawn.get(slot, []) + keys
             found += len(keys)
             if found >= count:
                 break
         return drawn
 
-    def _held_in(self, database: Database) -> Sequence[Any]:
-        """What holds the keys that may go, by slot."""
-        return database.expires if self._volatile else database.values
-
-    def _some(self, held: Any, wanted: int) -> list[bytes]:
-        """So many of the keys of a slot, or all."""
-        if isinstance(held, Buckets):
-            return [held.choose(self._rng) for _ in range(wanted)]
-        spare = len(held) - wanted
-        if spare <= 0:
-            return list(held)
-        start = int(self._random() * min(spare + 1, LARGE_SLOT))  # going there takes as many steps
-        return list(islice(held, start, start + wanted))
-
     def _slots(self, database: Database) -> Iterator[tuple[int, int]]:
         """Random slots that hold keys which may go, a large one as often as it holds many; and how many of its keys are
         to be drawn: of a large one as many as a small one has, if there are small ones."""
-        random, held_in, eligible = self._random, self._held_in(database), self._eligible(database)
+        random, tables, eligible = self._random, database.values, self._eligible(database)
         slots, large = self._known_slots(database)
-        in_large = list(accumulate(len(held_in[slot] or ()) for slot in large))
+        in_large = list(accumulate(self._size(tables[slot]) for slot in large))
         small = eligible - (in_large[-1] if in_large else 0)
         few = min(PORTION, small // len(slots) + 1) if slots else PORTION
         refused = 0
@@ -172,8 +154,7 @@ class Drawing:
                 yield large[bisect(in_large, place)], few
                 continue
             slot = slots[int(random() * len(slots))] if slots else -1
-            held = held_in[slot] if slots else None
-            if held:
+            if slots and self._size(tables[slot]):
                 yield slot, PORTION
                 continue
             refused += 1
@@ -184,8 +165,7 @@ class Drawing:
         """The slots that hold keys which may go, or did a while ago, but for the large ones; and those."""
         known, draws = self._known.get(database, (([], []), 0))
         if draws == 0:
-            held_in = self._held_in(database)
-            sizes = {slot: len(held) for slot, held in enumerate(held_in) if held}
+            sizes = {slot: size for slot, size in enumerate(map(self._size, database.values)) if size}
             large = [slot for slot, size in sizes.items() if size > LARGE_SLOT]
             known, draws = ([slot for slot, size in sizes.items() if size <= LARGE_SLOT], large), _DRAWS
         # What few slots hold is soon gone.

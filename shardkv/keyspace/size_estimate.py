@@ -1,36 +1,36 @@
-"""How much memory a key takes, as an estimate: the objects that Python keeps for it, with their share of a dict.
-
-The allocator gives memory out in blocks of 16 bytes, and from half a kilobyte on with a head before it. ``TEXT`` is
-what a ``bytes`` object takes beside its text with all of that: it is added before the sum is cut to whole blocks
-(``(len(text) + TEXT) & BLOCKS``), which is how the tuned commands compute it.
-"""
+"""Estimates of the memory that a key takes, in bytes."""
 
 from __future__ import annotations
 
 from sys import getsizeof
 from typing import Any, Final
 
-from .database import STRINGS
+from .table import COSTS, embedded_size
 
-#: An entry of a dict (hash, key, value), at the usual fill.
-ENTRY: Final = 40
-#: Beside it an entry of the dict of expiry times, and the time.
-EXPIRY: Final = ENTRY + 32
-#: Bytes of a string object beside its text, and what cuts to whole blocks.
-TEXT: Final = 56
-BLOCKS: Final = -16
-#: An integer that is not one of those that Python keeps anyway; as an element of a value it counts the same.
-NUMBER: Final = 32
+#: The forms of a string: as it was set, after INCR, and after APPEND or SETRANGE.
+STRINGS: Final = (bytes, int, bytearray)
+
+#: A key without its text and its value.
+ENTRY: Final = COSTS.entry
+EXPIRY: Final = COSTS.expiry
+#: A ``bytes`` object without its text, with the allocator's rounding.
+TEXT: Final = 48
 
 
 def string_weight(value: bytes | int | bytearray) -> int:
-    """Bytes of a string, in whichever form it is held."""
+    """The size of a string in any form."""
     if type(value) is bytes:
-        return (len(value) + TEXT) & BLOCKS
-    return NUMBER if type(value) is int else (getsizeof(value) + TEXT) & BLOCKS
+        return len(value) if len(value) <= COSTS.embedded_max else len(value) + TEXT
+    return COSTS.integer if type(value) is int else getsizeof(value) + TEXT
+
+
+def collection_weight(value: Any, samples: int | None) -> int:
+    """The size of any other value, from ``samples`` elements (None: all). One that is about to be embedded counts as
+    if it were."""
+    return embedded_size(value) or int(value.memory(samples))
 
 
 def weight(key: bytes, value: Any, *, expires: bool, samples: int | None) -> int:
-    """Bytes of a key and its value. Of a large collection so many elements are looked at (None: all)."""
-    held = string_weight(value) if type(value) in STRINGS else int(value.memory(samples))
-    return ENTRY + ((len(key) + TEXT) & BLOCKS) + held + (EXPIRY if expires else 0)
+    """The size of a key with its value."""
+    size = string_weight(value) if type(value) in STRINGS else collection_weight(value, samples)
+    return ENTRY + len(key) + size + (EXPIRY if expires else 0)

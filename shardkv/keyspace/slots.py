@@ -12,7 +12,8 @@ from contextlib import suppress
 from itertools import repeat
 from typing import TYPE_CHECKING, Final
 
-SLOT_COUNT: Final = 16384
+SLOT_BITS: Final = 14
+SLOT_COUNT: Final = 1 << SLOT_BITS
 SLOT_MASK: Final = SLOT_COUNT - 1
 
 

@@ -5,13 +5,14 @@ They are indexed and iterated like the lists of all slots. Slices and compiled c
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Iterator
+from functools import partial
 from itertools import repeat
-from types import NoneType
 from typing import Any
 
 from .slots import SLOT_COUNT
+from .table import KeyTable
 
 
 class _SparseTable(defaultdict[int, Any]):
@@ -23,6 +24,6 @@ class _SparseTable(defaultdict[int, Any]):
         return map(self.get, range(SLOT_COUNT), repeat(self.default_factory()))
 
 
-def sparse_tables() -> Any:
-    """Stand-ins for ``values``, ``expires`` and ``access``."""
-    return _SparseTable(dict), _SparseTable(NoneType), _SparseTable(int)
+def sparse_tables(to_pack: deque[bytes]) -> Any:
+    """Stand-ins for ``values`` and ``access``."""
+    return _SparseTable(partial(KeyTable, to_pack)), _SparseTable(int)

@@ -95,7 +95,7 @@ class Context(Call):
         value: Value | None = db.values[slot].get(key)
         if value is None:
             return None
-        if db.expires[slot] is not None and db.expired(key, slot):
+        if db.expiring and db.expired(key, slot):
             self.keys.expiring.expire(db, key)
             return None
         return value
@@ -105,7 +105,7 @@ class Context(Call):
         db = self.db
         slot = key_slot(key)
         value: Value | None = db.values[slot].get(key)
-        if value is not None and db.expires[slot] is not None and db.expired(key, slot):
+        if value is not None and db.expiring and db.expired(key, slot):
             self.keys.expiring.expire(db, key)
             value = None
         stats = self.statistics.stats
@@ -229,14 +229,13 @@ class Context(Call):
             self._open(self.opened, key)
         db = self.db
         slot = key_slot(key)
-        times = db.expires[slot]
-        if times is not None and key in times:
+        if db.expiring and db.values[slot].expiry(key) is not None:
             if db.expired(key, slot):
                 self.keys.expiring.expire(db, key)  # what has expired goes as expired, not as overwritten
             if not keep_ttl:
                 db.expire_at(key, None)
         if self.observers.interests.attentive:
-            self.overwritten(key, db.values[slot].get(key), value)
+            self.overwritten(key, db.values[slot].view(key), value)
         self._put(slot, key, value)
 
     def overwritten(self, key: bytes, old: Value | None, new: Value) -> None:
@@ -259,12 +258,11 @@ class Context(Call):
     def _put(self, slot: int, key: bytes, value: Value) -> None:
         db = self.db
         held = db.values[slot]
-        old = held.get(key)
-        held[key] = value
+        old = held.put(key, value)
         if old is None:
             db.grown(slot, len(held))
             if type(value) not in STRING_TYPES:
-                db.newborn.append(key)
+                db.to_pack.append(key)
             if self.observers.interests.attentive:
                 self.observers.notice(db, key, "new")
         elif (type(old) not in STRING_TYPES or (type(old) is bytes and len(old) > LONG)) and old is not value:

@@ -109,7 +109,7 @@ def _bulk(chosen: argparse.Namespace) -> list[str]:
 
 
 def _memory(chosen: argparse.Namespace) -> list[str]:
-    grown = memory.compare(memory.data(0.1 if chosen.quick else 1.0), _tell)
+    grown = memory.compare(memory.data(0.1 if chosen.quick else 1.0), _tell, chosen.beside or ())
     print(f"\n{memory.as_table(grown)}")
     return memory.missed(grown)
 
@@ -237,7 +237,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         type=beside.server_kind,
         action="append",
         metavar="FILE",
-        help=f"--speed with one more server, and ratios to the best: its program, or {' or '.join(beside.NAMED)}",
+        help=f"one more server for --speed or --memory: its program, or {' or '.join(beside.NAMED)}",
     )
     parser.add_argument("--short", action="store_true", help="the short runs of --quick, but all tests and rounds")
     parser.add_argument("--rounds", type=int, help="runs of each test, of which the median counts (3; quick: 1)")
@@ -257,7 +257,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     if unknown := sorted(set(chosen.tests or ()) - set(names)):
         parser.error(f"no such test: {', '.join(unknown)}")
 
-    chosen.speed |= bool(chosen.beside)
+    chosen.speed |= bool(chosen.beside) and not chosen.memory
     asked = {name for name in TABLES if getattr(chosen, name)}
     everything = not (chosen.speed or asked)
     complaints = _speed(chosen, names) if chosen.speed or everything else []

@@ -1,13 +1,15 @@
-"""What data costs in memory: the growth of the resident memory of both processes for the same data."""
+"""What data costs in memory: the growth of the resident memory of each server for the same data."""
 
 from __future__ import annotations
 
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
+from random import Random
 from typing import Final
 
 import hiredis
@@ -43,6 +45,8 @@ class Growth:
     most: float
     ours: float
     theirs: float
+    others: tuple[float, ...] = ()  #: of the servers of ``--beside``
+    totals: tuple[int, ...] = ()  #: the resident memory of all servers, in the same order
 
     @property
     def ratio(self) -> float:
@@ -79,34 +83,54 @@ def _collections(command: bytes, keys: int) -> Iterator[Words]:
         yield command, b"%b:%d" % (command, number), *(b"element:%d" % (number + place) for place in range(100))
 
 
-def _strings(keys: int) -> Iterator[Words]:
+def _strings(keys: int, pattern: bytes, *options: bytes) -> Iterator[Words]:
     for number in range(keys):
-        yield b"SET", b"key:%012d" % number, b"xxx"
+        yield b"SET", b"key:%d" % number, pattern % number, *options
+
+
+def _churn(keys: int) -> Iterator[Words]:
+    """Every key is replaced ten times by a new one, in random order, while the sizes of values drift."""
+    rng = Random(1)
+    order = list(range(keys))
+    for turn in range(11):
+        rng.shuffle(order)
+        longest = (40, 400, 120)[turn % 3]
+        for number in order:
+            yield b"DEL", b"key:%d:%d" % (turn - 1, number)
+            yield b"SET", b"key:%d:%d" % (turn, number), bytes(rng.randrange(longest))
 
 
 def data(scale: float = 1.0) -> list[Data]:
-    """What is measured: 100,000 small hashes, 10,000 collections of each other type, a million strings."""
+    """The data sets: 100,000 small hashes, 10,000 collections of each other type, one and five million strings."""
     small, many = int(100_000 * scale), int(10_000 * scale)
     strings = int(1_000_000 * scale)
     return [
-        Data("hashes of 5", 2.5, 5 * small, lambda: _hashes(small)),
-        Data("hashes by field", 2.5, 5 * small, lambda: _hashes_by_field(small)),
-        Data("zsets by member", 2.5, 100 * many, lambda: _zsets_by_member(many)),
-        Data("zsets of 100", 2.5, 100 * many, lambda: _zsets(many)),
-        Data("lists of 100", 2.5, 100 * many, lambda: _collections(b"RPUSH", many)),
-        Data("sets of 100", 2.5, 100 * many, lambda: _collections(b"SADD", many)),
-        Data("strings", 2.0, strings, lambda: _strings(strings)),
+        Data("hashes of 5", 1.0, 5 * small, lambda: _hashes(small)),
+        Data("hashes by field", 1.0, 5 * small, lambda: _hashes_by_field(small)),
+        Data("zsets by member", 1.5, 100 * many, lambda: _zsets_by_member(many)),
+        Data("zsets of 100", 1.0, 100 * many, lambda: _zsets(many)),
+        Data("lists of 100", 1.0, 100 * many, lambda: _collections(b"RPUSH", many)),
+        Data("sets of 100", 1.0, 100 * many, lambda: _collections(b"SADD", many)),
+        Data("integers", 1.0, strings, lambda: _strings(strings, b"%d")),
+        Data("strings of 32", 1.0, strings, lambda: _strings(strings, b"v%031d")),
+        Data("with an expiry", 1.0, strings, lambda: _strings(strings, b"value-%d", b"EX", b"3600")),
+        Data("after churn", 1.0, small, lambda: _churn(small)),
+        Data("small strings", 1.0, 5 * strings, lambda: _strings(5 * strings, b"value-%d")),
     ]
 
 
-def compare(wanted: Sequence[Data], tell: Callable[[str], None]) -> list[Growth]:
-    """Fills a fresh process of each kind with each of ``wanted``."""
+def compare(wanted: Sequence[Data], tell: Callable[[str], None], beside: Sequence[type[Server]] = ()) -> list[Growth]:
+    """Fills a fresh node, redis-server and server of each kind in ``beside`` with each of ``wanted``."""
+    kinds: list[type[Server]] = [Node, Redis, *beside]
     rows = []
     for one in wanted:
         tell(f"memory of {one.name}")
-        with Node(**SETTINGS) as ours, Redis(**SETTINGS) as theirs:
-            costs = [_growth(server, one) for server in (ours, theirs)]
-        rows.append(Growth(one.name, one.most, *costs))
+        with ExitStack() as stack:
+            servers = [stack.enter_context(kind(**SETTINGS)) for kind in kinds]
+            before = [_fill(server, one) for server in servers]
+            after = _settled(servers)
+        ours, theirs, *others = ((end - start) / one.elements for start, end in zip(before, after, strict=True))
+        rows.append(Growth(one.name, one.most, ours, theirs, tuple(others), after))
     return rows
 
 
@@ -121,24 +145,33 @@ def missed(rows: Iterable[Growth]) -> list[str]:
 
 def as_table(rows: Sequence[Growth]) -> str:
     """Bytes an element, side by side."""
-    lines = [f"{'bytes an element':<18}{'shardkv':>10}{'redis':>10}{'ratio':>8}{'most':>6}", "-" * 52]
-    lines += [f"{row.name:<18}{row.ours:>10.1f}{row.theirs:>10.1f}{row.ratio:>8.2f}{row.most:>6.1f}" for row in rows]
+    heading = f"{'bytes an element':<18}{'shardkv':>10}{'redis':>10}{'ratio':>8}{'most':>6}"
+    lines = [heading + f"{'--beside':>10}" * len(rows[0].others) + "   resident MB"]
+    for row in rows:
+        line = f"{row.name:<18}{row.ours:>10.1f}{row.theirs:>10.1f}{row.ratio:>8.2f}{row.most:>6.1f}"
+        line += "".join(f"{other:>10.1f}" for other in row.others)
+        lines.append(f"{line}   {' / '.join(str(total >> 20) for total in row.totals)}")
     return "\n".join(lines)
 
 
-def _growth(server: Server, one: Data) -> float:
+def _fill(server: Server, one: Data) -> int:
+    """Load a data set. Returns the resident memory before."""
     send(server, [(b"SET", b"first", b"x")])
     time.sleep(0.5)
     before = resident(server.pid)
     send(server, one.requests())
-    # Idle collections are packed gradually: wait until that finishes.
-    waited, last = REST_SECONDS, 0
+    return before
+
+
+def _settled(servers: Sequence[Server]) -> tuple[int, ...]:
+    """The resident memory, once it has stopped changing: idle collections are packed in the background."""
+    waited, last = REST_SECONDS, None
     time.sleep(REST_SECONDS)
-    while (now := resident(server.pid)) != last and waited < REST_LIMIT:
+    while (now := tuple(resident(server.pid) for server in servers)) != last and waited < REST_LIMIT:
         last = now
         time.sleep(1.0)
         waited += 1.0
-    return (now - before) / one.elements
+    return now
 
 
 def resident(pid: int) -> int:

@@ -9,10 +9,10 @@ from hypothesis import strategies as st
 from shardkv.config import Config
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import key_slot
+from shardkv.keyspace.table import LARGE_SLOT, KeyTable
 from shardkv.persist.rdb.payload import dump
 from shardkv.state.clients.transactions import Transactions
 from shardkv.state.session import Session
-from shardkv.values.buckets import Buckets
 from shardkv.values.lists import ListValue
 from shardkv.values.streams import StreamValue
 from tests.support.engine_client import EngineClient
@@ -155,7 +155,7 @@ def compare(
         kv.pipeline(limits)
         if crowded:
             for name in (b"a", b"{", b"l", b"h", b"s", b"z", b"x"):
-                kv.db.values[key_slot(name)] = Buckets({})
+                split(kv.db.values[key_slot(name)])
         if accounted:
             kv("CONFIG", "SET", "maxmemory", 2**40, "maxmemory-policy", "allkeys-lru")
         if heard:
@@ -200,6 +200,15 @@ def gate_transactions(kv: EngineClient) -> None:
     kv.engine.clients.transactions.__class__ = Unhurried
 
 
+def split(table: KeyTable) -> None:
+    """Give an empty table the buckets of a large slot."""
+    keys = [b"%d" % number for number in range(LARGE_SLOT + 1)]
+    for key in keys:
+        table.put(key, b"")
+    for key in keys:
+        table.pop(key)
+
+
 def state(kv: EngineClient) -> Any:
     """All that can be told of a database: values with their form, expiry times, access times, counts. Changes are
     counted for all databases together: a script's may be accounted where it began, or where it made them."""
@@ -235,10 +244,10 @@ def stream_state(held: StreamValue) -> Any:
 
 
 def uses(db: Database) -> dict[bytes, int]:
-    """When each key was used, which is known of those that are there and of no others."""
+    """The stamps of all keys. Every key must have one."""
     assert db.usage is not None
-    known = {key: at for held in db.usage.slots for key, at in held.items()}
-    assert known.keys() == set(db)
+    known = {key: db.values[key_slot(key)].stamp(key) for key in db}
+    assert all(known.values())
     return known
 
 

@@ -13,10 +13,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shardkv.errors import NotAnInteger, ReplyError
-from shardkv.keyspace import bulk_delete, slots
+from shardkv.keyspace import slots
 from shardkv.resp import longdouble, numbers
 from shardkv.values import bits, geo, geohash, hyperloglog, lcs, sparse_registers
-from shardkv.values.buckets import Buckets
 from shardkv.values.geohash import LATITUDES, LONGITUDES
 from shardkv.values.zsets import ZSetValue
 from tests.support.engine_client import EngineClient
@@ -31,7 +30,6 @@ def plain(module: ModuleType) -> Any:
         "shardkv.values.kernels",
         "shardkv.resp.integers",
         "shardkv.keyspace.hash_slots",
-        "shardkv.keyspace.bulk_take",
     )
     with patch.dict(sys.modules, dict.fromkeys(compiled)):
         made = module_from_spec(spec)
@@ -40,8 +38,8 @@ def plain(module: ModuleType) -> Any:
     return made
 
 
-NUMBERS, BITS, GEO, GEOHASH, SKETCHES, LCS, SPARSE, SLOTS, DELETE, LONG = map(
-    plain, (numbers, bits, geo, geohash, hyperloglog, lcs, sparse_registers, slots, bulk_delete, longdouble)
+NUMBERS, BITS, GEO, GEOHASH, SKETCHES, LCS, SPARSE, SLOTS, LONG = map(
+    plain, (numbers, bits, geo, geohash, hyperloglog, lcs, sparse_registers, slots, longdouble)
 )
 WORD = st.one_of(
     st.integers(-(2**65), 2**65).map(lambda number: b"%d" % number),
@@ -93,29 +91,6 @@ def test_sums_are_alike(old: bytes, by: bytes) -> None:
             return error.text
 
     assert total(longdouble) == total(LONG)
-
-
-NAME = st.sampled_from([b"a", b"b", b"{a}1", b"{a}2", b"{a}3", b"c"])
-
-
-@given(
-    held=st.dictionaries(NAME, st.sampled_from([b"", b"text", 5, b"x" * 100_000, bytearray(b"bits")])),
-    crowded=st.booleans(),
-    used=st.booleans(),
-    keys=st.lists(NAME),
-)
-def test_keys_are_taken_out_alike(held: dict[bytes, Any], crowded: bool, used: bool, keys: list[bytes]) -> None:
-    def taken(take_out: Any) -> Any:
-        values: list[Any] = [{} for _ in range(slots.SLOT_COUNT)]
-        for key, value in held.items():
-            values[slots.key_slot(key)][key] = value
-        if crowded:
-            values = [Buckets(each) if each else each for each in values]
-        rooms = [dict.fromkeys(held, 1)] * slots.SLOT_COUNT if used else None
-        outcome = take_out(values, rooms, keys)
-        return outcome, [list(each.items()) for each in values if each], rooms and rooms[0]
-
-    assert taken(bulk_delete.take_out) == taken(DELETE.take_out)
 
 
 @given(

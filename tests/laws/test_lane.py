@@ -346,7 +346,7 @@ def test_what_is_made_at_once_rests_alike(members: list[bytes], scores: list[byt
     for client in clients:
         client.pipeline(limits, *requests)
     for name in (b"set", b"right", b"left", b"hash", b"zset"):
-        ours, theirs = (client.db.get(name) for client in clients)
+        ours, theirs = (client.db.view(name) for client in clients)
         assert _parts(ours) == _parts(theirs)
 
 

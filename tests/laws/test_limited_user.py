@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from random import Random
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import pytest
 from hypothesis import given
@@ -21,6 +21,7 @@ from shardkv.declaration.spec import Command
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import key_slot
+from shardkv.keyspace.table import KeyTable
 from tests.compat.machine.draw import request
 from tests.compat.machine.pools import ALL_KEYS, KEYS
 from tests.support.command_tables import SERVER_COMMANDS
@@ -80,41 +81,27 @@ def _reachable() -> list[Command]:
 COMMANDS: Final = _reachable()
 
 
-class Watchful(dict[bytes, Any]):
-    """A slot's key table that records every key read or written."""
+class Watchful:
+    """Wraps the table of a slot and records every key that is read or changed."""
 
-    def __init__(self, held: dict[bytes, Any], seen: list[bytes]) -> None:
-        super().__init__(held)
-        self._seen = seen
+    def __init__(self, table: KeyTable, seen: list[bytes]) -> None:
+        self._table, self._seen = table, seen
 
-    def get(self, key: bytes, default: Any = None) -> Any:
-        self._seen.append(key)
-        return super().get(key, default)
+    def __getattr__(self, name: str) -> Any:
+        def recorded(key: bytes, *arguments: Any) -> Any:
+            self._seen.append(key)
+            return getattr(self._table, name)(key, *arguments)
 
-    def pop(self, key: bytes, *default: Any) -> Any:
-        self._seen.append(key)
-        return super().pop(key, *default)
+        return recorded if name in ("get", "view", "put", "pop", "expire_at") else getattr(self._table, name)
 
-    def setdefault(self, key: bytes, default: Any = None) -> Any:
-        self._seen.append(key)
-        return super().setdefault(key, default)
+    def __contains__(self, key: bytes) -> bool:
+        return self.view(key) is not None
 
-    def __getitem__(self, key: bytes) -> Any:
-        self._seen.append(key)
-        return super().__getitem__(key)
+    def __len__(self) -> int:
+        return len(self._table)
 
-    def __setitem__(self, key: bytes, value: Any) -> None:
-        self._seen.append(key)
-        super().__setitem__(key, value)
-
-    def __delitem__(self, key: bytes) -> None:
-        self._seen.append(key)
-        super().__delitem__(key)
-
-    def __contains__(self, key: object) -> bool:
-        assert isinstance(key, bytes)
-        self._seen.append(key)
-        return super().__contains__(key)
+    def __iter__(self) -> Any:
+        return iter(self._table)
 
 
 class Limited:
@@ -131,9 +118,7 @@ class Limited:
         self.fill()
         database: Database = self.owner.db
         for slot in {key_slot(key) for key in ALL_KEYS}:
-            held = database.values[slot]
-            assert isinstance(held, dict)
-            database.values[slot] = Watchful(held, self.seen)
+            database.values[slot] = cast(KeyTable, Watchful(database.values[slot], self.seen))
 
     def _enter(self) -> EngineClient:
         client = self.owner.other()

@@ -306,9 +306,8 @@ def test_every_bit_of_a_file_may_flip_and_its_end_be_anywhere() -> None:
             assert not proven(data)
         else:
             assert proven(data)
-        for value in databases[0].values:
-            for held in value.values():
-                checked(held)
+        for _, held in databases[0].items():
+            checked(held)
 
     for place in range(0, len(data), 11):
         fed(data[:place])

@@ -15,9 +15,9 @@ from tests.laws.test_lane import LaneClient
 from tests.support.engine_client import EngineClient, decode_all, refused
 
 OUT = "OOM command not allowed when used memory > 'maxmemory'."
-#: More than an empty node uses, including the per-key access tables.
+#: More than an empty node uses.
 ROOM = 4 * 2**20
-VALUE = "x" * 200
+VALUE = "x" * 350
 
 
 def limited(kv: EngineClient, policy: str, room: int = ROOM) -> None:

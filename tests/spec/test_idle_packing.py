@@ -142,4 +142,4 @@ def test_a_collection_that_is_gone_before_it_has_grown_is_forgotten(kv: EngineCl
     new_collections.step(lambda: False)
     new_collections.step(lambda: False)
     assert kv("GET", "list:1") == "a text now"
-    assert not kv.db.newborn
+    assert not kv.db.to_pack

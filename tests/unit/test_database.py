@@ -9,8 +9,9 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
-from shardkv.keyspace.database import LARGE_SLOT, SMALL_SLOT, Database, glob_keys
+from shardkv.keyspace.database import Database, glob_keys
 from shardkv.keyspace.slots import SLOT_COUNT, hash_tag, key_slot
+from shardkv.keyspace.table import LARGE_SLOT
 
 NAMES = st.one_of(
     st.integers(0, 20).map(lambda number: b"k%d" % number),
@@ -63,7 +64,7 @@ class DatabaseMachine(RuleBasedStateMachine):
     def drop_slot(self, name: bytes) -> None:
         slot = key_slot(name)
         gone = [held for held in self.values if key_slot(held) == slot]
-        assert self.database.drop_slot(slot) == len(gone)
+        assert sum(map(self.database.discard, list(self.database.values[slot]))) == len(gone)
         for held in gone:
             del self.values[held]
             self.times.pop(held, None)
@@ -143,20 +144,13 @@ def test_random_keys_are_drawn_about_evenly_from_uneven_slots() -> None:
     assert max(drawn.values()) < 2 * min(drawn.values())
 
 
-def test_clearing_leaves_alone_what_is_empty_but_for_tables_that_have_grown() -> None:
-    """Test suites clear after each test; a database of many keys that were deleted one by one gives its memory back."""
+def test_clearing_leaves_empty_tables_alone() -> None:
+    """Test suites clear after each test."""
     database = new_database()
     bystander = database.values[0]
     database.put(b"a", b"v")
     database.clear()
     assert database.values[0] is bystander
-    for number in range(SMALL_SLOT + 1):
-        database.put(b"{tag}%d" % number, b"v")
-    for number in range(SMALL_SLOT + 1):
-        database.discard(b"{tag}%d" % number)
-    emptied = database.values[key_slot(b"tag")]
-    database.clear()
-    assert database.values[key_slot(b"tag")] is not emptied
     database.check()
 
 

@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 from random import Random
-from sys import getsizeof
 
 import pytest
 
 from shardkv.config import Config
 from shardkv.keyspace.bulk_delete import give_up
-from shardkv.keyspace.compact_dict import fitted
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.eviction import Eviction, Policy, eviction
-from shardkv.keyspace.key_usage import ROOMS, Frequency, Recency, Usage
+from shardkv.keyspace.key_usage import Frequency, Recency, Usage
+from shardkv.keyspace.lru_walk import gather
 from shardkv.keyspace.memory_accounting import MemoryAccounting
 from shardkv.keyspace.slots import SLOT_COUNT, key_slot
-from shardkv.values.buckets import Buckets
 
 NOW = 1_700_000_000_000
 
@@ -30,7 +28,7 @@ class Now:
 def a_database(usage: Usage | None = None, index: int = 0) -> Database:
     database = Database(index, bytearray(b"\x01" * SLOT_COUNT))
     database.now = NOW
-    database.usage = usage
+    database.track_usage(usage)
     database.accounting = MemoryAccounting([database], lambda: None)
     return database
 
@@ -84,8 +82,6 @@ def test_the_longest_unused_goes_first_in_one_large_slot() -> None:
     for number in range(3000):
         put(database, b"{tag}:%d" % number)
         clock.now += 100
-    slot = key_slot(b"{tag}")
-    assert isinstance(usage.slots[slot], Buckets)
     gone = chosen(choosing("allkeys-lru"), [database], 500, samples=10)
     assert sum(int(key[6:]) for key in gone) / 500 < 700
 
@@ -167,12 +163,11 @@ def test_the_walk_comes_by_every_key_once_a_round() -> None:
         put(database, b"{tag}:%d" % number)
         put(database, b"key:%d" % number)
     met: list[bytes] = []
-    slot = inner = 0
-    while True:
-        room, slot, inner = usage.walk(slot, inner)
-        met += room
-        if not slot and not inner:
-            break
+    cursor = 0
+    while len(met) < 10_000:
+        cursor, keys, stamps = gather(database.values, database.occupied, cursor, 1)
+        assert stamps == [usage.fresh()] * len(keys)
+        met += keys
     assert len(met) == 10_000
     assert set(met) == set(database)
 
@@ -193,7 +188,7 @@ def test_an_evicted_key_leaves_nothing_behind(tag: bytes) -> None:
             database.put(key, number if number % 2 else bytearray(b"buffer"))
     keys = list(database)
     gone = give_up(database, accounting, [b"nobody", *keys[:1500], keys[0]])
-    assert gone == keys[:1500]
+    assert sorted(gone) == sorted(keys[:1500])
     database.check()
     assert set(database) == set(keys[1500:])
     used = accounting.used
@@ -202,7 +197,7 @@ def test_an_evicted_key_leaves_nothing_behind(tag: bytes) -> None:
     assert accounting.used == used
     give_up(database, accounting, keys[1500:])
     assert database.size == database.expiring == accounting.used == 0
-    assert not any(usage.slots)
+    database.check()
 
 
 def test_a_large_evicted_value_is_freed_in_the_background() -> None:
@@ -218,84 +213,54 @@ def test_a_large_evicted_value_is_freed_in_the_background() -> None:
 # ---- access tracking
 
 
-def test_keys_of_a_room_that_is_divided_stay_known() -> None:
+SLOT = key_slot(b"k")
+
+
+def test_stamps_of_an_earlier_policy_are_not_read() -> None:
     clock = Now()
-    usage = Recency(clock)
-    assert len({id(room) for room in usage.slots}) == ROOMS
-    keys = [b"key:%d" % number for number in range(100_000)]
-    for key in keys[:50_000]:
-        usage.slots[key_slot(key)][key] = usage.fresh()
-    clock.now += 60_000
-    for key in keys[50_000:]:
-        usage.new(key_slot(key), key)
-    tagged = key_slot(b"{tag}")
-    usage.fill(tagged, [b"{tag}%d" % number for number in range(100_000)], NOW // 1000)
-    assert isinstance(usage.slots[tagged], Buckets)
-    assert len({id(room) for room in usage.slots}) > ROOMS
-    for slot, width in enumerate(usage.widths):
-        first = slot & -width
-        assert all(usage.slots[place] is usage.slots[slot] for place in range(first, first + width))
-    assert [usage.idle_seconds(key_slot(key), key) for key in keys] == [60] * 50_000 + [0] * 50_000
-    assert usage.idle_seconds(tagged, b"{tag}5") == 60
-
-
-def test_a_slot_that_is_dropped_takes_no_neighbour_with_it() -> None:
-    usage = Recency(Now())
-    usage.new(7, b"gone")
-    usage.new(8, b"stays")
-    usage.drop(7, [b"gone"])
-    assert usage.idle_seconds(7, b"gone") is None
-    assert usage.idle_seconds(8, b"stays") == 0
+    database = a_database(Recency(clock))
+    put(database, b"k")
+    database.track_usage(Frequency(clock, Config(), Random(1)))
+    assert database.frequency(b"k") == 5
 
 
 def test_the_last_access_is_reported_in_seconds() -> None:
     clock = Now()
     usage = Recency(clock)
-    usage.new(7, b"k")
+    put(a_database(usage), b"k")
     clock.now += 5_500
-    assert usage.idle_seconds(7, b"k") == 5
-    usage.set_idle(7, b"k", 100)
-    assert usage.idle_seconds(7, b"k") == 100
-    assert usage.idle_seconds(7, b"other") is None
+    assert usage.idle_seconds(SLOT, b"k") == 5
+    usage.set_idle(SLOT, b"k", 100)
+    assert usage.idle_seconds(SLOT, b"k") == 100
+    assert usage.idle_seconds(SLOT, b"{k}other") is None
 
 
 def test_a_counter_rises_fades_and_ends_at_its_most() -> None:
     clock, config = Now(), Config()
     usage = Frequency(clock, config, Random(1))
-    usage.new(7, b"k")
-    assert usage.count(7, b"k") == 5
-    usage.used(7, b"k")
-    assert usage.count(7, b"k") == 6  # the first use always counts
+    put(a_database(usage), b"k")
+    assert usage.count(SLOT, b"k") == 5
+    usage.used(SLOT, b"k")
+    assert usage.count(SLOT, b"k") == 6  # the first use always counts
     config.set([(b"lfu-log-factor", b"0")])
     for _ in range(300):
-        usage.used(7, b"k")
-    assert usage.count(7, b"k") == 255
+        usage.used(SLOT, b"k")
+    assert usage.count(SLOT, b"k") == 255
     clock.now += 10 * 60_000
-    assert usage.count(7, b"k") == 245
+    assert usage.count(SLOT, b"k") == 245
     config.set([(b"lfu-decay-time", b"5")])
-    assert usage.count(7, b"k") == 253
+    assert usage.count(SLOT, b"k") == 253
     clock.now += 10_000 * 60_000
-    assert usage.count(7, b"k") == 0
+    assert usage.count(SLOT, b"k") == 0
 
 
 def test_keys_that_nothing_is_known_of_take_the_time_of_their_slot() -> None:
     clock = Now()
     usage = Recency(clock)
-    usage.new(7, b"known")
-    usage.fill(7, [b"known", b"other"], NOW // 1000 - 60)
-    assert usage.idle_seconds(7, b"known") == 0
-    assert usage.idle_seconds(7, b"other") == 60
-
-
-def test_a_dict_in_which_keys_came_and_went_is_made_smaller_and_no_other() -> None:
-    held = {b"%d" % number: number for number in range(7)}
-    for number in range(1000):
-        held[b"x%d" % number] = number
-        del held[next(iter(held))]
-    smaller = fitted(held)
-    assert smaller == held
-    assert getsizeof(smaller) < getsizeof(held)
-    assert fitted(smaller) is smaller
-    for count in range(200):
-        fresh = {b"%d" % number: number for number in range(count)}
-        assert getsizeof(fitted(fresh)) == getsizeof(fresh)
+    database = a_database()
+    put(database, b"{k}other")
+    database.track_usage(usage)
+    put(database, b"k")
+    usage.fill(SLOT, NOW // 1000 - 60)
+    assert usage.idle_seconds(SLOT, b"k") == 0
+    assert usage.idle_seconds(SLOT, b"{k}other") == 60

@@ -8,8 +8,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from shardkv.keyspace.database import Database
-from shardkv.keyspace.expiry import PORTION, SLOTS_A_LOOK, ExpireCycle
+from shardkv.keyspace.expiry import SLOTS_PER_CHECK, ExpireCycle
 from shardkv.keyspace.slots import SLOT_COUNT, key_slot
+from shardkv.keyspace.table.plain import DUE_MAX
 
 NOW = 10_000
 
@@ -64,7 +65,7 @@ def test_one_round_deletes_what_has_passed_and_nothing_else(times: dict[bytes, i
 def test_rounds_that_are_cut_short_go_on_where_they_stopped(times: dict[bytes, int | None], looks: int) -> None:
     database = filled(times)
     cycle = ExpireCycle(database)
-    for _ in range(SLOT_COUNT // SLOTS_A_LOOK + 2):
+    for _ in range(SLOT_COUNT // SLOTS_PER_CHECK + 2):
         if cycle.step(NOW, remove, budget(looks)):
             break
     database.check()
@@ -72,7 +73,7 @@ def test_rounds_that_are_cut_short_go_on_where_they_stopped(times: dict[bytes, i
 
 
 def test_a_slot_with_very_many_expiry_times_is_looked_at_in_portions() -> None:
-    count = 5 * PORTION
+    count = 5 * DUE_MAX
     database = filled({b"{tag}%d" % number: NOW - 1 for number in range(count)})
     cycle = ExpireCycle(database)
     deleted: list[bytes] = []
@@ -83,7 +84,7 @@ def test_a_slot_with_very_many_expiry_times_is_looked_at_in_portions() -> None:
 
     cycle.cursor = key_slot(b"tag")
     cycle.step(NOW, note, budget(0))
-    assert len(deleted) == PORTION
+    assert len(deleted) == DUE_MAX
     while database.expiring:
         cycle.step(NOW, note, never)
     assert len(deleted) == count
@@ -91,13 +92,13 @@ def test_a_slot_with_very_many_expiry_times_is_looked_at_in_portions() -> None:
 
 
 def test_live_keys_of_a_large_slot_do_not_hide_the_dead_ones() -> None:
-    times: dict[bytes, int | None] = {b"{tag}live%d" % number: NOW + 1000 for number in range(3 * PORTION)}
+    times: dict[bytes, int | None] = {b"{tag}live%d" % number: NOW + 1000 for number in range(3 * DUE_MAX)}
     times |= {b"{tag}dead%d" % number: NOW - 1 for number in range(100)}
     database = filled(times)
     cycle = ExpireCycle(database)
     for _ in range(10):
         cycle.step(NOW, remove, never)
-    assert database.expiring == 3 * PORTION
+    assert database.expiring == 3 * DUE_MAX
     database.check()
 
 

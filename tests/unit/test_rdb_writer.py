@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from shardkv.config import Config
-from shardkv.keyspace.database import LARGE_SLOT, Database
+from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import SLOT_COUNT, key_slot
+from shardkv.keyspace.table import LARGE_SLOT
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.reader import RdbReader

@@ -81,9 +81,10 @@ def _metrics(ctx: Context) -> Metrics:
 def _memory(ctx: Context, slot: int) -> float:
     total = 0.0
     for database in filter(None, ctx.keys.databases):
-        held, times = database.values[slot], database.expires[slot] or ()
+        held = database.values[slot]
         for key, stored in islice(held.items(), _SAMPLES):
-            total += weight(key, stored, expires=key in times, samples=_SAMPLES) * max(1, len(held) / _SAMPLES)
+            expires = held.expiry(key) is not None
+            total += weight(key, stored, expires=expires, samples=_SAMPLES) * max(1, len(held) / _SAMPLES)
     return total
 
 

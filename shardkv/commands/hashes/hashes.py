@@ -44,7 +44,7 @@ def _set(ctx: Context, name: bytes, pairs: tuple[bytes, ...]) -> int:
         ctx.create(name, held)
     else:
         if held.rests:
-            ctx.db.newborn.append(name)  # so that it is packed again
+            ctx.db.to_pack.append(name)  # so that it is packed again
         created = held.update(pairs, ctx.config)
     touch_fields(ctx, name, "hset", pairs[::2])
     return created

@@ -45,10 +45,10 @@ def restore_asking(engine: Engine) -> Callable[[Database, list[bytes]], bool]:
             return False
         if (type(value) is HashValue and value.times is not None) or type(value) in db.feed.types:
             return False
-        held[key] = value
+        held.put(key, value)
         db.grown(slot, len(held))
         if type(value) not in STRING_TYPES:
-            db.newborn.append(key)
+            db.to_pack.append(key)
         db.access[slot] = db.clock
         db.dirty += 1
         return True

@@ -8,9 +8,11 @@ from ...values.hashes import HashValue
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
 from ...keyspace.prefetch cimport Seek, prefetch
-from .borrowed cimport PyDict_GetItemWithError, hash_of, slot_get, slot_offset, type_of
-from .buckets cimport BUCKETS, bucket_of, dict_at
+from ...keyspace.table.compact cimport AS_OBJECT, Entry, KeyTable, find_entry, object_of
+from .borrowed cimport hash_of, slot_get, slot_offset, type_of
+from .buckets cimport BUCKETS, bucket_of
 from .core cimport Known, Lane
+from .keyspace cimport first_key
 from .requests cimport Request
 
 cdef PyObject *HASH = <PyObject *>HashValue
@@ -35,9 +37,10 @@ cdef PyObject *buckets_at(Request *request) except? NULL:
     cdef PyObject *value
     cdef PyObject *data
     cdef PyObject *kind
-    value = PyDict_GetItemWithError(dict_at(request.slot_keys, request.key), request.key)
-    if value == NULL:
+    cdef Entry *entry = find_entry(<KeyTable>request.table, first_key(request))
+    if entry == NULL or entry.kind != AS_OBJECT:
         return NULL
+    value = object_of(entry)
     kind = type_of(value)
     if kind == SET:
         data = slot_get(value, MEMBERS)

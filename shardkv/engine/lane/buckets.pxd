@@ -1,4 +1,4 @@
-"""``Buckets`` in C: large collections, and the keys of a slot that has very many."""
+"""``Buckets`` in C, for large collections."""
 
 from cpython.object cimport PyObject
 

@@ -1,10 +1,10 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""``Buckets`` in C: large collections, and the keys of a slot that has very many."""
+"""``Buckets`` in C, for large collections."""
 
 from cpython.object cimport PyObject
 from libc.stdint cimport uint32_t
-from libc.string cimport memcpy
 
+from ...keyspace.hash_slots cimport crc32
 from ...values import buckets as plain
 from ...values.buckets import Buckets
 from .borrowed cimport (
@@ -22,47 +22,9 @@ cdef Py_ssize_t SPLIT = slot_offset(Buckets, b"_split")
 cdef Py_ssize_t COUNT = slot_offset(Buckets, b"_count")
 cdef Py_ssize_t FULL = slot_offset(Buckets, b"_full")
 
-# ---- CRC-32, by which Buckets know where a key is; eight bytes at a time
-
-cdef uint32_t[8][256] CRC32
-
-cdef void fill_tables() noexcept:
-    cdef uint32_t value
-    cdef int index, bit, table
-    for index in range(256):
-        value = index
-        for bit in range(8):
-            value = (value >> 1) ^ 0xEDB88320U if value & 1 else value >> 1
-        CRC32[0][index] = value
-    for table in range(1, 8):
-        for index in range(256):
-            CRC32[table][index] = (CRC32[table - 1][index] >> 8) ^ CRC32[0][CRC32[table - 1][index] & 255]
-
-fill_tables()
-
-
-cdef uint32_t crc32(const unsigned char *at, Py_ssize_t size) noexcept:
-    cdef uint32_t crc = 0xFFFFFFFFU, low, high
-    while size >= 8:
-        memcpy(&low, at, 4)
-        memcpy(&high, at + 4, 4)
-        low ^= crc
-        crc = (
-            CRC32[7][low & 255] ^ CRC32[6][low >> 8 & 255] ^ CRC32[5][low >> 16 & 255] ^ CRC32[4][low >> 24]
-            ^ CRC32[3][high & 255] ^ CRC32[2][high >> 8 & 255] ^ CRC32[1][high >> 16 & 255] ^ CRC32[0][high >> 24]
-        )
-        at += 8
-        size -= 8
-    while size:
-        crc = crc >> 8 ^ CRC32[0][(crc ^ at[0]) & 255]
-        at += 1
-        size -= 1
-    return ~crc
-
-
 cdef PyObject *bucket_of(PyObject *buckets, const char *text, Py_ssize_t size) noexcept:
     """The dict that a key is in, or would be."""
-    cdef uint32_t digest = crc32(<const unsigned char *>text, size)
+    cdef uint32_t digest = crc32(text, size)
     cdef long low = slot_int(buckets, LOW)
     cdef long index = digest & low
     if index < slot_int(buckets, SPLIT):

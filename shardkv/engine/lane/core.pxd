@@ -20,6 +20,7 @@ cdef class Known:
     cdef readonly object command
     cdef object run, name, stats, fine
     cdef long fewest, most
+    cdef bint reads_entries  #: its path handles embedded values itself
     cdef bint writes
     cdef bint reads  #: it only reads keys, so a replica may answer it
     cdef bint scripted
@@ -88,6 +89,7 @@ cdef class Lane(Keyspace):
 
     cdef Known known_of(self, object command)
     cdef int add_path(self, str name, Path path) except -1
+    cdef int add_entry_path(self, str name, Path path) except -1
     cdef int run(self, Turn *turns, int count) except -1
     cdef bint cut(self, Turn *turn, Request *request, int room) noexcept
     cpdef bint accepts(self, object session) noexcept

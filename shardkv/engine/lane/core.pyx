@@ -19,15 +19,14 @@ from libc.string cimport memcmp
 from ...keyspace.key_usage import Modification
 from .borrowed cimport (
     PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_CheckExact,
-    PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, PyObject_Hash, Py_None, Py_SIZE, Py_True, Py_XDECREF,
+    PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, Py_None, Py_SIZE, Py_True, Py_XDECREF,
     slot_add, slot_get, slot_offset, slot_set,
 )
-from .buckets cimport dict_at
 from .keyspace cimport DIRTY, VALUES, Keyspace
 from .output cimport DONE, LEFT, say, say_bulk, say_integer, say_nil, say_number
 from .requests cimport KEPT_MOST, Names, Request, Turn, Word, cut
 from ...keyspace.hash_slots cimport slot_of
-from ...keyspace.prefetch cimport Seek, prefetch
+from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
 
 from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...state.context import Context
@@ -281,6 +280,11 @@ cdef class Lane(Keyspace):
         self.known_of(self.engine.commands.names.table[name]).path = path
         return 0
 
+    cdef int add_entry_path(self, str name, Path path) except -1:
+        """Like ``add_path``, for a path that reads ``request.entry``: no object is made of an embedded value."""
+        self.known_of(self.engine.commands.names.table[name]).reads_entries = True
+        return self.add_path(name, path)
+
     def configure(self):
         """Obey the engine's state as it is now."""
         engine = self.engine
@@ -312,7 +316,7 @@ cdef class Lane(Keyspace):
         turn that is neither ``spilled`` nor ``over``."""
         cdef Request[WINDOW] requests
         cdef PyObject *keys[WINDOW]
-        cdef Seek[WINDOW] seeks
+        cdef Lookup[WINDOW] lookups
         cdef Request *request
         cdef Turn *turn
         cdef PyObject *before
@@ -360,7 +364,7 @@ cdef class Lane(Keyspace):
                     ):
                         request.key = before
                         request.slot = requests[n - 2].slot
-                        request.slot_keys = requests[n - 2].slot_keys
+                        request.table = requests[n - 2].table
                     else:
                         text = PyBytes_FromStringAndSize(request.word[1].text, request.word[1].size)
                         Py_INCREF(text)
@@ -368,14 +372,14 @@ cdef class Lane(Keyspace):
                         objects += 1
                         request.slot = slot_of(request.word[1].text, request.word[1].size)
                         held = PyList_GET_ITEM(slot_get(slot_get(turn.session, SESSION.db), VALUES), request.slot)
-                        request.slot_keys = held
-                        seeks[seen].dict = dict_at(held, before)
-                        seeks[seen].hash = PyObject_Hash(before)
+                        request.table = held
+                        lookups[seen].table = held
+                        lookups[seen].key = Key(request.word[1].text, request.word[1].size)
                         seen += 1
                 else:
                     before = NULL
             if seen > 1:
-                prefetch(seeks, seen)
+                prefetch_keys(lookups, seen)
             if n > 1 and self.ahead != NULL:
                 self.ahead(self, requests, n)
             try:
@@ -532,7 +536,9 @@ cdef class Lane(Keyspace):
             return run_path(self, known, request)
         if not self.served[request.slot] or (known.writes and (self.attended or self.observed[request.slot])):
             return LEFT
-        if not self.find(request) or creates_for_outdated_replica(self, known, request) or not run_path(self, known, request):
+        if not (self.locate(request) if known.reads_entries else self.find(request)):
+            return LEFT
+        if creates_for_outdated_replica(self, known, request) or not run_path(self, known, request):
             return LEFT
         if known.writes and self.followed:
             self.feed_key(request)

@@ -5,6 +5,7 @@ from cpython.object cimport PyObject
 from libc.limits cimport LLONG_MAX, LLONG_MIN
 
 from ...resp.long_doubles import bounded_sum
+from ...keyspace.table.compact cimport AS_INTEGER, AS_TEXT, Entry, integer_of, value_of
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact
 from .core cimport Lane
 from .keyspace cimport used
@@ -15,26 +16,23 @@ from .requests cimport Request, Word, integer, is_word, word
 cdef long long SAFE = LLONG_MAX // 4
 
 
-cdef inline bint read_counter(PyObject *value, long long *number) except -1:
+cdef inline bint read_counter(Entry *entry, long long *number) noexcept:
     """Whether a value is an integer; no value is 0."""
-    cdef Word old
-    if value == NULL or PyLong_CheckExact(value):
-        number[0] = 0 if value == NULL else PyLong_AsLongLong(value)
+    if entry == NULL or entry.kind == AS_INTEGER:
+        number[0] = 0 if entry == NULL else integer_of(entry)
         return True
-    if not PyBytes_CheckExact(value):
-        return False
-    old = word(PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
-    return integer(&old, number)
+    cdef Word text = word(value_of(entry), entry.value_size)
+    return entry.kind == AS_TEXT and integer(&text, number)
 
 
 cdef int count_by(Lane lane, Request *request, long long by) except -1:
     cdef long long number = 0
-    if not read_counter(request.value, &number):
+    if not read_counter(request.entry, &number):
         return LEFT
     if (number > LLONG_MAX - by) if by > 0 else (number < LLONG_MIN - by):
         return LEFT
     number += by
-    lane.put(request, number)
+    lane.embed(request, AS_INTEGER, &number, sizeof(number), 0)
     lane.changed(request, 1)
     return say_integer(lane, number)
 
@@ -127,7 +125,7 @@ cdef int add_integer(Lane lane, Request *request, Bounded *asked) except -1:
     cdef char *end
     if not (safe_integer(asked.by, &by) and safe_integer(asked.low, &low) and safe_integer(asked.high, &high)):
         return LEFT
-    if low > high or not read_counter(request.value, &old) or not -SAFE < old < SAFE:
+    if low > high or not read_counter(request.entry, &old) or not -SAFE < old < SAFE:
         return LEFT
     total = max(low, min(old + by, high))
     if total == old + by or asked.given & SATURATE:
@@ -191,8 +189,8 @@ cdef int store(Lane lane, Request *request, object total, Word text, long long m
 
 def install(Lane lane):
     """Let the lane answer these commands."""
-    lane.add_path("incr", incr)
-    lane.add_path("decr", decr)
-    lane.add_path("incrby", incrby)
-    lane.add_path("decrby", decrby)
+    lane.add_entry_path("incr", incr)
+    lane.add_entry_path("decr", decr)
+    lane.add_entry_path("incrby", incrby)
+    lane.add_entry_path("decrby", decrby)
     lane.add_path("increx", increx)

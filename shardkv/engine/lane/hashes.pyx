@@ -4,7 +4,9 @@
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
 from libc.limits cimport LLONG_MAX, LLONG_MIN
+from libc.string cimport memcmp, memcpy, memmove
 
+from ...keyspace.table.compact cimport AS_PACKED_HASH, EMBEDDED_MAX, value_of
 from ...values.hashes import HashValue
 from .borrowed cimport (
     Py_None, Py_True, PyBytes_CheckExact, PyDict_CheckExact, PyDict_DelItem, PyDict_GET_SIZE, slot_get, slot_offset,
@@ -15,8 +17,8 @@ from .core cimport Lane
 from .keyspace cimport miss, used
 from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil, say_number
 from .requests cimport Request, Word, integer, word
-from .packing cimport AT_ONCE, bear, distinct, pack_words
-from .elements cimport MISSING, THERE, UNKNOWN, Found, count_of, find_element, say_elements, say_random
+from .packing cimport AT_ONCE, bear, distinct, pack_words, write_count, write_word
+from .elements cimport MISSING, THERE, UNKNOWN, Found, count_of, find_element, next_element, say_elements, say_random
 
 cdef PyObject *HASH = <PyObject *>HashValue
 cdef Py_ssize_t DATA = slot_offset(HashValue, b"_data")
@@ -28,8 +30,14 @@ cdef enum:
     LIVE = 1000  #: fields of a dict that is soon too large for one
 
 
-cdef inline PyObject *fields_of(Request *request) noexcept:
-    """What holds the fields of a hash, NULL for anything else."""
+include "embedded_hashes.pxi"
+
+
+cdef inline PyObject *fields_of(Lane lane, Request *request) except? NULL:
+    """The container of a hash's fields, for reading. NULL for any other value."""
+    if is_embedded(request):
+        return lane.keep_alive(PyBytes_FromStringAndSize(value_of(request.entry), request.entry.value_size))
+    lane.load(request)
     cdef PyObject *value = request.value
     if type_of(value) != HASH or slot_get(value, TIMES) != Py_None:
         return NULL
@@ -44,7 +52,7 @@ cdef int hget(Lane lane, Request *request) except -1:
     cdef Found found
     if request.value == NULL:
         return say_nil(lane) if miss(lane) else LEFT
-    data = fields_of(request)
+    data = fields_of(lane, request)
     if data == NULL:
         return LEFT
     found = find_element(data, &request.word[2], &value, True)
@@ -61,7 +69,7 @@ cdef int hexists(Lane lane, Request *request) except -1:
     cdef Found found
     if request.value == NULL:
         return say_integer(lane, 0) if miss(lane) else LEFT
-    data = fields_of(request)
+    data = fields_of(lane, request)
     if data == NULL:
         return LEFT
     found = find_element(data, &request.word[2], &value, True)
@@ -78,7 +86,7 @@ cdef int hstrlen(Lane lane, Request *request) except -1:
     cdef Found found
     if request.value == NULL:
         return say_integer(lane, 0) if miss(lane) else LEFT
-    data = fields_of(request)
+    data = fields_of(lane, request)
     if data == NULL:
         return LEFT
     found = find_element(data, &request.word[2], &value, True)
@@ -93,7 +101,7 @@ cdef int hlen(Lane lane, Request *request) except -1:
     cdef PyObject *data
     if request.value == NULL:
         return say_integer(lane, 0) if miss(lane) else LEFT
-    data = fields_of(request)
+    data = fields_of(lane, request)
     if data == NULL:
         return LEFT
     lane.hits += 1
@@ -111,7 +119,7 @@ cdef int hmget(Lane lane, Request *request) except -1:
         if not miss(lane):
             return LEFT
     else:
-        data = fields_of(request)
+        data = fields_of(lane, request)
         if data == NULL:
             return LEFT
     say_number(lane, c"*", request.count - 2)
@@ -139,7 +147,7 @@ cdef int say_hash(Lane lane, Request *request, bint keys, bint values) except -1
         if not miss(lane):
             return LEFT
         return say_number(lane, c"%" if both and lane.resp3 else c"*", 0)
-    data = fields_of(request)
+    data = fields_of(lane, request)
     if data == NULL or not (PyBytes_CheckExact(data) or PyDict_CheckExact(data) or type_of(data) == BUCKETS):
         return LEFT
     count = count_of(data)
@@ -171,9 +179,10 @@ cdef int hvals(Lane lane, Request *request) except -1:
 
 # ---- writing
 
-cdef PyObject *live_fields(Request *request) except? NULL:
+cdef PyObject *live_fields(Lane lane, Request *request) except? NULL:
     """What holds the fields, to be changed: a dict with room, or Buckets. NULL where Python has to see to it."""
-    cdef PyObject *data = fields_of(request)
+    lane.load(request)
+    cdef PyObject *data = fields_of(lane, request)
     if data == NULL:
         return NULL
     if PyBytes_CheckExact(data):
@@ -196,9 +205,23 @@ cdef inline int put_field(Lane lane, Request *request, PyObject *data, Word *fie
     return new
 
 
+cdef bint set_field(Lane lane, Request *request, Word value) except -1:
+    """Set the field that a request names, in an existing hash. False if the plain command has to."""
+    cdef Word[2] pair = [request.word[2], value]
+    cdef int created
+    if set_embedded(lane, request, pair, 2, &created, False):
+        return True
+    cdef PyObject *data = live_fields(lane, request)
+    if data != NULL:
+        put_field(lane, request, data, &pair[0], &pair[1])
+    return data != NULL
+
+
 cdef bint make_of(Lane lane, Request *request, Word *pairs, int count) except -1:
     """Make a hash of so many words, which rests at once. False unless it is a small one."""
     cdef int i
+    if set_embedded(lane, request, pairs, count, &i, True):
+        return True
     if count & 1 or count > 2 * min(AT_ONCE, lane.hash_most):
         return False
     for i in range(count):
@@ -254,17 +277,20 @@ cdef int hset(Lane lane, Request *request) except -1:
     cdef bint rests
     if request.value == NULL:
         return make(lane, request)
+    if set_embedded(lane, request, &request.word[2], request.count - 2, &created, False):
+        lane.changed(request, (request.count - 2) // 2)
+        return say_integer(lane, created)
     if request.count & 1 or request.count > 64 or request.count - 2 > 2 * lane.hash_most:
         return LEFT
-    data = fields_of(request)
+    data = fields_of(lane, request)
     if data == NULL:
         return LEFT
     rests = PyBytes_CheckExact(data)
-    data = live_fields(request)
+    data = live_fields(lane, request)
     if data == NULL or (request.count > 4 and not PyDict_CheckExact(data)):
         return LEFT
     if rests:
-        (<object>lane.db).newborn.append(<object>request.key)  # so that it is packed again
+        (<object>lane.db).to_pack.append(<object>request.key)  # so that it is packed again
     for i in range(2, request.count, 2):
         created += put_field(lane, request, data, &request.word[i], &request.word[i + 1])
     lane.changed(request, (request.count - 2) // 2)
@@ -285,7 +311,7 @@ cdef int hsetnx(Lane lane, Request *request) except -1:
     cdef Found found
     if request.value == NULL:
         return make(lane, request)
-    data = fields_of(request)
+    data = fields_of(lane, request)
     if data == NULL:
         return LEFT
     found = find_element(data, &request.word[2], &value, True)
@@ -294,10 +320,8 @@ cdef int hsetnx(Lane lane, Request *request) except -1:
     if found == THERE:
         used(lane, request)
         return say_integer(lane, 0)
-    data = live_fields(request)
-    if data == NULL:
+    if not set_field(lane, request, request.word[3]):
         return LEFT
-    put_field(lane, request, data, &request.word[2], &request.word[3])
     lane.changed(request, 1)
     return say_integer(lane, 1)
 
@@ -310,22 +334,20 @@ cdef int hincrby(Lane lane, Request *request) except -1:
     cdef char[24] text
     if request.value == NULL or not integer(&request.word[3], &by):
         return LEFT
-    data = fields_of(request)
+    data = fields_of(lane, request)
     if data == NULL:
         return LEFT
     found = find_element(data, &request.word[2], &value, True)
     if found == UNKNOWN or (found == THERE and not integer(&value, &number)):
         return LEFT
     number += by  # both have at most 18 digits
-    data = live_fields(request)
-    if data == NULL:
-        return LEFT
     if number < 0:
         text[0] = c"-"
         value = word(text, digits(text + 1, -number) - text)
     else:
         value = word(text, digits(text, number) - text)
-    put_field(lane, request, data, &request.word[2], &value)
+    if not set_field(lane, request, value):
+        return LEFT
     lane.changed(request, 1)
     return say_integer(lane, number)
 
@@ -339,7 +361,7 @@ cdef int hdel(Lane lane, Request *request) except -1:
         return LEFT
     if request.value == NULL:
         return say_integer(lane, 0)
-    data = fields_of(request)
+    data = fields_of(lane, request)
     if data == NULL:
         return LEFT
     found = find_element(data, &request.word[2], &value, True)
@@ -348,11 +370,12 @@ cdef int hdel(Lane lane, Request *request) except -1:
     if found == MISSING:
         used(lane, request)
         return say_integer(lane, 0)
-    data = live_fields(request)
-    if data == NULL or not PyDict_CheckExact(data) or PyDict_GET_SIZE(data) == 1:
-        return LEFT
-    name = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
-    PyDict_DelItem(data, <PyObject *>name)
+    if not delete_embedded(lane, request, &request.word[2]):
+        data = live_fields(lane, request)
+        if data == NULL or not PyDict_CheckExact(data) or PyDict_GET_SIZE(data) == 1:
+            return LEFT
+        name = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
+        PyDict_DelItem(data, <PyObject *>name)
     lane.changed(request, 1)
     return say_integer(lane, 1)
 
@@ -361,7 +384,7 @@ cdef int hrandfield(Lane lane, Request *request) except -1:
     cdef PyObject *data
     if request.value == NULL or request.count > 3:
         return LEFT
-    data = fields_of(request)
+    data = fields_of(lane, request)
     if data == NULL or not say_random(lane, data, &request.word[2] if request.count == 3 else NULL):
         return LEFT
     lane.hits += 1
@@ -371,18 +394,18 @@ cdef int hrandfield(Lane lane, Request *request) except -1:
 
 def install(Lane lane):
     """Let the lane answer these commands."""
-    lane.add_path("hget", hget)
-    lane.add_path("hexists", hexists)
-    lane.add_path("hstrlen", hstrlen)
-    lane.add_path("hlen", hlen)
-    lane.add_path("hmget", hmget)
-    lane.add_path("hgetall", hgetall)
-    lane.add_path("hkeys", hkeys)
-    lane.add_path("hvals", hvals)
-    lane.add_path("hset", hset)
-    lane.add_path("hmset", hmset)
-    lane.add_path("hsetnx", hsetnx)
-    lane.add_path("hincrby", hincrby)
-    lane.add_path("hdel", hdel)
-    lane.add_path("hrandfield", hrandfield)
-    lane.add_path("himport|set", himport_set)
+    lane.add_entry_path("hget", hget)
+    lane.add_entry_path("hexists", hexists)
+    lane.add_entry_path("hstrlen", hstrlen)
+    lane.add_entry_path("hlen", hlen)
+    lane.add_entry_path("hmget", hmget)
+    lane.add_entry_path("hgetall", hgetall)
+    lane.add_entry_path("hkeys", hkeys)
+    lane.add_entry_path("hvals", hvals)
+    lane.add_entry_path("hset", hset)
+    lane.add_entry_path("hmset", hmset)
+    lane.add_entry_path("hsetnx", hsetnx)
+    lane.add_entry_path("hincrby", hincrby)
+    lane.add_entry_path("hdel", hdel)
+    lane.add_entry_path("hrandfield", hrandfield)
+    lane.add_entry_path("himport|set", himport_set)

@@ -6,12 +6,12 @@ from libc.limits cimport LLONG_MAX
 from libc.string cimport memchr
 
 from ...keyspace.database import Database
+from ...keyspace.table.compact cimport (
+    AS_OBJECT, CELL_EXPIRES, Bucket, Entry, KeyTable, entry_of, expiry_of, key_of, key_size_of, prefetch_bucket,
+)
 from ...values.stored import type_name
 from ..cluster.restore_asking import restore_asking as make_restore
-from .borrowed cimport (
-    Py_None, Py_XDECREF, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE,
-    PyDict_CheckExact, PyDict_GET_SIZE, PyDict_Next, PyList_GET_ITEM, slot_get, slot_offset,
-)
+from .borrowed cimport PyByteArray_AS_STRING, PyDict_GET_SIZE, PyList_GET_ITEM, slot_get, slot_offset
 from .core cimport Lane
 from .keyspace cimport used
 from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_number
@@ -57,8 +57,10 @@ cdef int type_(Lane lane, Request *request) except -1:
         return LEFT
     if request.value == NULL:
         return say(lane, b"+none\r\n", 7)
-    if PyBytes_CheckExact(request.value):
+    if request.entry.kind < AS_OBJECT:
         return say(lane, b"+string\r\n", 9)
+    if request.entry.kind > AS_OBJECT:
+        return say(lane, b"+hash\r\n", 7)
     text = b"+%b\r\n" % type_name(<object>request.value).encode()
     return say(lane, text, len(text))
 
@@ -137,30 +139,25 @@ cdef int restore_asking(Lane lane, Request *request) except -1:
     return say(lane, b"+OK\r\n", 5)
 
 
-cdef bint none_due(Lane lane, int slot) except -1:
-    """Whether no key of a slot has expired."""
-    cdef PyObject *times = PyList_GET_ITEM(lane.expires, slot)
-    cdef PyObject *key
-    cdef PyObject *at
-    cdef Py_ssize_t place = 0
-    if times != Py_None:
-        while PyDict_Next(times, &place, &key, &at):
-            if <object>at < lane.now:
-                return False
+cdef bint none_due(Lane lane, Bucket *bucket) noexcept:
+    """Whether no key of a bucket has expired."""
+    cdef Py_ssize_t place
+    for place in range(bucket.capacity if bucket.soonest < lane.now else 0):
+        if bucket.cells[place] & CELL_EXPIRES and expiry_of(entry_of(bucket.cells[place]))[0] < lane.now:
+            return False
     return True
 
 
 cdef int scan(Lane lane, Request *request) except -1:
     """SCAN of whole slots, whatever is in them."""
     cdef char *occupied = PyByteArray_AS_STRING(slot_get(lane.db, OCCUPIED))
-    cdef int[PASSED] slots
+    cdef Bucket *buckets[PASSED]
     cdef int i, passed = 0
     cdef long long slot, wanted = 10
     cdef Py_ssize_t place, met = 0
     cdef char *next_one
-    cdef PyObject *held
-    cdef PyObject *key
-    cdef PyObject *value
+    cdef KeyTable table
+    cdef Entry *entry
     cdef char[24] cursor
     if lane.routing or PyDict_GET_SIZE(slot_get(lane.db, HIDDEN)):
         return LEFT
@@ -176,11 +173,12 @@ cdef int scan(Lane lane, Request *request) except -1:
             slot = 0
             break
         slot = next_one - occupied
-        held = PyList_GET_ITEM(lane.values, slot)
-        if not PyDict_CheckExact(held) or not none_due(lane, slot):
+        table = <KeyTable>PyList_GET_ITEM(lane.values, slot)
+        if table.bucket_count > 1 or not none_due(lane, table.buckets):
             return LEFT
-        met += PyDict_GET_SIZE(held)
-        slots[passed] = slot
+        met += table.count
+        buckets[passed] = table.buckets
+        prefetch_bucket(table.buckets, 0)
         passed += 1
         slot += 1
         if slot == SLOTS:
@@ -190,25 +188,25 @@ cdef int scan(Lane lane, Request *request) except -1:
     say_bulk(lane, cursor, digits(cursor, slot) - cursor)
     say_number(lane, c"*", met)
     for i in range(passed):
-        held = PyList_GET_ITEM(lane.values, slots[i])
-        place = 0
-        while PyDict_Next(held, &place, &key, &value):
-            say_bulk(lane, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
+        for place in range(buckets[i].capacity):
+            entry = entry_of(buckets[i].cells[place])
+            if entry != NULL:
+                say_bulk(lane, key_of(entry), key_size_of(entry))
     return DONE
 
 
 def install(Lane lane):
     """Let the lane answer these commands."""
-    lane.add_path("exists", exists)
-    lane.add_path("touch", touch)
-    lane.add_path("type", type_)
-    lane.add_path("ttl", ttl)
-    lane.add_path("pttl", pttl)
-    lane.add_path("del", delete)
-    lane.add_path("unlink", delete)
-    lane.add_path("expire", expire)
-    lane.add_path("pexpire", pexpire)
-    lane.add_path("persist", persist)
-    lane.add_path("restore-asking", restore_asking)
+    lane.add_entry_path("exists", exists)
+    lane.add_entry_path("touch", touch)
+    lane.add_entry_path("type", type_)
+    lane.add_entry_path("ttl", ttl)
+    lane.add_entry_path("pttl", pttl)
+    lane.add_entry_path("del", delete)
+    lane.add_entry_path("unlink", delete)
+    lane.add_entry_path("expire", expire)
+    lane.add_entry_path("pexpire", pexpire)
+    lane.add_entry_path("persist", persist)
+    lane.add_entry_path("restore-asking", restore_asking)
     lane.restore = make_restore(lane.engine)
-    lane.add_path("scan", scan)
+    lane.add_entry_path("scan", scan)

@@ -3,27 +3,28 @@
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.ref cimport Py_INCREF
-from libc.string cimport memcmp
+from libc.stdint cimport int64_t
+from libc.string cimport memcmp, memcpy
 
 from ...keyspace.hash_slots cimport slot_of
-from ...keyspace.prefetch cimport Seek, prefetch
-from .borrowed cimport (
-    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_DelItem,
-    PyDict_GET_SIZE, PyDict_GetItemWithError, PyDict_SetItem, PyList_GET_ITEM, PyLong_AsLongLong, PyLong_CheckExact,
-    PyObject_Hash, slot_add, slot_get, slot_int, slot_offset, slot_set,
+from ...keyspace.table.compact cimport (
+    AS_OBJECT, Entry, KeyTable, Lookup, delete_entry, expiry_of, find_entry, load_value, object_of, prefetch_keys,
+    set_expiry, store_bytes, store_value, value_of,
 )
-from .buckets cimport dict_at, key_count, look, put_element, take_element
+from .borrowed cimport (
+    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, PyDict_GET_SIZE, PyList_GET_ITEM, PyLong_CheckExact, slot_add,
+    slot_get, slot_int, slot_offset, slot_set,
+)
 
-from ...keyspace.database import LARGE_SLOT, Database
-from ...keyspace.key_usage import CROWDED, Recency, Usage
-from ...keyspace.lazy_free import LONG as LONG_STRING
+from ...keyspace.database import Database
+from ...keyspace.key_usage import Recency
 from ...keyspace.memory_accounting import MemoryAccounting
-from ...keyspace.size_estimate import BLOCKS as WHOLE_BLOCKS
-from ...keyspace.size_estimate import ENTRY, EXPIRY, NUMBER, TEXT
+from ...keyspace.size_estimate import ENTRY, EXPIRY, TEXT
+from ...keyspace.table.plain import STAMP_MAX
 
 VALUES = slot_offset(Database, b"values")
 DIRTY = slot_offset(Database, b"dirty")
-cdef Py_ssize_t EXPIRES = slot_offset(Database, b"expires")
+cdef Py_ssize_t VOLATILE = slot_offset(Database, b"volatile")
 cdef Py_ssize_t ACCESS = slot_offset(Database, b"access")
 cdef Py_ssize_t SERVED = slot_offset(Database, b"served")
 cdef Py_ssize_t CLOCK = slot_offset(Database, b"clock")
@@ -37,22 +38,36 @@ cdef Py_ssize_t USED = slot_offset(MemoryAccounting, b"used")
 cdef Py_ssize_t LIMIT = slot_offset(MemoryAccounting, b"limit")
 cdef Py_ssize_t EARLY_LIMIT = slot_offset(MemoryAccounting, b"early_limit")
 cdef Py_ssize_t UNCOUNTED = slot_offset(MemoryAccounting, b"_uncounted")
-cdef Py_ssize_t ROOMS = slot_offset(Usage, b"slots")
-cdef Py_ssize_t ROOM_MOST = CROWDED
-cdef Py_ssize_t LARGE = LARGE_SLOT  #: keys of a slot that is held as a dict
-cdef Py_ssize_t LONG = LONG_STRING  #: bytes from which a string is freed in the background
 
-# ---- what a key weighs (keyspace.size_estimate)
-
-cdef long long ENTRY_WEIGHT = ENTRY, EXPIRY_WEIGHT = EXPIRY, NUMBER_WEIGHT = NUMBER, HEAD = TEXT, BLOCKS = WHOLE_BLOCKS
+cdef long long ENTRY_WEIGHT = ENTRY, EXPIRY_WEIGHT = EXPIRY, TEXT_WEIGHT = TEXT
 
 
-cdef inline long long string_weight(PyObject *value) noexcept:
-    return (PyBytes_GET_SIZE(value) + HEAD) & BLOCKS if PyBytes_CheckExact(value) else NUMBER_WEIGHT
+cdef inline long long entry_weight(Request *request, Entry *entry) noexcept:
+    """The size of a key whose value is embedded or ``bytes``, without its expiry (see ``keyspace.size_estimate``)."""
+    if entry == NULL:
+        return 0
+    cdef long long value = PyBytes_GET_SIZE(object_of(entry)) + TEXT_WEIGHT if entry.kind == AS_OBJECT else entry.value_size
+    return ENTRY_WEIGHT + PyBytes_GET_SIZE(request.key) + value
+
+
+cdef inline Entry *current_entry(Request *request) noexcept:
+    """Look the key up again: it may have been changed by Python, or as another key of the same request."""
+    return find_entry(<KeyTable>request.table, first_key(request))
+
+
+cdef inline int set_key(Request *request, Word *key) except -1:
+    text = PyBytes_FromStringAndSize(key.text, key.size)
+    Py_INCREF(text)
+    request.key = <PyObject *>text
+    request.slot = slot_of(key.text, key.size)
+    return 0
 
 
 cdef class Keyspace(Output):
     """See ``keyspace.pxd``."""
+
+    def __cinit__(self):
+        self.copies = [None] * 256  # all values of ``next_copy``: four times SOUGHT_MOST
 
     cdef bint open(self, PyObject *db) except -1:
         """Have a database at hand; False if its memory is a matter for Python."""
@@ -67,18 +82,17 @@ cdef class Keyspace(Output):
         else:
             self.limit = <object>slot_get(self.accounting, LIMIT)
         self.values = slot_get(db, VALUES)
-        self.expires = slot_get(db, EXPIRES)
+        self.volatile_slots = PyByteArray_AS_STRING(slot_get(db, VOLATILE))
         self.access = slot_get(db, ACCESS)
         self.clock = slot_get(db, CLOCK)
         self.served = PyByteArray_AS_STRING(slot_get(db, SERVED))
         self.now = slot_int(db, NOW)
-        self.expiring = slot_int(db, EXPIRING) != 0
         self.filled = slot_int(db, FILLED)
         self.usage = slot_get(db, USAGE)
         if self.usage == Py_None:
             self.usage = NULL
         else:
-            self.recent = (<object>self.usage).fresh() if isinstance(<object>self.usage, Recency) else None
+            self.recent = max(1, min((<object>self.usage).fresh(), STAMP_MAX)) if isinstance(<object>self.usage, Recency) else 0
         return True
 
     cdef bint make_room(self) except -1:
@@ -90,74 +104,109 @@ cdef class Keyspace(Output):
 
     # ---- finding keys
 
-    cdef bint find(self, Request *request) except -1:
-        """Look up the first key of a request, and whether it expires; False if it has expired."""
-        cdef PyObject *times
-        cdef PyObject *at
-        request.timed = False
-        request.slot_keys = PyList_GET_ITEM(self.values, request.slot)
-        request.value = look(request.slot_keys, request.key)
-        if self.expiring and request.value != NULL:
-            times = PyList_GET_ITEM(self.expires, request.slot)
-            if times != Py_None:
-                at = PyDict_GetItemWithError(times, request.key)
-                if at != NULL:
-                    request.timed = True
-                    return PyLong_AsLongLong(at) >= self.now
-        return True
+    cdef bint locate(self, Request *request) noexcept:
+        """Find the entry of a request's first key, without making an object of its value. False if it has expired."""
+        request.table = PyList_GET_ITEM(self.values, request.slot)
+        cdef Entry *entry = current_entry(request)
+        request.entry = entry
+        request.timed = entry != NULL and entry.expires
+        request.value = NULL if entry == NULL else object_of(entry) if entry.kind == AS_OBJECT else Py_None
+        return not request.timed or expiry_of(entry)[0] >= self.now
 
-    cdef int fetch_ahead(self, Request *others, Word *keys, int step, int count) except -1:
-        """Before the second and later keys of a request are sought (``others`` have none yet), fetch what that needs."""
-        cdef Seek[SOUGHT_MOST] seeks
-        cdef PyObject *held
-        cdef int i, seen = 0
-        for i in range(1, count):
-            text = PyBytes_FromStringAndSize(keys[i * step].text, keys[i * step].size)
-            Py_INCREF(text)
-            others[i].key = <PyObject *>text
-            others[i].slot = slot_of(keys[i * step].text, keys[i * step].size)
-            held = PyList_GET_ITEM(self.values, others[i].slot)
-            seeks[seen].dict = dict_at(held, others[i].key)
-            seeks[seen].hash = PyObject_Hash(others[i].key)
-            seen += 1
-        prefetch(seeks, seen)
+    cdef PyObject *keep_alive(self, object value) except NULL:
+        """A borrowed reference that outlives the current path."""
+        self.next_copy += 1
+        self.copies[self.next_copy] = value
+        return <PyObject *>value
+
+    cdef int load(self, Request *request) except -1:
+        """After ``locate``: make an object of an embedded value."""
+        if request.value != Py_None:
+            return 0
+        cdef bint is_string = request.entry.kind < AS_OBJECT
+        value = load_value(<KeyTable>request.table, first_key(request), request.entry)
+        if is_string:
+            request.value = self.keep_alive(value)
+        else:
+            self.locate(request)  # the table holds it now
         return 0
 
-    cdef bint seek(self, Request *other, Word *key) except -1:
-        """Look up one more key of a request: into ``other``, whose ``key`` the caller gives back. False if it is for
-        Python to see to it."""
+    cdef bint find(self, Request *request) except -1:
+        """``locate`` and ``load``."""
+        cdef bint alive = self.locate(request)
+        self.load(request)
+        return alive
+
+    cdef int fetch_ahead(self, Request *others, Word *keys, int step, int count) except -1:
+        """Prefetch the second and later keys of a request, and set them in ``others``."""
+        cdef Lookup[SOUGHT_MOST] lookups
+        cdef int i
+        for i in range(1, count):
+            set_key(&others[i], &keys[i * step])
+            lookups[i - 1].table = PyList_GET_ITEM(self.values, others[i].slot)
+            lookups[i - 1].key = first_key(&others[i])
+        prefetch_keys(lookups, count - 1)
+        return 0
+
+    cdef bint seek_entry(self, Request *other, Word *key) except -1:
+        """``locate`` for a further key; the caller releases ``other.key``. False if the plain command must take over."""
         if other.key == NULL:
-            text = PyBytes_FromStringAndSize(key.text, key.size)
-            Py_INCREF(text)
-            other.key = <PyObject *>text
-            other.slot = slot_of(key.text, key.size)
+            set_key(other, key)
         if self.writing and self.followed:
             self.feed_key(other)
-        return self.served[other.slot] and not self.observed[other.slot] and self.find(other)
+        return self.served[other.slot] and not self.observed[other.slot] and self.locate(other)
+
+    cdef bint seek(self, Request *other, Word *key) except -1:
+        """``seek_entry`` and ``load``."""
+        if not self.seek_entry(other, key):
+            return False
+        self.load(other)
+        return True
 
     # ---- changes
 
     cdef int put(self, Request *request, object value) except -1:
-        """Store a value at the first key, in place of a string, a number or nothing."""
-        cdef PyObject *new = <PyObject *>value
-        cdef PyObject *old = request.value
-        cdef long long more
-        if self.accounting != NULL:
-            if PyBytes_CheckExact(new) or PyLong_CheckExact(new):
-                more = string_weight(new)
-                more += ENTRY_WEIGHT + ((PyBytes_GET_SIZE(request.key) + HEAD) & BLOCKS) if old == NULL else -string_weight(old)
-                self.weigh(more)
-            else:
-                (<object>self.accounting).put(<object>self.db, request.slot, <object>request.key, None, value)
-        put_element(request.slot_keys, request.key, new)
+        """Store a string in place of ``bytes``, an embedded value or nothing; or any other value at a new key."""
+        cdef bint is_string = PyBytes_CheckExact(<PyObject *>value) or PyLong_CheckExact(<PyObject *>value)
+        cdef long long before = entry_weight(request, current_entry(request)) if self.accounting != NULL else 0
+        cdef Py_ssize_t count = (<KeyTable>request.table).count
+        request.entry = store_value(<KeyTable>request.table, first_key(request), value, NULL)
+        if (<KeyTable>request.table).count != count:
+            self.grown(request)
+        if self.accounting == NULL:
+            return 0
+        if is_string:
+            return self.weigh(entry_weight(request, request.entry) - before)
+        (<object>self.accounting).put(<object>self.db, request.slot, <object>request.key, None, value)
+        return 0
+
+    cdef int embed(self, Request *request, int kind, const void *value, Py_ssize_t size, long long at) except -1:
+        """Like ``put``, for the bytes of an embedded value, with an expiry unless ``at`` is 0. ``request.entry`` must
+        be current."""
+        cdef Entry *old = request.entry
+        cdef int64_t expiry = at
+        if old != NULL and old.kind == kind and old.value_size == size and not at:
+            memcpy(value_of(old), value, size)
+            return 0
+        cdef long long before = entry_weight(request, old)
+        request.entry = store_bytes(<KeyTable>request.table, first_key(request), kind, value, size, &expiry if at else NULL)
         if old == NULL:
             self.grown(request)
+        if at and not request.timed:
+            self.count_expiring(request, 1)
+        return self.weigh(entry_weight(request, request.entry) - before)
+
+    cdef int count_expiring(self, Request *request, int change) except -1:
+        if change:
+            self.volatile_slots[request.slot] = 1
+            slot_add(self.db, EXPIRING, change)
+            self.weigh(change * EXPIRY_WEIGHT)
         return 0
 
     cdef int grown(self, Request *request) except -1:
         """The first key is new."""
-        cdef Py_ssize_t count = key_count(request.slot_keys)
-        if count > 1 and (count <= LARGE or not PyDict_CheckExact(request.slot_keys)):
+        cdef Py_ssize_t count = (<KeyTable>request.table).count
+        if count > 1:
             slot_add(self.db, SIZE, 1)
             if count > self.filled:
                 self.filled = count
@@ -168,22 +217,18 @@ cdef class Keyspace(Output):
         return 0
 
     cdef int remove(self, Request *request) except -1:
-        """Take a key out that is there."""
-        if (
-            not request.timed
-            and key_count(request.slot_keys) > 1
-            and PyBytes_CheckExact(request.value)
-            and PyBytes_GET_SIZE(request.value) < LONG
-        ):
-            self.weigh(
-                -ENTRY_WEIGHT - ((PyBytes_GET_SIZE(request.key) + HEAD) & BLOCKS) - string_weight(request.value)
-            )
-            take_element(request.slot_keys, request.key)
-            slot_add(self.db, SIZE, -1)
-            if self.usage != NULL:
-                (<object>self.usage).gone(request.slot, <object>request.key)
-        else:
+        """Delete a key that exists."""
+        cdef Entry *entry = current_entry(request)
+        request.entry = NULL
+        if entry == NULL or entry.kind == AS_OBJECT:
             (<object>self.db).discard(<object>request.key)
+            return 0
+        self.count_expiring(request, -<int>entry.expires)
+        self.weigh(-entry_weight(request, entry))
+        delete_entry(<KeyTable>request.table, first_key(request))
+        slot_add(self.db, SIZE, -1)
+        if not (<KeyTable>request.table).count:
+            (<object>self.db).emptied((request.slot,))
         return 0
 
     cdef int changed(self, Request *request, long changes) except -1:
@@ -207,47 +252,30 @@ cdef class Keyspace(Output):
         return slot_add(self.db, DIRTY, changes)
 
     cdef int use(self, Request *request) except -1:
-        """Note the use of a key, which may be new, where each key's counts."""
-        cdef PyObject *room
-        if self.recent is None:
-            if request.value == NULL:
-                (<object>self.usage).new(request.slot, <object>request.key)
-            else:
-                (<object>self.usage).used(request.slot, <object>request.key)
-            return 0
-        room = PyList_GET_ITEM(slot_get(self.usage, ROOMS), request.slot)
-        if put_element(room, request.key, <PyObject *>self.recent) and key_count(room) > ROOM_MOST:
-            (<object>self.usage).look_at(request.slot)
+        """Update the LRU or LFU stamp of a key, which may be new."""
+        cdef Entry *entry
+        if self.recent:
+            entry = current_entry(request)
+            if entry != NULL:
+                entry.stamp = self.recent
+        elif request.value == NULL:
+            (<object>self.usage).new(request.slot, <object>request.key)
+        else:
+            (<object>self.usage).used(request.slot, <object>request.key)
         return 0
 
     cdef long long expiry(self, Request *request) except? -1:
-        """When a key expires that does (``timed``)."""
-        return PyLong_AsLongLong(PyDict_GetItemWithError(PyList_GET_ITEM(self.expires, request.slot), request.key))
+        """The expiry time of a key that has one (``timed``)."""
+        return expiry_of(current_entry(request))[0]
 
     cdef int expire_at(self, Request *request, long long at) except -1:
-        """Let a key that is there expire."""
-        cdef object moment = at
-        cdef PyObject *times = PyList_GET_ITEM(self.expires, request.slot)
-        if times == Py_None:
-            (<object>self.db).expire_at(<object>request.key, at)
-            self.expiring = True
-            return 0
-        PyDict_SetItem(times, request.key, <PyObject *>moment)
-        if not request.timed:
-            slot_add(self.db, EXPIRING, 1)
-            self.weigh(EXPIRY_WEIGHT)
-        return 0
+        """Set the expiry of a key that exists. This and ``persist`` invalidate ``request.entry``."""
+        cdef int64_t expiry = at
+        return self.count_expiring(request, set_expiry(<KeyTable>request.table, first_key(request), &expiry))
 
     cdef int persist(self, Request *request) except -1:
-        """Let a key that expires (``timed``) stay."""
-        cdef PyObject *times = PyList_GET_ITEM(self.expires, request.slot)
-        if PyDict_GET_SIZE(times) > 1:
-            PyDict_DelItem(times, request.key)
-            slot_add(self.db, EXPIRING, -1)
-            self.weigh(-EXPIRY_WEIGHT)
-        else:
-            (<object>self.db).expire_at(<object>request.key, None)
-        return 0
+        """Clear the expiry of a key."""
+        return self.count_expiring(request, set_expiry(<KeyTable>request.table, first_key(request), NULL))
 
     cdef int weigh(self, long long more) except -1:
         """Keys take so much more memory."""
@@ -260,10 +288,10 @@ cdef class Keyspace(Output):
 
     cdef int settle(self, Request *request) except -1:
         """A path may have changed a collection: book that."""
-        cdef PyObject *value = look(PyList_GET_ITEM(self.values, request.slot), request.key)
+        cdef Entry *entry = current_entry(request)
         cdef Py_ssize_t written = 0
         cdef int i
-        if value != NULL and not PyBytes_CheckExact(value) and not PyLong_CheckExact(value):
+        if entry != NULL and entry.kind == AS_OBJECT and not PyBytes_CheckExact(object_of(entry)):
             for i in range(request.count):
                 written += request.word[i].size
             (<object>self.accounting).changed(<object>self.db, request.slot, <object>request.key, written)

@@ -15,7 +15,7 @@ cdef double SHORT = 4294967296.0  #: scores nearer to zero are packed as integer
 cdef int bear(Lane lane, Request *request, object value) except -1:
     """Store a new collection at the first key, where nothing is."""
     lane.put(request, value)
-    (<object>lane.db).newborn.append(<object>request.key)
+    (<object>lane.db).to_pack.append(<object>request.key)
     return 0
 
 

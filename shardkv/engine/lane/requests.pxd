@@ -3,6 +3,8 @@
 from cpython.object cimport PyObject
 from libc.stdint cimport uint64_t
 
+from ...keyspace.table.compact cimport Entry
+
 
 cdef enum:
     #: Bytes of half a request that wait for the others here; Python's parser has larger ones.
@@ -24,8 +26,9 @@ cdef struct Request:
     const char *start
     const char *end
     PyObject *key  #: the first key, or NULL
-    PyObject *slot_keys  #: what the slot holds: a dict, or Buckets
-    PyObject *value  #: what is stored at the first key, or NULL
+    PyObject *table  #: the KeyTable of its slot
+    Entry *entry  #: of the first key, or NULL; valid until the key is changed
+    PyObject *value  #: at the first key, or NULL; in an entry path None stands for an embedded value
 
 
 cdef struct Turn:

@@ -2,13 +2,11 @@
 """Paths of the lane for strings."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
-from cpython.object cimport PyObject
 from libc.limits cimport LLONG_MAX
 from libc.string cimport memcmp
 
-from .borrowed cimport (
-    Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact,
-)
+from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT, EMBEDDED_MAX, Entry, integer_of, value_of
+from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
 from .core cimport Lane
 from .keyspace cimport SOUGHT_MOST, miss, used
 from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil, say_number
@@ -20,28 +18,43 @@ cdef enum:
 cdef long long LATEST = LLONG_MAX // 4
 
 
-cdef inline bint is_small(PyObject *value) noexcept:
-    """A value that nothing has to be done for when another takes its place: none, a short string, a number."""
-    return (
-        value == NULL or (PyBytes_CheckExact(value) and PyBytes_GET_SIZE(value) <= LARGE) or PyLong_CheckExact(value)
-    )
+cdef inline bint is_small(Request *request) noexcept:
+    """Whether the value can be copied or overwritten at no great cost: there is none, or a short string."""
+    if request.entry == NULL or request.entry.kind < AS_OBJECT:
+        return True
+    return PyBytes_CheckExact(request.value) and PyBytes_GET_SIZE(request.value) <= LARGE
 
 
-cdef inline int say_string(Lane lane, PyObject *value) except -1:
-    """A string in either form (``is_small``)."""
-    cdef char[24] text
-    cdef long long number
-    if PyBytes_CheckExact(value):
-        return say_bulk(lane, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
-    number = PyLong_AsLongLong(value)
+cdef inline Word string_at(Request *request, char *buffer) noexcept:
+    """The text of an existing value that is embedded or ``bytes``. An integer is written to ``buffer`` (24 bytes)."""
+    cdef Entry *entry = request.entry
+    if entry.kind == AS_TEXT:
+        return word(value_of(entry), entry.value_size)
+    if entry.kind == AS_OBJECT:
+        return word(PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))
+    cdef long long number = integer_of(entry)
     if number >= 0:
-        return say_bulk(lane, text, digits(text, number) - text)
-    text[0] = c"-"
-    return say_bulk(lane, text, digits(text + 1, -<unsigned long long>number) - text)
+        return word(buffer, digits(buffer, number) - buffer)
+    buffer[0] = c"-"
+    return word(buffer, digits(buffer + 1, -<unsigned long long>number) - buffer)
+
+
+cdef inline int say_string(Lane lane, Request *request) except -1:
+    cdef char[24] buffer
+    cdef Word text = string_at(request, buffer)
+    return say_bulk(lane, text.text, text.size)
 
 
 cdef inline object text_of(Word *word):
     return PyBytes_FromStringAndSize(word.text, word.size)
+
+
+cdef inline int put_text(Lane lane, Request *request, Word *text, long long at) except -1:
+    """Store a string, with an expiry unless ``at`` is 0."""
+    if text.size <= EMBEDDED_MAX:
+        return lane.embed(request, AS_TEXT, text.text, text.size, at)
+    lane.put(request, text_of(text))
+    return lane.expire_at(request, at) if at else 0
 
 
 cdef int ping(Lane lane, Request *request) except -1:
@@ -58,21 +71,22 @@ cdef int echo(Lane lane, Request *request) except -1:
 cdef int get(Lane lane, Request *request) except -1:
     if request.value == NULL:
         return say_nil(lane) if miss(lane) else LEFT
-    if not is_small(request.value):
+    if not is_small(request):
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_string(lane, request.value)
+    return say_string(lane, request)
 
 
 cdef int strlen(Lane lane, Request *request) except -1:
+    cdef char[24] buffer
     if request.value == NULL:
         return say_integer(lane, 0) if miss(lane) else LEFT
-    if not PyBytes_CheckExact(request.value):
+    if not (is_small(request) or PyBytes_CheckExact(request.value)):
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, PyBytes_GET_SIZE(request.value))
+    return say_integer(lane, string_at(request, buffer).size)
 
 
 cdef int mget(Lane lane, Request *request) except -1:
@@ -87,10 +101,10 @@ cdef int mget(Lane lane, Request *request) except -1:
     try:
         lane.fetch_ahead(others, &request.word[1], 1, count)
         for i in range(1, count):
-            if not lane.seek(&others[i], &request.word[i + 1]):
+            if not lane.seek_entry(&others[i], &request.word[i + 1]):
                 return LEFT
         for i in range(count):
-            fine = fine and is_small(others[i].value) and not (others[i].value == NULL and lane.attended)
+            fine = fine and is_small(&others[i]) and not (others[i].value == NULL and lane.attended)
         if not fine:
             return LEFT
         say_number(lane, c"*", count)
@@ -101,7 +115,7 @@ cdef int mget(Lane lane, Request *request) except -1:
             else:
                 lane.hits += 1
                 used(lane, &others[i])
-                say_string(lane, others[i].value)
+                say_string(lane, &others[i])
     finally:
         for i in range(1, count):
             Py_XDECREF(others[i].key)
@@ -115,10 +129,12 @@ cdef inline bint is_comparison(Word *token) noexcept:
     return is_word(token, b"IFEQ", 4) or is_word(token, b"IFNE", 4)
 
 
-cdef inline bint passes(PyObject *value, Word *comparison) noexcept:
-    """Whether a ``bytes`` passes IFEQ or IFNE, which is followed by its word."""
+cdef inline bint passes(Request *request, Word *comparison) noexcept:
+    """Whether a string passes IFEQ or IFNE, which is followed by its word."""
     cdef Word *other = comparison + 1
-    cdef bint equal = PyBytes_GET_SIZE(value) == other.size and not memcmp(PyBytes_AS_STRING(value), other.text, other.size)
+    cdef char[24] buffer
+    cdef Word text = string_at(request, buffer)
+    cdef bint equal = text.size == other.size and not memcmp(text.text, other.text, other.size)
     return equal == is_word(comparison, b"IFEQ", 4)
 
 
@@ -130,11 +146,11 @@ cdef int set_(Lane lane, Request *request) except -1:
     cdef Word *option
     cdef char[24] moment
     cdef Word[5] told
-    if not is_small(request.value):
+    if not is_small(request):
         return LEFT
     cdef bint compares = request.count > 4 and is_comparison(&request.word[3])
     if compares:
-        if request.value == NULL or not PyBytes_CheckExact(request.value):
+        if request.value == NULL or not is_small(request):
             return LEFT
         i = 5
     while i < request.count:
@@ -167,14 +183,13 @@ cdef int set_(Lane lane, Request *request) except -1:
         else:
             return LEFT
         i += 1
-    if compares and not passes(request.value, &request.word[3]):
+    if compares and not passes(request, &request.word[3]):
         used(lane, request)
         return say_nil(lane)
     if (unless and request.value != NULL) or (only and request.value == NULL):
         return say_nil(lane)
-    lane.put(request, text_of(&request.word[2]))
+    put_text(lane, request, &request.word[2], at)
     if at:
-        lane.expire_at(request, at)
         used(lane, request)
         lane.dirtied(1)
         told[0] = word(b"SET", 3)
@@ -199,13 +214,12 @@ cdef int set_for(Lane lane, Request *request, long long unit) except -1:
     cdef long long number
     cdef char[24] moment
     cdef Word[5] told
-    if not is_small(request.value) or not lane.now or not integer(&request.word[2], &number):
+    if not is_small(request) or not lane.now or not integer(&request.word[2], &number):
         return LEFT
     if number <= 0 or number > LATEST // unit:
         return LEFT
     number = lane.now + number * unit
-    lane.put(request, text_of(&request.word[3]))
-    lane.expire_at(request, number)
+    put_text(lane, request, &request.word[3], number)
     used(lane, request)
     lane.dirtied(1)
     told[0] = word(b"SET", 3)
@@ -228,7 +242,7 @@ cdef int psetex(Lane lane, Request *request) except -1:
 cdef int setnx(Lane lane, Request *request) except -1:
     if request.value != NULL:
         return say_integer(lane, 0)
-    lane.put(request, text_of(&request.word[2]))
+    put_text(lane, request, &request.word[2], 0)
     lane.changed(request, 1)
     return say_integer(lane, 1)
 
@@ -244,14 +258,14 @@ cdef int mset(Lane lane, Request *request) except -1:
     try:
         lane.fetch_ahead(others, &request.word[1], 2, count)
         for i in range(count):
-            if i and not lane.seek(&others[i], &request.word[2 * i + 1]):
+            if i and not lane.seek_entry(&others[i], &request.word[2 * i + 1]):
                 return LEFT
-            if others[i].timed or not is_small(others[i].value):
+            if others[i].timed or not is_small(&others[i]):
                 return LEFT
         for i in range(count):
             if i:
-                lane.find(&others[i])  # the same key may stand there twice, and what holds it may be another
-            lane.put(&others[i], text_of(&request.word[2 * i + 2]))
+                lane.locate(&others[i])  # the same key may be given twice
+            put_text(lane, &others[i], &request.word[2 * i + 2], 0)
             used(lane, &others[i])
         lane.changed(request, count)
     finally:
@@ -275,14 +289,13 @@ cdef int msetex(Lane lane, Request *request) except -1:
         others[i].key = NULL
     try:
         for i in range(count):
-            if not lane.seek(&others[i], &request.word[2 * i + 2]) or not is_small(others[i].value):
+            if not lane.seek_entry(&others[i], &request.word[2 * i + 2]) or not is_small(&others[i]):
                 return LEFT
             if lane.clustered and others[i].slot != others[0].slot:
                 return LEFT
         for i in range(count):
-            lane.find(&others[i])  # as in MSET
-            lane.put(&others[i], text_of(&request.word[2 * i + 3]))
-            lane.expire_at(&others[i], at)
+            lane.locate(&others[i])  # as in MSET
+            put_text(lane, &others[i], &request.word[2 * i + 3], at)
             used(lane, &others[i])
         lane.dirtied(count)
     finally:
@@ -311,13 +324,13 @@ cdef int propagate_sets(Lane lane, Word *pairs, int count, bytes at) except -1:
 cdef int delex(Lane lane, Request *request) except -1:
     """DELEX with IFEQ or IFNE."""
     cdef Word[2] told
-    if request.count != 4 or request.value == NULL or not PyBytes_CheckExact(request.value):
+    if request.count != 4 or request.value == NULL or not is_small(request):
         return LEFT
     if not is_comparison(&request.word[2]):
         return LEFT
     lane.hits += 1
     used(lane, request)
-    if not passes(request.value, &request.word[2]):
+    if not passes(request, &request.word[2]):
         return say_integer(lane, 0)
     lane.remove(request)
     lane.dirtied(1)
@@ -329,15 +342,15 @@ cdef int delex(Lane lane, Request *request) except -1:
 
 cdef int getset(Lane lane, Request *request) except -1:
     cdef Word[3] told
-    if not is_small(request.value) or request.timed:
+    if not is_small(request) or request.timed:
         return LEFT
     if request.value == NULL:
         lane.misses += 1
         say_nil(lane)
     else:
         lane.hits += 1
-        say_string(lane, request.value)
-    lane.put(request, text_of(&request.word[2]))
+        say_string(lane, request)
+    put_text(lane, request, &request.word[2], 0)
     used(lane, request)
     lane.dirtied(1)
     told[0] = word(b"SET", 3)
@@ -354,7 +367,7 @@ cdef int getex(Lane lane, Request *request) except -1:
     cdef Word[3] told
     if request.count == 2:
         return get(lane, request)
-    if request.value == NULL or request.count != 4 or not is_small(request.value) or not lane.now:
+    if request.value == NULL or request.count != 4 or not is_small(request) or not lane.now:
         return LEFT
     if not integer(&request.word[3], &number) or number <= 0:
         return LEFT
@@ -376,17 +389,17 @@ cdef int getex(Lane lane, Request *request) except -1:
 
 def install(Lane lane):
     """Let the lane answer these commands."""
-    lane.add_path("ping", ping)
-    lane.add_path("echo", echo)
-    lane.add_path("get", get)
-    lane.add_path("strlen", strlen)
-    lane.add_path("mget", mget)
-    lane.add_path("set", set_)
-    lane.add_path("setex", setex)
-    lane.add_path("psetex", psetex)
-    lane.add_path("setnx", setnx)
-    lane.add_path("mset", mset)
-    lane.add_path("getset", getset)
-    lane.add_path("getex", getex)
-    lane.add_path("msetex", msetex)
-    lane.add_path("delex", delex)
+    lane.add_entry_path("ping", ping)
+    lane.add_entry_path("echo", echo)
+    lane.add_entry_path("get", get)
+    lane.add_entry_path("strlen", strlen)
+    lane.add_entry_path("mget", mget)
+    lane.add_entry_path("set", set_)
+    lane.add_entry_path("setex", setex)
+    lane.add_entry_path("psetex", psetex)
+    lane.add_entry_path("setnx", setnx)
+    lane.add_entry_path("mset", mset)
+    lane.add_entry_path("getset", getset)
+    lane.add_entry_path("getex", getex)
+    lane.add_entry_path("msetex", msetex)
+    lane.add_entry_path("delex", delex)

@@ -22,9 +22,7 @@ _END: Final = bytes((opcodes.EOF,)) + bytes(8)
 
 def dump_keys(database: Database, slot: int, keys: list[bytes], config: Config) -> bytes:
     """Those of a slot's ``keys`` that exist, with their expiry times. Raises SaveError."""
-    held = database.values[slot]
-    some = {key: value for key in keys if (value := held.get(key)) is not None}
-    return sealed(write_slot(some, database.expires[slot], Packing.of(config, compress=False), None))
+    return sealed(write_slot(database.values[slot], Packing.of(config, compress=False), None, keys))
 
 
 def load_keys(payload: bytes, config: Config) -> list[Key]:

@@ -16,8 +16,8 @@ from libc.string cimport memcmp, memcpy, memset
 
 from array import array as new_array
 
-from ...keyspace.database import LARGE_SLOT
 from ...keyspace.hash_slots cimport slot_of
+from ...keyspace.table.compact cimport Key, KeyTable, store_embedded
 from ...values.hashes import HashValue
 from ...values.listpack import Listpack
 from ...values.lists import KEPT_MOST, SAFETY, SIZES, ListValue
@@ -36,12 +36,6 @@ cdef extern from "Python.h":
         Py_hash_t ob_shash
     object PyType_GenericAlloc(PyTypeObject *, Py_ssize_t)
     char *PyBytes_AS_STRING(object) noexcept
-    PyObject *PyList_GET_ITEM(object, Py_ssize_t) noexcept
-    bint PyDict_CheckExact(PyObject *) noexcept
-    Py_ssize_t PyDict_GET_SIZE(PyObject *) noexcept
-    int PyDict_SetItem(PyObject *, object, object) except -1
-    Py_ssize_t PyObject_Size(PyObject *) except -1
-    int PyObject_SetItem(PyObject *, object, object) except -1
 
 cdef PyTypeObject *HASH = <PyTypeObject *>HashValue
 cdef PyTypeObject *LIST = <PyTypeObject *>ListValue
@@ -625,11 +619,12 @@ def take_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
     cdef const uint8_t *done = source.at
     cdef Limits limits
     cdef Text name, word
-    cdef object values = database.values, expires = database.expires, key, value, idle, frequency, times
+    cdef object values = database.values, key, value, idle, frequency
+    cdef bytearray volatile_slots = database.volatile
     cdef bint accounted_elsewhere = database.accounting is not None
-    cdef Py_ssize_t usual = min(database.filled, LARGE_SLOT)
+    cdef Py_ssize_t usual = database.filled
     cdef Py_ssize_t keys = 0, accounted = 0, expiring = 0, before, after, seconds = 0
-    cdef PyObject *held
+    cdef KeyTable table
     cdef int64_t time = 0
     cdef bint timed
     cdef int kind, slot
@@ -680,15 +675,13 @@ def take_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
         if key is None:
             break
         slot = slot_of(PyBytes_AS_STRING(key), len(key))
-        held = PyList_GET_ITEM(values, slot)
-        if PyDict_CheckExact(held):
-            before = PyDict_GET_SIZE(held)
-            PyDict_SetItem(held, key, value)
-            after = PyDict_GET_SIZE(held)
-        else:
-            before = PyObject_Size(held)
-            PyObject_SetItem(held, key, value)
-            after = PyObject_Size(held)
+        table = values[slot]
+        before = table.count
+        expiring -= table.expiring
+        store_embedded(table, Key(PyBytes_AS_STRING(key), len(key)), value, &time if timed and not accounted_elsewhere else NULL)
+        expiring += table.expiring
+        volatile_slots[slot] |= timed
+        after = table.count
         if before == after:
             break  # it is there twice: that is to be told
         keys += 1
@@ -696,17 +689,9 @@ def take_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
             accounted += 1
         else:
             database.grown(slot, after)
-            usual = min(database.filled, LARGE_SLOT)
-        if timed:
-            if accounted_elsewhere:
-                database.expire_at(key, time)
-            else:
-                times = expires[slot]
-                if times is None:
-                    times = expires[slot] = {}
-                expiring -= len(times)
-                times[key] = time
-                expiring += len(times)
+            usual = database.filled
+        if timed and accounted_elsewhere:
+            database.expire_at(key, time)
         if idle is not None or frequency is not None:
             mark(database, key, idle, frequency)
         done = source.at

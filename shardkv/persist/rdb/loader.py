@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from binascii import crc_hqx
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from ...keyspace.database import LARGE_SLOT
 from ...keyspace.extended_values import EXTENDED_TYPES
-from ...keyspace.slots import SLOT_MASK, key_slot
+from ...keyspace.slots import key_slot
 from ...values.corruption import DamagedValue
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
@@ -123,11 +121,11 @@ class RdbLoader:
             if database is None:
                 database = self._begin_database()
                 values = database.values
-                usual = min(database.filled, LARGE_SLOT)
-            slot = crc_hqx(key, 0) & SLOT_MASK if 123 not in key else key_slot(key)
+                usual = database.filled
+            slot = key_slot(key)
             held = values[slot]
             before = len(held)
-            held[key] = value
+            held.put(key, value)
             after = len(held)
             if before and before < after <= usual:
                 accounted += 1
@@ -138,7 +136,7 @@ class RdbLoader:
             else:
                 self.keys += 1
                 database.grown(slot, after)
-                usual = min(database.filled, LARGE_SLOT)
+                usual = database.filled
             if expires_at is not None:
                 database.expire_at(key, expires_at)
             if idle is not None or frequency is not None:
@@ -199,7 +197,7 @@ class RdbLoader:
         try:
             for database in self._filled:
                 for held in database.values:
-                    for value in held.values():
+                    for _, value in held.items():
                         if type(value) in _KEEPING:
                             value.unfold()
         except DamagedValue as damaged:

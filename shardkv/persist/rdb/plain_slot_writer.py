@@ -12,7 +12,7 @@ from .packing import Packing
 from .primitives import COMPRESS_MIN, SHORT_HEADS
 
 if TYPE_CHECKING:
-    from ...keyspace.database import Slot
+    from ...keyspace.table import KeyTable
 
 _EXPIRES: Final = Struct("<Bq").pack
 _TYPES: Final = [bytes((number,)) for number in range(opcodes.FIRST_OPCODE)]
@@ -21,16 +21,17 @@ _DIGITS_END: Final = ord("9")
 
 
 def write_slot(
-    held: Slot, times: dict[bytes, int] | None, packing: Packing, mark: Callable[[bytes], bytes] | None
+    table: KeyTable, packing: Packing, mark: Callable[[bytes], bytes] | None, keys: list[bytes] | None = None
 ) -> bytes:
-    """A slot's keys, each preceded by its expiry time, if any, and the LRU/LFU data from ``mark``."""
+    """The keys of a table, or those of ``keys`` that it has, each after its expiry time and ``mark(key)``."""
     out: list[bytes] = []
     append = out.append
     text = packing.text
     heads, longest = SHORT_HEADS, COMPRESS_MIN
-    for key, value in held.items():
-        if times is not None and key in times:
-            append(_EXPIRES(opcodes.EXPIRE_MS, times[key]))
+    expiring = table.expiring
+    for key, value in table.items() if keys is None else ((key, table.view(key)) for key in keys if key in table):
+        if expiring and (at := table.expiry(key)) is not None:
+            append(_EXPIRES(opcodes.EXPIRE_MS, at))
         if mark is not None:
             append(mark(key))
         # The most common case: a short string whose first byte sorts after the digits is neither an integer nor

@@ -1,8 +1,8 @@
 from collections.abc import Callable
 
-from ...keyspace.database import Slot
+from ...keyspace.table import KeyTable
 from .packing import Packing
 
 def write_slot(
-    held: Slot, times: dict[bytes, int] | None, packing: Packing, mark: Callable[[bytes], bytes] | None
+    table: KeyTable, packing: Packing, mark: Callable[[bytes], bytes] | None, keys: list[bytes] | None = None
 ) -> bytes: ...

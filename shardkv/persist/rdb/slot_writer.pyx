@@ -14,6 +14,10 @@ from cpython.object cimport PyObject
 from libc.stdint cimport int8_t, int16_t, int32_t, int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy, memset
 
+from ...keyspace.table.compact cimport (
+    AS_TEXT, Bucket, Entry, Key, KeyTable, entry_of, expiry_of, find_entry, key_of, key_size_of, prefetch_bucket, value_of,
+    view_value,
+)
 from ...values.hashes import HashValue
 from ...values.listpack import Listpack
 from ...values.lists import ListValue
@@ -44,7 +48,6 @@ cdef extern from "Python.h":
     bint PyDict_CheckExact(PyObject *) noexcept
     Py_ssize_t PyDict_GET_SIZE(PyObject *) noexcept
     bint PyDict_Next(PyObject *, Py_ssize_t *, PyObject **, PyObject **) noexcept
-    PyObject *PyDict_GetItemWithError(PyObject *, PyObject *) except? NULL
     bint PyList_CheckExact(PyObject *) noexcept
     Py_ssize_t PyList_GET_SIZE(PyObject *) noexcept
     PyObject *PyList_GET_ITEM(PyObject *, Py_ssize_t) noexcept
@@ -746,48 +749,51 @@ cdef int put_value(Sheet *out, Sheet *pack, PyObject *key, PyObject *value, obje
     return made
 
 
-cdef int put_key(
-    Sheet *out, Sheet *pack, PyObject *key, PyObject *value, PyObject *times, object packing, bint compressed, object mark
-) except -1:
-    cdef PyObject *time
-    cdef int64_t at
+cdef int put_key(Sheet *out, Sheet *pack, Entry *entry, object packing, bint compressed, object mark) except -1:
     cdef Py_ssize_t place
-    cdef object said
     cdef int kind
-    if times != Py_None:
-        time = PyDict_GetItemWithError(times, key)
-        if time != NULL:
-            at = PyLong_AsLongLong(time)
-            put_byte(out, EXPIRE_MS)
-            put(out, &at, 8)
+    key = key_of(entry)[: key_size_of(entry)] if mark is not None or entry.kind != AS_TEXT else None
+    if entry.expires:
+        put_byte(out, EXPIRE_MS)
+        put(out, expiry_of(entry), 8)
     if mark is not None:
-        said = mark(<object>key)
-        put(out, PyBytes_AS_STRING(<PyObject *>said), len(said))
+        marked = mark(key)
+        put(out, PyBytes_AS_STRING(<PyObject *>marked), len(marked))
     place = out.size
     put_byte(out, TYPE_STRING)
-    put_text(out, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), key, compressed)
-    if PyBytes_CheckExact(value):
-        return put_text(out, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value), value, compressed)
-    kind = put_value(out, pack, key, value, packing, compressed)
+    put_text(out, key_of(entry), key_size_of(entry), NULL, compressed)
+    if entry.kind == AS_TEXT:
+        return put_text(out, value_of(entry), entry.value_size, NULL, compressed)
+    value = view_value(entry)
+    if type(value) is bytes:
+        return put_text(out, PyBytes_AS_STRING(<PyObject *>value), len(value), <PyObject *>value, compressed)
+    kind = put_value(out, pack, <PyObject *>key, <PyObject *>value, packing, compressed)
     out.start[place] = <char>kind
     return 0
 
 
-def write_slot(held, times, packing, mark):
-    """The keys of a slot, each behind its expiry time, if it has one, and what ``mark`` says of its last use."""
+def write_slot(KeyTable table not None, packing, mark, list keys=None):
+    """See ``plain_slot_writer``."""
     cdef Sheet out = Sheet(NULL, 0, 0)
     cdef Sheet pack = Sheet(NULL, 0, 0)
     cdef bint compressed = packing.compressed
-    cdef PyObject *key = NULL
-    cdef PyObject *value = NULL
-    cdef Py_ssize_t place = 0
+    cdef uint32_t index, place
+    cdef Bucket *bucket
+    cdef Entry *entry
+    cdef bytes key
     try:
-        if type(held) is dict:
-            while PyDict_Next(<PyObject *>held, &place, &key, &value):
-                put_key(&out, &pack, key, value, <PyObject *>times, packing, compressed, mark)
+        if keys is None:
+            for index in range(table.bucket_count):
+                bucket = &table.buckets[index]
+                prefetch_bucket(bucket, 0)
+                for place in range(bucket.capacity):
+                    if bucket.cells[place]:
+                        put_key(&out, &pack, entry_of(bucket.cells[place]), packing, compressed, mark)
         else:
-            for name, thing in held.items():
-                put_key(&out, &pack, <PyObject *>name, <PyObject *>thing, <PyObject *>times, packing, compressed, mark)
+            for key in keys:
+                entry = find_entry(table, Key(key, len(key)))
+                if entry != NULL:
+                    put_key(&out, &pack, entry, packing, compressed, mark)
         return PyBytes_FromStringAndSize(out.start, out.size)
     finally:
         PyMem_Free(out.start)

@@ -47,7 +47,7 @@ class RdbWriter:
     def slot_bytes(self, database: Database, slot: int) -> bytes:
         """The keys of a slot, with their expiry times and, under a policy that counts it, their last use."""
         mark = partial(self._mark, database) if self._idle or self._freq else None
-        return write_slot(database.values[slot], database.expires[slot], self._packing, mark)
+        return write_slot(database.values[slot], self._packing, mark)
 
     def _mark(self, database: Database, key: bytes) -> bytes:
         """A key's idle time or access frequency."""

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final
 
 from ...config import Config
 from ...keyspace.expiry import ExpireCycle
-from ...keyspace.extended_values import revisit
 from ...values.hashes import HashValue
 from ..batch_time import BatchTime
 from ..call import Call
@@ -184,7 +183,7 @@ class Expiring:
         for database in self._databases.opened:
             if database.extended:
                 until = stopwatch() + budget_seconds
-                while revisit(database, now) and stopwatch() < until:
+                while database.revisit_extended(now) and stopwatch() < until:
                     pass
 
     def _keys_due(self, now: int, until: float) -> bool:

@@ -7,15 +7,14 @@ then, and what the allocator wastes is learnt from the process itself.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sized
+from collections import deque
+from collections.abc import Callable
 from sys import getsizeof
 from typing import TYPE_CHECKING, Final
 
 from ...config import Config
-from ...keyspace.key_usage import BUCKET_ENTRY
-from ...keyspace.key_usage import STARTUP as USES_STARTUP
-from ...keyspace.size_estimate import ENTRY
 from ...keyspace.slots import SLOT_COUNT
+from ...keyspace.table import KeyTable
 from ...replication.history import History
 from ...replication.primary import Primary
 from ..clients.limits import ClientLimits
@@ -50,8 +49,8 @@ COMING_WASTE: Final = 1.03
 COMING_SHARE: Final = 7
 #: By so much is what is wasted thought to be more, for each byte that the process grows by though keys are given up.
 MORE_WASTE: Final = 2.0
-#: A slot's dict while it is empty.
-EMPTY_SLOT: Final = getsizeof({})
+#: An empty key table.
+EMPTY_SLOT: Final = getsizeof(KeyTable(deque()))
 #: What a node holds at its start: the slots of its first database.
 STARTUP: Final = EMPTY_SLOT * SLOT_COUNT
 #: Slots whose tables are measured to know how large all are.
@@ -115,7 +114,6 @@ class Footprint:
         backlog = self._history.backlog
         self.beside = (
             STARTUP * len(opened)
-            + USES_STARTUP * sum(database.usage is not None for database in opened)
             + self.uncounted
             + max(0, self._limits.total - self._for_replicas(queued=False))
             + SESSION_BYTES * len(self._sessions)
@@ -156,20 +154,7 @@ class Footprint:
 
 
 def _tables(database: Database) -> int:
-    """Bytes of the dicts of a database beyond what is accounted for each key, by a look at some of them."""
-    live, usage = database.live, database.usage
-    if not live:
-        return 0
-    looked = live[:: max(1, len(live) // TABLES_MEASURED)]
-    size = 0
-    for slot in looked:
-        size += _table(database.values[slot])
-        times = database.expires[slot]
-        if times is not None:
-            size += getsizeof(times) - ENTRY * len(times)
-    size = size * len(live) // len(looked) + (0 if usage is None else usage.memory(TABLES_MEASURED))
-    return max(0, size - ENTRY * database.size)
-
-
-def _table(held: Sized) -> int:
-    return getsizeof(held) - EMPTY_SLOT if isinstance(held, dict) else len(held) * BUCKET_ENTRY
+    """Bytes of a database's tables beyond what is accounted per key, from a sample of them."""
+    live = database.live
+    sample = live[:: max(1, len(live) // TABLES_MEASURED)]
+    return max(0, sum(database.values[slot].overhead() for slot in sample) * len(live) // max(1, len(sample)))

@@ -97,7 +97,7 @@ class MemoryLimit:
         if kind != self._usage_kind:
             self._usage_kind = kind
             for database in self._databases.opened:
-                database.usage = self._new_usage()
+                database.track_usage(self._new_usage())
             if self.accounting is not None:
                 self.accounting.recount()  # which makes the new kind know every key
         if not keeps:
@@ -113,7 +113,7 @@ class MemoryLimit:
     def adopt(self, database: Database) -> None:
         """A database is used for the first time."""
         database.accounting = self.accounting
-        database.usage = self._new_usage()
+        database.track_usage(self._new_usage())
 
     def _new_usage(self) -> Usage | None:
         """Something to keep the uses of a database's keys in, if that is done."""

@@ -97,7 +97,7 @@ class Keyspace:
     def get(self, db: int, key: bytes) -> Any:
         """The stored value, even if it has expired, or None."""
         database = self._databases[db]
-        return None if database is None else database.values[key_slot(key)].get(key)
+        return None if database is None else database.values[key_slot(key)].view(key)
 
     def visible(self, db: int, key: bytes) -> bool:
         """Whether clients can see a stored key: it has not expired, and its slot is not another shard's."""

@@ -94,7 +94,7 @@ class Routes:
 
         def missing(key: bytes) -> bool:
             slot = slots[0]  # it is asked only where all keys have one
-            return database.values[slot].get(key) is None or database.expired(key, slot)
+            return key not in database.values[slot] or database.expired(key, slot)
 
         asker = RequestTraits(
             write=self._store.writes(session, command, words),

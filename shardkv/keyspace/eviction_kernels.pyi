@@ -1,0 +1,9 @@
+from .table import KeyTable
+
+def gather(
+    tables: list[KeyTable], occupied: bytearray, cursor: int, count: int
+) -> tuple[int, list[bytes], list[int]]: ...
+def worth_least(keys: list[bytes], worths: list[int], least: int, count: int) -> list[bytes]: ...
+def delete_embedded(
+    tables: list[KeyTable], keys: list[bytes]
+) -> tuple[list[bytes], list[bytes], list[int], int, int]: ...

@@ -1,0 +1,152 @@
+"""The 16384 key tables of a database, which of them hold keys, and walks over them (SCAN, RANDOMKEY)."""
+
+from __future__ import annotations
+
+from array import array
+from collections import deque
+from collections.abc import Iterable, Iterator
+from itertools import islice, repeat
+from typing import TYPE_CHECKING, Final
+
+from .slots import SLOT_BITS, SLOT_COUNT, SLOT_MASK
+from .sparse_slots import sparse_tables
+from .table import KeyTable, Value
+
+if TYPE_CHECKING:
+    from random import Random
+
+    from .key_usage import Usage
+
+#: The length of the packing queue: more collections than are created between two steps of packing.
+TO_PACK_MAX: Final = 1 << 16
+
+
+class SlotTables:
+    """The base of ``Database``. Code that changes a table directly must report it by ``grown`` or ``emptied``."""
+
+    __slots__ = ("access", "filled", "hidden", "live", "occupied", "place", "size", "to_pack", "usage", "values")
+
+    values: list[KeyTable]  #: by slot
+    access: list[int]  #: by slot: its last use, in Unix seconds
+
+    def __init__(self, hidden: dict[int, bool], *, sparse: bool) -> None:
+        #: Slots that walks skip: their keys are not this node's any more (True) or not yet. Shared by all databases.
+        self.hidden = hidden
+        #: Keys of collections that were just created or unpacked. A background step packs them.
+        self.to_pack: deque[bytes] = deque(maxlen=TO_PACK_MAX)
+        self.values, self.access = sparse_tables(self.to_pack) if sparse else (self._new_tables(), [0] * SLOT_COUNT)
+        self.size = 0
+        self.filled = 0  #: the most keys that a slot has had, for weighting random picks
+        self.live: list[int] = []  #: the slots that hold keys, in no order
+        self.place = array("H", bytes(2 * SLOT_COUNT))  #: by slot: its index in ``live``
+        self.occupied = bytearray(SLOT_COUNT)  #: by slot: 1 if it holds keys
+        self.usage: Usage | None = None  #: under the LRU, LRM and LFU policies; otherwise there is only ``access``
+
+    def _new_tables(self) -> list[KeyTable]:
+        return list(map(KeyTable, repeat(self.to_pack, SLOT_COUNT)))
+
+    def _set_tables(self, tables: list[KeyTable]) -> None:
+        self.values = tables
+        if self.usage is not None:
+            self.usage.tables = tables
+
+    def make_dense(self) -> None:
+        """Turn the tables of a sparse database into lists."""
+        if type(self.values) is not list:
+            tables = self._new_tables()
+            for slot in self.live:
+                tables[slot] = self.values[slot]
+            self._set_tables(tables)
+            self.access = list(self.access)
+
+    def track_usage(self, usage: Usage | None) -> None:
+        """Start or stop stamping keys. Existing stamps were made for another policy and are discarded."""
+        self.usage = usage
+        if usage is not None:
+            usage.tables, usage.stale = self.values, set(self.live)
+
+    def grown(self, slot: int, count: int) -> None:
+        """A key was added to a slot, which now has ``count``."""
+        self.size += 1
+        if count > self.filled:
+            self.filled = count
+        if count == 1:
+            self.place[slot] = len(self.live)
+            self.live.append(slot)
+            self.occupied[slot] = 1
+
+    def emptied(self, slots: Iterable[int]) -> None:
+        """The last key of each of these slots was removed."""
+        live, place, occupied = self.live, self.place, self.occupied
+        for slot in slots:
+            occupied[slot] = 0
+            last = live.pop()
+            if last != slot:
+                live[place[slot]] = last
+                place[last] = place[slot]
+
+    # ---- walks
+
+    @property
+    def shown(self) -> int:
+        """The number of keys outside of hidden slots."""
+        return self.size - sum(len(self.values[slot]) for slot in self.hidden) if self.hidden else self.size
+
+    def keys_in_slot(self, slot: int, count: int) -> list[bytes]:
+        """Up to ``count`` keys of a slot."""
+        return list(islice(self.values[slot], count))
+
+    def count_in_slot(self, slot: int) -> int:
+        """The number of keys in a slot."""
+        return len(self.values[slot])
+
+    def __iter__(self) -> Iterator[bytes]:
+        for slot in sorted(self.live):
+            yield from self.values[slot]
+
+    def items(self) -> Iterator[tuple[bytes, Value]]:
+        """All keys in slot order, with their values for reading only."""
+        for slot in sorted(self.live):
+            yield from self.values[slot].items()
+
+    def scan(
+        self, cursor: int, count: int, end: int = SLOT_COUNT, *, with_hidden: bool = False
+    ) -> tuple[int, list[bytes]]:
+        """Walk from ``cursor`` (0: the start) until ``count`` keys are found or the slot ``end`` is reached. Returns
+        the next cursor (0: done) and the keys.
+
+        The low 14 bits of a cursor are the slot, the rest is the cursor inside a large slot. Small slots are returned
+        whole, so a cursor means the same on any node that holds the slot.
+        """
+        slot, inner = cursor & SLOT_MASK, cursor >> SLOT_BITS
+        found: list[bytes] = []
+        tables, occupied = self.values, self.occupied
+        while True:
+            if not occupied[slot]:
+                slot, inner = occupied.find(1, slot, end), 0
+                if slot < 0:
+                    return 0, found
+            inner = tables[slot].scan(inner, found) if with_hidden or slot not in self.hidden else 0
+            if not inner:
+                slot += 1
+                if slot == end:
+                    return 0, found
+            if len(found) >= count:
+                return inner << SLOT_BITS | slot, found
+
+    def choose(self, rng: Random) -> bytes | None:
+        """A random key in O(1), or None if there is none.
+
+        Slots are weighted by their size, through rejection against ``filled``. The draws are bounded, at the price of a
+        small bias when one hash tag holds nearly all keys.
+        """
+        live = self.live
+        if self.hidden:
+            live = [slot for slot in live if slot not in self.hidden]
+        if not live:
+            return None
+        for _ in range(64):
+            table = self.values[live[int(rng.random() * len(live))]]
+            if rng.random() * self.filled < len(table):
+                break
+        return table.sample(rng, 1, False)[0]

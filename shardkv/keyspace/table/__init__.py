@@ -1,0 +1,17 @@
+"""The keys of one hash slot, each with its value, its expiry time and its LRU or LFU stamp.
+
+``plain`` defines the interface with dicts. ``compact`` is its compiled equivalent, with one block of memory per key.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from .plain import COSTS, LARGE_SLOT, KeyTable, Value, embedded_size, seed_hash
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from .compact import COSTS, KeyTable, embedded_size, seed_hash
+
+__all__ = ["COSTS", "LARGE_SLOT", "KeyTable", "Value", "embedded_size", "seed_hash"]

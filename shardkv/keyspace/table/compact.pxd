@@ -1,0 +1,73 @@
+"""The compact key table for other compiled modules. A change of a key invalidates pointers to its entry."""
+
+cimport cython
+from cpython.object cimport PyObject
+from libc.stdint cimport int64_t, uint32_t, uint64_t
+
+
+cdef extern from "entries.h":
+    enum:
+        LONG_KEY, EMBEDDED_MAX, CELL_EXPIRES, CELL_OBJECT, TAG_SHIFT
+        AS_TEXT, AS_INTEGER, AS_OBJECT, AS_PACKED_HASH, AS_LISTPACK_HASH
+
+    ctypedef uint64_t Cell
+
+    ctypedef struct Entry:
+        int key_size, value_size, kind
+        bint expires
+        int64_t stamp
+
+    ctypedef struct Bucket:
+        Cell *cells
+        int64_t soonest
+        uint32_t capacity, count, expiring, mixer
+
+    int64_t *expiry_of(Entry *) noexcept
+    Py_ssize_t key_size_of(Entry *) noexcept
+    char *key_of(Entry *) noexcept
+    char *value_of(Entry *) noexcept
+    int64_t integer_of(Entry *) noexcept
+    PyObject *object_of(Entry *) noexcept
+    Entry *entry_of(Cell) noexcept
+    Cell cell_for(uint32_t tag, Entry *) noexcept
+    uint32_t tag_of(uint64_t seed, const char *key, Py_ssize_t size) noexcept
+    uint32_t home_of(Bucket *, uint32_t tag) noexcept
+    uint32_t place_after(Bucket *, uint32_t place) noexcept
+    uint32_t next_match(Bucket *, uint32_t place, uint32_t tag) noexcept
+    Cell *probe(Bucket *, uint32_t tag, const char *key, Py_ssize_t size) noexcept
+
+
+cdef struct Key:
+    const char *text
+    Py_ssize_t size
+
+
+cdef struct Lookup:  #: a key that will be needed soon; the caller sets the first two fields
+    PyObject *table
+    Key key
+    Bucket *bucket
+    uint32_t tag
+
+
+@cython.no_gc
+cdef class KeyTable:
+    cdef Bucket *buckets  #: points to ``only`` until the table is split
+    cdef uint64_t seed
+    cdef Bucket only
+    cdef Py_ssize_t count
+    cdef readonly Py_ssize_t expiring
+    cdef uint32_t bucket_count, next_due
+    cdef object to_pack
+
+
+cdef Entry *find_entry(KeyTable table, Key key) noexcept
+cdef Entry *store_bytes(KeyTable table, Key key, int kind, const void *value, Py_ssize_t size, int64_t *expiry) except NULL
+cdef Entry *store_value(KeyTable table, Key key, object value, int64_t *expiry) except NULL
+cdef Entry *store_embedded(KeyTable table, Key key, object value, int64_t *expiry) except NULL
+cdef int set_expiry(KeyTable table, Key key, int64_t *expiry) except -2
+cdef int delete_entry(KeyTable table, Key key) except -1
+cdef object view_value(Entry *entry)
+cdef object load_value(KeyTable table, Key key, Entry *entry)
+cdef Bucket *scan_bucket(KeyTable table, uint64_t *cursor) noexcept
+cdef void prefetch_bucket(Bucket *bucket, int flags) noexcept
+cdef void prefetch_keys(Lookup *lookups, int count) noexcept

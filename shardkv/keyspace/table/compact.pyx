@@ -1,0 +1,333 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False, binding=False, auto_pickle=False
+"""The table of a slot with one block of memory per key (``entries.h``). ``plain`` documents the methods.
+
+The garbage collector does not traverse a table: that would touch every entry.
+"""
+
+cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_Check, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.long cimport PyLong_AsLongLongAndOverflow, PyLong_AsUnsignedLongLongMask
+from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc, PyMem_Realloc
+from cpython.ref cimport Py_XDECREF, Py_XINCREF
+from libc.stdint cimport INT64_MAX, uintptr_t
+from libc.string cimport memcpy, memmove, memset
+
+from ...values.hashes import HashValue
+from ...values.listpack import Listpack
+from ...values.memory_account import Account
+from ..hash_slots cimport crc32
+from .plain import DUE_MAX, LARGE_SLOT, STAMP_MAX, Costs
+
+cdef extern from *:
+    """
+    #define allocate_object(type, items) PyType_GenericAlloc((PyTypeObject *)(type), items)
+    """
+    object PyType_GenericAlloc "allocate_object"(object, Py_ssize_t)
+    Py_ssize_t references_to "Py_REFCNT"(PyObject *) noexcept
+
+cdef Py_ssize_t LARGE = LARGE_SLOT, MOST_DUE = DUE_MAX
+cdef uint64_t next_seed = 0
+
+cdef enum:
+    CELLS_PER_KEY = 12  #: bytes, at the mean load
+    ROUNDING = 8  #: bytes of a block that are unused, on average
+    EXAMINED_MAX = 8192  #: buckets and entries that one call of ``due`` looks at
+    DRAWS_MAX = 64
+
+COSTS = Costs(entry=sizeof(Entry) + CELLS_PER_KEY + ROUNDING, expiry=8, integer=8, embedded_max=EMBEDDED_MAX)
+
+include "buckets.pxi"
+include "entries.pxi"
+
+
+def embedded_size(value, /):
+    data = embeddable(value)
+    return 0 if data is None else len(data)
+
+
+def seed_hash(uint64_t seed):
+    global next_seed
+    next_seed = seed
+
+
+cdef inline Key as_key(object key) except *:
+    if not PyBytes_Check(key):
+        raise TypeError(f"a key must be bytes, not {type(key).__name__}")
+    return Key(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
+
+
+cdef inline bytes key_bytes(Entry *entry):
+    return PyBytes_FromStringAndSize(key_of(entry), key_size_of(entry))
+
+
+cdef inline int64_t clamped(object stamp) except -1:
+    return stamp and max(1, min(stamp, STAMP_MAX))
+
+
+cdef object scan_keys(KeyTable table, object start, list keys, int flags):
+    cdef uint64_t cursor = PyLong_AsUnsignedLongLongMask(start)
+    cdef Bucket *bucket = scan_bucket(table, &cursor)
+    cdef uint32_t place
+    prefetch_bucket(bucket, flags)
+    for place in range(bucket.capacity):
+        if has_flags(bucket.cells[place], flags):
+            keys.append(key_bytes(entry_of(bucket.cells[place])))
+    return cursor
+
+
+cdef Entry *next_entry(KeyTable table, uint32_t *index, uint32_t *place) noexcept:
+    """The next entry from a bucket and a place on, or NULL. Safe even if the table has changed since the last call."""
+    cdef Bucket *bucket
+    while index[0] < table.bucket_count:
+        bucket = &table.buckets[index[0]]
+        while place[0] < bucket.capacity:
+            place[0] += 1
+            if bucket.cells[place[0] - 1]:
+                return entry_of(bucket.cells[place[0] - 1])
+        index[0] += 1
+        place[0] = 0
+    return NULL
+
+
+def iterate(KeyTable table, bint with_values):
+    cdef uint32_t index = 0, place = 0
+    cdef Py_ssize_t count = table.count
+    cdef Entry *entry
+    while (entry := next_entry(table, &index, &place)) != NULL:
+        yield (key_bytes(entry), view_value(entry)) if with_values else key_bytes(entry)
+        if table.count != count:
+            raise RuntimeError("the table changed size during iteration")
+
+
+cdef uint32_t draw_place(KeyTable table, object rng, bint volatile, uint32_t *index) except? 0:
+    """A random bucket, weighted by its number of eligible keys through rejection, and a rank among those."""
+    cdef Bucket *bucket
+    cdef uint32_t rank = 0, eligible, bound = 0
+    if table.bucket_count > 1:
+        bound = 2 * (table.expiring if volatile else table.count) // table.bucket_count + 1
+    for _ in range(DRAWS_MAX):
+        index[0] = <uint32_t>(<double>rng.random() * table.bucket_count) if bound else 0
+        bucket = &table.buckets[index[0]]
+        eligible = bucket.expiring if volatile else bucket.count
+        rank = <uint32_t>(<double>rng.random() * max(eligible, bound))
+        if rank < eligible:
+            break
+    return rank
+
+
+cdef int drop_bucket(KeyTable table, list objects) except -1:
+    """Free the last bucket with its entries. Their objects are appended to ``objects``, unless that is None."""
+    cdef Bucket bucket = table.buckets[table.bucket_count - 1]
+    cdef uint32_t place
+    table.buckets[table.bucket_count - 1] = EMPTY_BUCKET
+    table.bucket_count = max(1, table.bucket_count - 1)
+    table.count -= bucket.count
+    table.expiring -= bucket.expiring
+    prefetch_bucket(&bucket, 0)
+    for place in range(bucket.capacity):
+        if objects is not None and bucket.cells[place] & CELL_OBJECT:
+            objects.append(<object>object_of(entry_of(bucket.cells[place])))
+        if bucket.cells[place]:
+            free_entry(entry_of(bucket.cells[place]))
+    free_bucket(&bucket)
+    return 0
+
+
+@cython.no_gc
+cdef class KeyTable:
+    def __cinit__(self):
+        self.only = EMPTY_BUCKET
+        self.buckets = &self.only
+        self.bucket_count = 1
+        self.seed = next_seed
+
+    def __init__(self, to_pack):
+        self.to_pack = to_pack
+
+    def __dealloc__(self):
+        for _ in range(self.bucket_count):
+            drop_bucket(self, None)
+        if self.buckets != &self.only:
+            PyMem_Free(self.buckets)
+
+    # ---- values
+
+    def __len__(self):
+        return self.count
+
+    def __contains__(self, key):
+        return find_entry(self, as_key(key)) != NULL
+
+    def get(self, key, /):
+        cdef Key name = as_key(key)
+        cdef Entry *entry = find_entry(self, name)
+        return None if entry == NULL else load_value(self, name, entry)
+
+    def view(self, key, /):
+        cdef Entry *entry = find_entry(self, as_key(key))
+        return None if entry == NULL else view_value(entry)
+
+    def put(self, key, value, /):
+        cdef Key name = as_key(key)
+        cdef Entry *entry = find_entry(self, name)
+        old = None if entry == NULL else accounted_value(entry)
+        store_value(self, name, value, NULL)
+        return old
+
+    def pop(self, key, /):
+        cdef Key name = as_key(key)
+        cdef Entry *entry = find_entry(self, name)
+        if entry == NULL:
+            return None
+        value = accounted_value(entry)
+        delete_entry(self, name)
+        return value
+
+    def embed(self, key, /):
+        cdef Key name = as_key(key)
+        cdef Entry *entry = find_entry(self, name)
+        if entry != NULL and entry.kind == AS_OBJECT and references_to(object_of(entry)) == 1:
+            value = <object>object_of(entry)
+            store_embedded(self, name, value, NULL)
+
+    # ---- expiry
+
+    def expiry(self, key, /):
+        cdef Entry *entry = find_entry(self, as_key(key)) if self.expiring else NULL
+        return expiry_of(entry)[0] if entry != NULL and entry.expires else None
+
+    def expire_at(self, key, at, /):
+        cdef int64_t expiry = 0 if at is None else at
+        return set_expiry(self, as_key(key), NULL if at is None else &expiry)
+
+    def some_expiry(self):
+        cdef Bucket *bucket
+        cdef uint32_t index, place
+        for index in range(self.bucket_count):
+            bucket = &self.buckets[index]
+            for place in range(bucket.capacity if bucket.expiring else 0):
+                if bucket.cells[place] & CELL_EXPIRES:
+                    return expiry_of(entry_of(bucket.cells[place]))[0]
+        return None
+
+    def due(self, int64_t now, /):
+        cdef list keys = []
+        cdef Bucket *bucket
+        cdef Entry *entry
+        cdef uint32_t place, examined = 0
+        cdef int64_t soonest
+        for _ in range(self.bucket_count):
+            self.next_due %= self.bucket_count
+            bucket = &self.buckets[self.next_due]
+            if bucket.soonest < now:
+                soonest = INT64_MAX
+                prefetch_bucket(bucket, CELL_EXPIRES)
+                for place in range(bucket.capacity):
+                    if bucket.cells[place] & CELL_EXPIRES:
+                        entry = entry_of(bucket.cells[place])
+                        if expiry_of(entry)[0] >= now:
+                            soonest = min(soonest, expiry_of(entry)[0])
+                        elif len(keys) == MOST_DUE:
+                            return keys
+                        else:
+                            keys.append(key_bytes(entry))
+                bucket.soonest = soonest
+                examined += bucket.expiring
+            self.next_due += 1
+            examined += 1
+            if examined > EXAMINED_MAX:
+                break
+        return keys
+
+    # ---- LRU and LFU
+
+    def stamp(self, key, /):
+        cdef Entry *entry = find_entry(self, as_key(key))
+        return 0 if entry == NULL else entry.stamp
+
+    def set_stamp(self, key, stamp, /):
+        cdef int64_t number = clamped(stamp)
+        cdef Entry *entry = find_entry(self, as_key(key))
+        if entry != NULL:
+            entry.stamp = number
+
+    def fill_stamps(self, stamp, /):
+        cdef int64_t number = clamped(stamp)
+        cdef uint32_t index = 0, place = 0
+        cdef Entry *entry
+        while (entry := next_entry(self, &index, &place)) != NULL:
+            if not entry.stamp:
+                entry.stamp = number
+
+    def clear_stamps(self):
+        cdef uint32_t index = 0, place = 0
+        cdef Entry *entry
+        while (entry := next_entry(self, &index, &place)) != NULL:
+            entry.stamp = 0
+
+    # ---- many keys
+
+    def __iter__(self):
+        return iterate(self, False)
+
+    def items(self):
+        return iterate(self, True)
+
+    def scan(self, cursor, list keys not None, /):
+        return scan_keys(self, cursor, keys, 0)
+
+    def scan_objects(self, cursor, list keys not None, /):
+        return scan_keys(self, cursor, keys, CELL_OBJECT)
+
+    def sample(self, rng, Py_ssize_t count, bint volatile):
+        cdef list keys = []
+        cdef Py_ssize_t eligible = self.expiring if volatile else self.count
+        cdef int flags = CELL_EXPIRES if volatile else 0
+        cdef uint32_t index = 0, place, skip = draw_place(self, rng, volatile, &index) if count < eligible else 0
+        cdef Bucket *bucket
+        count = min(count, eligible)
+        while len(keys) < count:
+            bucket = &self.buckets[index]
+            for place in range(bucket.capacity if bucket.expiring or not volatile else 0):
+                if has_flags(bucket.cells[place], flags):
+                    if skip:
+                        skip -= 1
+                        continue
+                    keys.append(key_bytes(entry_of(bucket.cells[place])))
+                    if len(keys) == count:
+                        break
+            index = (index + 1) % self.bucket_count
+        return keys
+
+    def take_apart(self):
+        cdef Py_ssize_t before
+        while self.count:
+            before, objects = self.count, []
+            drop_bucket(self, objects)
+            yield before - self.count, objects
+
+    def overhead(self):
+        if self.bucket_count > 1:
+            return self.bucket_count * sizeof(Bucket)
+        return <Py_ssize_t>(self.buckets[0].capacity * sizeof(Cell)) - CELLS_PER_KEY * self.count
+
+    def check(self):
+        cdef uint32_t index, place, count, expiring
+        cdef Py_ssize_t total = 0, total_expiring = 0
+        cdef Bucket *bucket
+        cdef Entry *entry
+        for index in range(self.bucket_count):
+            bucket = &self.buckets[index]
+            count = expiring = 0
+            for place in range(bucket.capacity):
+                entry = entry_of(bucket.cells[place])
+                if entry != NULL:
+                    assert find_entry(self, Key(key_of(entry), key_size_of(entry))) == entry
+                    assert bucket.cells[place] == cell_for(bucket.cells[place] >> TAG_SHIFT, entry)
+                    assert not entry.expires or expiry_of(entry)[0] >= bucket.soonest
+                    count += 1
+                    expiring += entry.expires
+            assert count == bucket.count < bucket.capacity and expiring == bucket.expiring
+            total += count
+            total_expiring += expiring
+        assert total == self.count and total_expiring == self.expiring
