@@ -192,12 +192,12 @@ class _Checker:
                 value.check()
                 payload = unsealed(dump(value, config, key))
                 assert payload is not None
-                restored, copy = load(*payload, config), value.copy()
-                same = copy is not value and digest_value(db, key, copy) == digest_value(db, key, restored)
+                copy = value.copy()
+                same = copy is not value and digest_value(db, key, copy) == self._check_restored(key, payload)
                 _require(same, f"COPY of {key!r} differs from DUMP and RESTORE")
-                self._check_memory(key, payload)
 
-    def _check_memory(self, key: bytes, payload: tuple[bytes, int]) -> None:
+    def _check_restored(self, key: bytes, payload: tuple[bytes, int]) -> object:
+        """Load a value and compare its ``memory()`` with what it holds. Returns its digest."""
         tracing = tracemalloc.is_tracing()
         tracemalloc.start()
         try:
@@ -205,6 +205,7 @@ class _Checker:
             estimated = value.memory(None)
             gc.collect(1)
             held = tracemalloc.get_traced_memory()[0]
+            digest = digest_value(self.primary.db, key, value)
             del value
             gc.collect(1)
             held -= tracemalloc.get_traced_memory()[0]
@@ -213,3 +214,4 @@ class _Checker:
                 tracemalloc.stop()
         close = abs(estimated - held) <= held * _MEMORY_SHARE + _MEMORY_BYTES
         _require(close, f"memory() of {key!r} is {estimated} bytes, but it holds {held}")
+        return digest

@@ -15,7 +15,7 @@ from ..declaration.spec import Command, make_command
 from ..state.context import Context
 from ..state.modules.service import Service
 from ..state.modules.steps import AskShards, Steps
-from ..state.upgrades import RELEASED_MODULE, with_current_replicas
+from ..state.upgrades import RELEASED_MODULE
 from .isolation import Run, isolated, supervised
 from .signature import grammar_of
 from .value import Value
@@ -139,13 +139,13 @@ class Module:
             raise ValueError(f"the command '{command.name}' is declared twice")
         body = unwrap(command.body)
         if body.__module__.startswith("shardkv."):
-            command.guard = isolated
+            guard = isolated
         else:
-            command.guard = supervised
+            guard = supervised
             self._files[body.__module__] = getattr(body, "__globals__", {})
-        if command.is_write and self.name != RELEASED_MODULE:
-            command.run = with_current_replicas(command.run, command.word.upper())
-        command.module, command.internal, command.run = self.name, internal, command.guard(command.run)
+        command.guard = guard
+        feature = command.word.upper() if command.is_write and self.name != RELEASED_MODULE else ""
+        command.module, command.internal, command.run = self.name, internal, guard(command.run, feature)
         # Stack dumps of the watchdog and of profilers then name the command.
         command.run.__code__ = command.run.__code__.replace(co_name=f"<command {command.name}>")
         self.commands[command.name] = command

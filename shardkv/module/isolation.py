@@ -17,6 +17,7 @@ from ..resp.numbers import INT64_MAX, INT64_MIN
 from ..resp.replies import NO_REPLY, BigNumber, SetReply, Simple
 from ..state.context import Context
 from ..state.modules.faults import FAULTS, log_fault
+from ..state.upgrades import require_current_replicas
 from .value import Value
 
 Run: TypeAlias = Callable[[Context, list[bytes]], Any]
@@ -24,10 +25,15 @@ Run: TypeAlias = Callable[[Context, list[bytes]], Any]
 _READY: Final = frozenset({bytes, bool, float, type(None), Simple})
 
 
-def isolated(run: Run) -> Run:
-    """``run`` with Python errors turned into error replies. Built-in types, which the laws cover, need no more."""
+def isolated(run: Run, feature: str = "") -> Run:
+    """``run`` with Python errors turned into error replies. Built-in types, which the laws cover, need no more.
+
+    With ``feature`` the command is refused while a replica is too old for it.
+    """
 
     def call(ctx: Context, words: list[bytes]) -> Any:
+        if feature and ctx.replication.primary.replicas:
+            require_current_replicas(ctx, feature)
         try:
             return run(ctx, words)
         except ReplyError:
@@ -38,10 +44,12 @@ def isolated(run: Run) -> Run:
     return call
 
 
-def supervised(run: Run) -> Run:
+def supervised(run: Run, feature: str = "") -> Run:
     """The same for third-party code, whose reply, stored values and propagation are checked as well."""
 
     def call(ctx: Context, words: list[bytes]) -> Any:
+        if feature and ctx.replication.primary.replicas:
+            require_current_replicas(ctx, feature)
         opened: dict[bytes, bool] = {}
         outer, ctx.opened = ctx.opened, opened
         try:

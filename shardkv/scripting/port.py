@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any, Protocol
 
-from ..errors import ReplyError
-
 
 class ShortWay(Protocol):
     """The compiled fast path for redis.call, which bypasses Python."""
@@ -46,39 +44,3 @@ class ScriptPort(Protocol):
 
     def register(self, name: bytes, callback: Any, description: bytes | None, flags: list[bytes]) -> None:
         """Register a function of the library being loaded. Raises ReplyError."""
-
-
-#: For tests and tools that have no node: every command is refused.
-class NoPort:
-    """Implements ``ScriptPort`` where there is nothing to call."""
-
-    def short_way(self) -> ShortWay | None:
-        """There is none."""
-        return None
-
-    def mind_the_time(self) -> None:
-        """There is no time limit."""
-
-    def speak(self, resp3: bool) -> None:
-        """The protocol is ignored."""
-
-    def call(self, words: list[bytes]) -> Any:
-        """No command is known."""
-        return ReplyError("ERR Unknown Redis command called from script")
-
-    def may_call(self, words: list[bytes]) -> bool:
-        """No command is known."""
-        raise ReplyError("ERR Invalid command passed to redis.acl_check_cmd()")
-
-    def look(self) -> bytes | None:
-        """Scripts may run for ever."""
-        return None
-
-    def log(self, level: int, text: bytes) -> None:
-        """The line is discarded."""
-
-    def set_audience(self, flags: int) -> None:
-        """Nothing is propagated."""
-
-    def register(self, name: bytes, callback: Any, description: bytes | None, flags: list[bytes]) -> None:
-        """The function is discarded."""

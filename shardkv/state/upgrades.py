@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from ..errors import ReplyError
@@ -35,16 +34,3 @@ def require_current_replicas(ctx: Context, feature: str) -> None:
     if replica is not None and not ctx.obeying:
         address = f"{replica.shown_address}:{replica.port}"
         raise ReplyError(f"ERR replica {address} runs an earlier shardkv without {feature}; upgrade it first")
-
-
-def with_current_replicas(
-    run: Callable[[Context, list[bytes]], object], feature: str
-) -> Callable[[Context, list[bytes]], object]:
-    """A command's ``run`` behind ``require_current_replicas``."""
-
-    def checked(ctx: Context, words: list[bytes]) -> object:
-        if ctx.replication.primary.replicas:
-            require_current_replicas(ctx, feature)
-        return run(ctx, words)
-
-    return checked

@@ -15,7 +15,7 @@ from shardkv.keyspace.database import Database
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.writer import Snapshot as RdbSnapshot
-from shardkv.replication.primary import Replica, Snapshot
+from shardkv.replication.primary import Replica
 from shardkv.replication.replica import (
     Chunk,
     Continued,
@@ -101,8 +101,10 @@ class SimNode(EngineClient):
 
     # ---- as a primary
 
-    def snapshot(self, order: Snapshot) -> None:
+    def request_snapshot(self) -> None:
         """See ``Transport``: the content is fixed now, and sent when the answer to PSYNC is."""
+        order = self.replication.syncs.due_snapshot()
+        assert order is not None
         remarks = [(b"repl-stream-db", b"%d" % self.replication.selected)]
         data = b"".join(RdbSnapshot(self.engine.keys.databases, self.engine.config, self.engine.time.now, remarks))
         self.replication.syncs.snapshot_begins(order)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from shardkv.engine.engine import Engine
-from shardkv.replication.primary import Replica, Snapshot
+from shardkv.replication.primary import Replica
 
 from ..clients.reactor import Reactor
 from ..disk.snapshots import Snapshots, number
@@ -145,7 +145,7 @@ class ReplicationManager:
         """See ``Transport``."""
         self.client.go_on()
 
-    def snapshot(self, order: Snapshot) -> None:
+    def request_snapshot(self) -> None:
         """See ``Transport``."""
         self.sender.nursery.start_soon(self._begin_snapshot)
         self._reactor.hasten()
@@ -154,7 +154,7 @@ class ReplicationManager:
         """Fork outside PSYNC, so that the other clients of that round get their replies first. The fork is the latency
         event ``fork``, as when it follows ``repl-diskless-sync-delay``. Replicas may have come or gone meanwhile."""
         self._engine.time.begin(clock.unix_ms())
-        order = self._replication.primary.snapshot_due(self._engine.time.now, self._replication.downstream.rules())
+        order = self._replication.syncs.due_snapshot()
         if order is not None:
             self.sender.make(order)
             self._reactor.flush_woken()

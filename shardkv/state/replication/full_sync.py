@@ -113,7 +113,8 @@ class Synchronizing:
             self._announce(session, replica)
             self._world.log("notice", "Waiting for end of BGSAVE for SYNC")
             return
-        self._begin_due_snapshot()
+        if self.due_snapshot() is not None:
+            self._downstream.transport.request_snapshot()
 
     def _become_replica(self, session: Session) -> None:
         session.is_replica = True
@@ -122,11 +123,9 @@ class Synchronizing:
 
     # ---- snapshots
 
-    def _begin_due_snapshot(self) -> None:
-        """Request a snapshot if one is due."""
-        order = self._downstream.primary.snapshot_due(self._time.now, self._downstream.rules())
-        if order is not None:
-            self._downstream.transport.snapshot(order)
+    def due_snapshot(self) -> Snapshot | None:
+        """The snapshot that waiting replicas need now, if any."""
+        return self._downstream.primary.snapshot_due(self._time.now, self._downstream.rules())
 
     def snapshot_begins(self, order: Snapshot) -> None:
         """Send FULLRESYNC with the snapshot's offset to its replicas."""

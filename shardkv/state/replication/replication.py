@@ -332,7 +332,7 @@ class Replication:
                     self._log("warning", f"Disconnecting timedout replica (streaming sync): {replica_name(replica)}")
                     self._world.close(self._sessions[replica.id])
                 case Snapshot():
-                    self.downstream.transport.snapshot(due)
+                    self.downstream.transport.request_snapshot()
                 case EndBacklog():
                     self._log("notice", "Replication backlog freed: no replica has been here for repl-backlog-ttl")
                     self.history.end(self.downstream.new_id())

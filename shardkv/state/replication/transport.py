@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from ...replication.primary import Replica, Snapshot
+    from ...replication.primary import Replica
 
 
 class Transport(Protocol):
@@ -23,8 +23,8 @@ class Transport(Protocol):
     def go_on(self) -> None:
         """Apply the stream that arrived during a pause."""
 
-    def snapshot(self, order: Snapshot) -> None:
-        """Make a snapshot."""
+    def request_snapshot(self) -> None:
+        """Make the snapshot that ``Synchronizing.due_snapshot`` describes, now or soon."""
 
     def attached(self, replica: Replica) -> None:
         """A connection is a replica's from now on."""
@@ -51,7 +51,7 @@ class NoTransport:
     def go_on(self) -> None:
         """There is no stream."""
 
-    def snapshot(self, order: Snapshot) -> None:
+    def request_snapshot(self) -> None:
         """No snapshot is made."""
 
     def attached(self, replica: Replica) -> None:
