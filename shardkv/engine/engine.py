@@ -23,7 +23,7 @@ from ..state.session import Session
 from ..state.world import World
 from .assembly import assemble
 from .cluster.proxying import Proxying
-from .gates import gates_of, reject
+from .gates import check, reject
 from .http_guard import HttpGuard
 from .modules.registry import Modules
 
@@ -204,25 +204,10 @@ class Engine:
                 return NO_REPLY
             return reject(self.context, session, None, self.commands.names.unknown(words))
         session.last_command = command.name
-        if not command.fewest <= len(words) <= command.most:
-            return reject(self.context, session, command, command.miscounted())
-        if session.plain and self.readiness.calm:
-            if self.sharding.routing and (command.keys or command.name in OF_ALL_SHARDS):
-                answer = self.commands.route(session, command, words)
-                if answer is not None:
-                    return reject(self.context, session, command, answer) if isinstance(answer, ReplyError) else answer
-        else:
-            for gate in gates_of(command):
-                answer = gate(self.context, session, command, words)
-                if answer is not None:
-                    if isinstance(answer, ReplyError):
-                        return reject(self.context, session, command, answer)
-                    return answer
-            if session.asking and session.queue is None:
-                # ASKING covers one command, or a whole transaction that follows it.
-                session.asking = command.name in ("asking", "multi")
-                session.refresh()
-        return self.commands.call(session, command, words)
+        answer = check(self.context, session, command, words)
+        if answer is None:
+            return self.commands.call(session, command, words)
+        return reject(self.context, session, command, answer) if isinstance(answer, ReplyError) else answer
 
     # ---- events of the node
 

@@ -30,6 +30,24 @@ OUT_OF_MEMORY: Final = OutOfMemory()
 REDIRECTIONS: Final = frozenset({"MOVED", "ASK", "CROSSSLOT", "CLUSTERDOWN", "TRYAGAIN", "REDIRECT"})
 
 
+def check(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
+    """None if a request may run; otherwise the answer of the first gate that stops it."""
+    if not command.fewest <= len(words) <= command.most:
+        return command.miscounted()
+    if session.plain and ctx.readiness.calm:
+        needs_route = ctx.sharding.routing and (command.keys or command.name in OF_ALL_SHARDS)
+        return ctx.commands.route(session, command, words) if needs_route else None
+    for gate in gates_of(command):
+        answer = gate(ctx, session, command, words)
+        if answer is not None:
+            return answer
+    if session.asking and session.queue is None:
+        # ASKING covers one command, or a whole transaction that follows it.
+        session.asking = command.name in ("asking", "multi")
+        session.refresh()
+    return None
+
+
 def protected(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """DEBUG and MODULE must be enabled by an option."""
     return refusal_of(command.name.partition("|")[0], ctx.config, session)
@@ -76,7 +94,7 @@ def redirected(ctx: Context, session: Session, command: Command, words: list[byt
     return redirection(primary)
 
 
-def affordable(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
+def within_maxmemory(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """Evict keys if ``maxmemory`` is exceeded. If that fails, OOM for commands that need memory."""
     if not ctx.keys.memory.pressed or ctx.keys.memory.relieve() or session.is_primary:
         return None
@@ -99,7 +117,7 @@ def enough_replicas(ctx: Context, session: Session, command: Command, words: lis
     return ReplyError(NO_REPLICAS)
 
 
-def agreed(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
+def has_quorum(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """NOREPLICAS while ``durability quorum`` cannot rule out lost writes and stale reads."""
     return None if session.is_primary else ctx.replication.downstream.quorum_refusal()
 
@@ -165,7 +183,7 @@ def not_busy(ctx: Context, session: Session, command: Command, words: list[bytes
     return ctx.readiness.busy
 
 
-def not_only_looking(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
+def not_monitoring(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """A MONITOR client may not access keys."""
     if session.monitoring and command.flags & (Flags.READONLY | Flags.WRITE | Flags.MAY_REPLICATE):
         return ReplyError("ERR Replica can't interact with the keyspace")
@@ -199,17 +217,17 @@ GATES: Final[tuple[Gate, ...]] = (
     permitted,
     routed,
     redirected,
-    affordable,
+    within_maxmemory,
     durable,
     enough_replicas,
-    agreed,
+    has_quorum,
     writable_here,
     in_subscriber_mode,
     fresh_enough,
     loaded,
     not_busy,
     not_from_replicas,
-    not_only_looking,
+    not_monitoring,
     not_paused,
     queued,
 )
@@ -235,7 +253,7 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
     if not may_write:
         without |= {enough_replicas, writable_here}
     if not may_write and not command.flags & Flags.READONLY:
-        without.add(agreed)
+        without.add(has_quorum)
     if command.flags & Flags.STALE and command.name != "exec":
         without.add(fresh_enough)
     return tuple(gate for gate in GATES if gate not in without)

@@ -1,4 +1,4 @@
-"""The EVAL family and SCRIPT. Script execution is described in ``engine/scripting/scripts.py``."""
+"""The EVAL family and SCRIPT. Script execution is described in ``state/scripting/scripts.py``."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ from ...state.ports import ForwarderPort
 from ...state.session import Blocked, Session
 from ...state.sharding.routing import Elsewhere
 from ...state.sharding.sharding import follows_redirects, may_forward
-from ..gates import in_subscriber_mode, not_from_replicas, not_only_looking, not_paused, queued
+from ..gates import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
 from .proxy_planner import STAYS, Planner
 
 if TYPE_CHECKING:
@@ -83,7 +83,7 @@ class Proxying:
         QUEUED in a transaction, and otherwise the error."""
         if not may_forward(session, command):
             return refusal
-        for gate in (in_subscriber_mode, not_from_replicas, not_only_looking, not_paused):
+        for gate in (in_subscriber_mode, not_from_replicas, not_monitoring, not_paused):
             objection = gate(self._ctx, session, command, words)
             if objection is not None:
                 return objection

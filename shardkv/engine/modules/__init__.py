@@ -1,1 +1,1 @@
-"""Modules in an engine: finding and loading them, their services, and commands that run in steps."""
+"""Finding and loading modules."""

@@ -23,7 +23,7 @@ _OPEN = AwaitCopies((), 0, float("inf"))
 class _Progress:
     acked: int
     moved: float
-    """When it last owed nothing, or acknowledged more than before."""
+    """When the replica last made progress or was fully caught up."""
 
 
 class Answers:

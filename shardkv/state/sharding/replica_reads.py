@@ -18,7 +18,7 @@ _EVERYWHERE: Final = bytearray(b"\x01" * SLOT_COUNT)
 
 
 class ReplicaReads:
-    """The conditions for such reads. ``open`` is set anew with ``Engine.calm``."""
+    """The conditions for such reads."""
 
     __slots__ = ("_readiness", "_routed", "_shard", "clustered", "late")
 
