@@ -1,1 +1,1 @@
-"""How a command is declared: arguments, flags, keys, rights, help."""
+"""How a command is declared: arguments, flags, keys and permissions."""

@@ -1,4 +1,4 @@
-"""``python -m tests.house.shape``: how long modules and functions are. A mirror, not a gate."""
+"""``python -m tests.house.shape`` reports the lengths of modules and functions. It enforces nothing."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The files of the project and their syntax trees, for the tests of the house and its mirror."""
+"""The files of the project and their syntax trees."""
 
 from __future__ import annotations
 

@@ -48,34 +48,30 @@ def test_the_library_is_kept_from_the_world() -> None:
 
 
 @cache
-def _circles(*, typing: bool) -> list[list[str]]:
-    """Modules that import each other, directly or by way of others; with ``typing`` also for their annotations."""
-    graph = grimp.build_graph(
-        "shardkv", "shardkv_node", "shardkv_cli", exclude_type_checking_imports=not typing, cache_dir=None
-    )
-    below = {module: graph.find_downstream_modules(module) for module in graph.modules}
-    found = {
-        frozenset({module, *(other for other in below[module] if module in below[other])}) for module in graph.modules
-    }
-    return sorted(sorted(circle) for circle in found if len(circle) > 1)
+def _graph() -> grimp.ImportGraph:
+    """All imports, including those for type hints."""
+    graph = grimp.build_graph("shardkv", "shardkv_node", "shardkv_cli", "shardkv_testing", cache_dir=None)
+    # The root package re-exports the test API on first use (``shardkv.client``). Nothing in the library uses that.
+    for module in graph.find_modules_directly_imported_by("shardkv"):
+        if module.startswith("shardkv_testing"):
+            graph.remove_import(importer="shardkv", imported=module)
+    return graph
 
 
-def test_no_two_modules_import_each_other() -> None:
-    assert _circles(typing=False) == []
+def _cycles() -> list[list[str]]:
+    """Groups of modules that import each other, directly or indirectly."""
+    graph = _graph()
+    users = {module: graph.find_downstream_modules(module) for module in graph.modules}
+    found = {frozenset({module, *(other for other in users[module] if module in users[other])}) for module in users}
+    return sorted(sorted(cycle) for cycle in found if len(cycle) > 1)
 
 
-def test_modules_that_know_each_others_types_live_in_one_part_of_the_house() -> None:
-    for circle in _circles(typing=True):
-        parts = {
-            ".".join(module.split(".")[:2]) if module.startswith("shardkv.") else "shardkv_node" for module in circle
-        }
-        assert len(parts) == 1, circle
+def test_no_imports_form_a_cycle_even_for_type_hints() -> None:
+    assert _cycles() == []
 
 
-#: The import cycles that type hints still form, each by its central module, with its size. They may only shrink.
-HINT_CYCLES = {"shardkv.keyspace.database": 4}
-
-
-def test_cycles_of_type_hints_only_shrink() -> None:
-    for circle in _circles(typing=True):
-        assert len(circle) <= max(HINT_CYCLES.get(module, 0) for module in circle), circle
+def test_the_state_names_no_higher_layer_even_in_type_hints() -> None:
+    rows = _rows()
+    higher = rows[: rows.index("shardkv.state")]
+    exists = _graph().direct_import_exists
+    assert [row for row in higher if exists(importer="shardkv.state", imported=row, as_packages=True)] == []

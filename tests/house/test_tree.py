@@ -1,4 +1,4 @@
-"""What the tree holds, and what it never does."""
+"""Conventions for the source tree: layout, docstrings, names and forbidden content."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ DRAWERS = {"util", "utils", "helper", "helpers", "misc", "common", "base", "lib"
 # Written with brackets so that these lines aren't found themselves.
 UNFINISHED = re.compile(r"\b(TO[D]O|FIX[M]E|XX[X])\b")
 OF_ONE_MACHINE = re.compile(r"(?<![\w.$}])/([w]ork|[r]oot|[h]ome/[a-z]+|[U]sers/\w+|[o]pt/wheels)/")
-# What a checker is told to overlook, without a word on why.
+# A suppressed warning without a reason.
 SILENCED = re.compile(r"# (type: ignor[e]|noq[a])(\[[^]]*\]|: [A-Z0-9, ]+)?\s*$")
 REGISTRY = re.compile(r"\b([p]ypi|[p]ythonhosted|[n]pmjs|[d]ebian)[.](org|com|net)\b", re.IGNORECASE)
 
@@ -75,11 +75,8 @@ def _promised(node: ast.ClassDef) -> set[str]:
 
 
 def _undocumented(tree: ast.Module) -> Iterator[Function]:
-    """Public functions and methods without a docstring that need one.
-
-    A body of one statement is its own description, an overload or setter has its twin's, and a method that fills in
-    one of a base class has that one's.
-    """
+    """Public functions and methods that lack a docstring. Single statements, overloads, setters and overrides of a
+    documented method need none."""
     candidates = list(_public(tree.body))
     for node in tree.body:
         if isinstance(node, ast.ClassDef) and not node.name.startswith("_"):

@@ -106,13 +106,15 @@ def test_several_replicas_share_one_snapshot() -> None:
     replicas = [world.node() for _ in range(4)]
     primary("SET", "k", "v")
     made: list[Snapshot] = []
-    make = primary.snapshot
+    make = primary.request_snapshot
 
-    def counted(order: Snapshot) -> None:
+    def counted() -> None:
+        order = primary.replication.syncs.due_snapshot()
+        assert order is not None
         made.append(order)
-        make(order)
+        make()
 
-    primary.snapshot = counted  # type: ignore[method-assign]  # counts, then does the same
+    primary.request_snapshot = counted  # type: ignore[method-assign]  # counts, then does the same
     for replica in replicas:
         replica("REPLICAOF", primary.name, 1)
         world.wait(1)

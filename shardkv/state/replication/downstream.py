@@ -91,6 +91,7 @@ class Downstream:
             self.share(self.history.gather())
 
     def share(self, data: bytes) -> None:
+        """Send bytes of the stream to the replicas, or buffer them for those that await a snapshot."""
         sessions, wake = self._sessions, self._world.wake
         for replica in self.primary.share(data):
             session = sessions[replica.id]
