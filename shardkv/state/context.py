@@ -1,8 +1,7 @@
-"""What a command may do: the few verbs between its arguments and the keyspace.
+"""The first argument of every command: access to keys, and to the parts of the engine.
 
-One ``Context`` serves all requests of an engine, one after the other. ``now`` is one and the same for the whole of a
-command. The consequences of a write have one verb, ``touch``; what the log and the replicas get is the request as it
-came, unless the command says ``replicate``.
+One ``Context`` serves all requests of an engine in turn. ``now`` does not change during a command. A write calls
+``touch`` for each changed key. The request is then propagated as it is, unless the command calls ``replicate``.
 """
 
 from __future__ import annotations
@@ -50,7 +49,7 @@ STRING_TYPES = (bytes, int, bytearray)
 
 
 class Context(Call):
-    """The running command's view of the node."""
+    """The running command's view of the node. ``engine/assembly.py`` sets the parts."""
 
     __slots__ = (
         "clients",
@@ -122,7 +121,7 @@ class Context(Call):
         return value
 
     def _account_use(self, db: Database, slot: int, key: bytes, value: Value, *, writes: bool) -> None:
-        """A key has been found where memory is accounted."""
+        """Record an access for memory accounting and eviction."""
         if db.accounting is not None:
             db.accounting.looked_at(db, slot, value, writes=writes)
         if db.usage is not None and db.usage.counts_reads and (writes or not self.session.no_touch):
@@ -147,8 +146,8 @@ class Context(Call):
         raise WrongType
 
     def admits(self, elements: int) -> bool:
-        """Whether a reply of so many elements can be sent at all. A client that may not be sent as much is closed
-        before any time goes into it; inside a transaction only with the whole reply."""
+        """Whether a reply with this many elements can fit the output buffer limit. If not, the client is closed before
+        the reply is built. Always true inside a transaction or script."""
         return self.inside > 0 or self.clients.limits.admits(self.session, elements * LEAST_ELEMENT)
 
     # ---- writing
@@ -223,7 +222,7 @@ class Context(Call):
         self._put(key_slot(key), key, value)
 
     def store(self, key: bytes, value: Value, *, keep_ttl: bool = False) -> None:
-        """Store a value in place of whatever is there. The expiry goes unless ``keep_ttl``."""
+        """Store a value, replacing any other. The expiry is removed unless ``keep_ttl``."""
         if self.opened is not None:
             self._check_storable(value)
             self._open(self.opened, key)
@@ -231,7 +230,7 @@ class Context(Call):
         slot = key_slot(key)
         if db.expiring and db.values[slot].expiry(key) is not None:
             if db.expired(key, slot):
-                self.keys.expiring.expire(db, key)  # what has expired goes as expired, not as overwritten
+                self.keys.expiring.expire(db, key)  # reported as expired, not as overwritten
             if not keep_ttl:
                 db.expire_at(key, None)
         if self.observers.interests.attentive:
@@ -247,8 +246,8 @@ class Context(Call):
                 self.observers.notice(self.db, key, "type_changed")
 
     def supersede(self, key: bytes, value: Value, event: str, changes: int = 1) -> None:
-        """Store a value in place of whatever is there, and touch the key. Who waits for one that held something of
-        another type goes on waiting, as in Redis, where only a new key ends a wait."""
+        """Store a value, replacing any other, and touch the key. As in Redis, blocked clients are woken only if the key
+        is new."""
         is_new = self.peek(key) is None
         self.store(key, value)
         self.dirty += changes
@@ -293,8 +292,7 @@ class Context(Call):
         return True
 
     def drop(self, key: bytes) -> None:
-        """Delete the key at which an empty result would be stored: as in Redis it does not matter, nor is it told, if
-        its time has passed."""
+        """Delete the destination of an empty result. As in Redis, an expired key is reported as deleted."""
         if self.db.discard(key):
             self.touch(key, "del")
 
@@ -311,8 +309,8 @@ class Context(Call):
             self.keys.expiring.remember(self.db, key)
 
     def touch(self, key: bytes, event: str | None, changes: int = 1) -> None:
-        """``key`` was changed, and this is what happened: dirty count, WATCH, waiting clients, caches and keyspace
-        events (none if ``event`` is None)."""
+        """Report a changed key: updates the dirty count, watches, blocked clients and client-side caches, and publishes
+        ``event`` unless it is None."""
         if self.opened is not None:
             self._open(self.opened, key)
             self.opened[key] = False
@@ -329,23 +327,22 @@ class Context(Call):
         self.dirty += 1
 
     def replicate(self, *words: bytes, db: Database | None = None) -> None:
-        """Propagate these words instead of the request; may be said several times. Never said with no change: nothing
-        goes out then."""
+        """Propagate these words instead of the request. It may be called several times, and has no effect unless the
+        command changes something."""
         if self.opened is not None and {type(word) for word in words} != {bytes}:
             raise TypeError("replicate takes the words of a request as bytes")
         if self.effects is None:
             self.effects = []
         self.effects.append(((db or self.db).index, list(words)))
 
-    # ---- more
+    # ---- databases, nested calls and blocking
 
     def database(self, index: int) -> Database:
-        """Another database, at the same time. Raises ReplyError out of range."""
+        """Another database. Raises ReplyError if the index is out of range."""
         return self.keys.databases.open(index)
 
     def passed(self, at: int) -> bool:
-        """Whether a time that is being set has come already. Never in what is obeyed, nor where a key stays until
-        another node says that it goes."""
+        """Whether a new expiry is already in the past. Always False during replay, on a replica and in import mode."""
         return at <= self.db.now and not self.keys.expiring.elsewhere
 
     def call(self, words: Sequence[bytes]) -> Any:
@@ -374,10 +371,9 @@ class Context(Call):
         on_timeout: Any,
         **more: Any,
     ) -> Any:
-        """Wait for one of ``keys`` until ``deadline`` (None: for ever); inside a transaction or script, the timeout's
-        reply at once.
+        """Block on ``keys`` until ``deadline`` (None: forever). In a transaction or script, return ``on_timeout``.
 
-        ``attempt(ctx)`` runs when a key was touched and returns the reply, or None to go on waiting.
+        ``attempt(ctx)`` runs when a key was touched and returns the reply, or None to keep waiting.
         """
         if self.inside:
             return on_timeout

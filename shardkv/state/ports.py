@@ -19,49 +19,48 @@ class ClusterPort(Protocol):
 
     @property
     def machine(self) -> Any:
-        """The ``ClusterMachine``: its ``view`` and what CLUSTER INFO and LINKS tell."""
+        """The ``ClusterMachine``, for CLUSTER INFO and the like."""
 
     @property
     def view(self) -> Any:
-        """The ``ClusterView`` that clients are sent by: the machine's, but not while that takes slots over and is
-        still on its way to disk."""
+        """The ``ClusterView`` for routing. It lags the machine's while a takeover of slots is being persisted."""
 
     def order(self, order: Any) -> Any:
-        """Carry out a CLUSTER command that changes something; its reply (a ReplyError instance when refused)."""
+        """Run a CLUSTER subcommand that changes state. Returns its reply or a ReplyError."""
 
     @property
     def lasting(self) -> bool:
-        """Whether all that binds this node is on disk."""
+        """Whether the cluster state that this node is committed to is on disk."""
 
     def when_lasting(self, told: Callable[[], None]) -> None:
-        """Call back once it is."""
+        """Call back once ``lasting`` is true."""
 
     def depart(self) -> None:
-        """Keys are about to go to another node: that their slots are open binds this node from now on."""
+        """Keys are about to be migrated, so the open slots must be persisted."""
 
     def settle(self) -> None:
-        """Make it last now, while all others wait. Raises ReplyError if the disk refuses."""
+        """Persist the state now, blocking the node. Raises ReplyError on a disk error."""
 
     def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
         """Begin atomic migrations: sets of slots with the nodes that get them. Raises ReplyError, and begins none."""
 
     def slot_migrations(self) -> list[Any]:
-        """The migrations that go on, and those that ended lately (``slot_jobs.SlotJob``)."""
+        """Running and recent migrations (``slot_jobs.SlotJob``)."""
 
     def cancel_slot_migrations(self) -> bool:
-        """Cancel those that go on; whether there were any."""
+        """Cancel the running migrations. Returns whether there were any."""
 
     def import_slots(self, slots: int, source: str) -> str:
         """Start a task that has the source migrate slots to this node; its ID. Raises ReplyError."""
 
     def migration_tasks(self) -> list[MigrationTask]:
-        """The migrations in both directions that run or ended lately, the newest first."""
+        """Running and recent migrations in both directions, the newest first."""
 
     def cancel_migration_task(self, id: str) -> bool:
         """Cancel one; False if it is too late for that."""
 
     def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
-        """Take keys of these slots from a node that will give them. Raises ReplyError."""
+        """Start accepting keys of these slots from their owner. Raises ReplyError."""
 
     def import_of(self, session: Session) -> Any:
         """The import that a session has begun. Raises ReplyError for none, or one that has failed."""
@@ -74,11 +73,11 @@ class ClusterPort(Protocol):
         """Hold this node's atomic migrations after their snapshot, or let them finish."""
 
     def take_slots(self, job: Any) -> None:
-        """The end of an import: its slots are this node's. Raises ReplyError."""
+        """Finish an import by taking ownership of its slots. Raises ReplyError."""
 
     @property
     def hesitates(self) -> bool:
-        """Whether this primary, just restarted, still finds out if its replicas hold more, and must not feed them."""
+        """Whether this restarted primary is still checking if a replica has newer data, and must not sync them."""
 
     def lease_over(self) -> None:
         """The engine's lease has run out: renew it, or stop serving."""
@@ -87,32 +86,32 @@ class ClusterPort(Protocol):
         """Records of the bus links for CLUSTER LINKS."""
 
     def links_exceeded(self) -> int:
-        """How many links were closed because too much waited for them."""
+        """How many links were closed for exceeding their send buffer limit."""
 
 
 class ForwarderPort(Protocol):
-    """Who carries plans out."""
+    """Sends requests to other nodes."""
 
-    watching: dict[Session, dict[NodeId, None]]  #: clients for whom other nodes watch keys
+    watching: dict[Session, dict[NodeId, None]]  #: the nodes on which each client has watches
 
     def carry(self, session: Session, plan: Plan, done: Callable[[bytes | None], None]) -> None:
-        """Carry out a plan for a client. ``done`` gets the reply, or None: it can't be known."""
+        """Run a plan for a client. ``done`` gets the reply, or None if the outcome is unknown."""
 
     def leave(self, session: Session) -> None:
-        """A client is gone."""
+        """Drop a disconnected client."""
 
     def remembers(self, session: Session, node: NodeId) -> bool:
-        """Whether a node can still know what a client watches there."""
+        """Whether a client's watches on a node are still in place."""
 
     def forget(self, session: Session, node: NodeId) -> None:
-        """A node is to forget what a client watches there."""
+        """Remove a client's watches on a node."""
 
     def unblock(self, session: Session, *, error: bool) -> bool:
-        """End the wait of a client at another node; False if it waits at none."""
+        """Unblock a client that is blocked on another node. Returns False if it is not."""
 
 
 class ModulesPort(Protocol):
-    """The loaded modules."""
+    """The loaded modules. They import ``Context``, so the engine loads them from a higher layer."""
 
     def listing(self) -> list[dict[bytes, Any]]:
         """The modules as MODULE LIST and HELLO show them."""

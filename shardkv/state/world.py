@@ -1,4 +1,4 @@
-"""The node as commands see it: files, processes, the clock of the machine. Tests give the engine a world of theirs."""
+"""The interface to the process: files, sockets, forks and the clock. Tests provide their own implementation."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ if TYPE_CHECKING:
 
 
 class ChildFacts(TypedDict):
-    """The child that is saving now. Bytes and keys as it last told them."""
+    """The running save child, as of its last progress report."""
 
     kind: str  #: rdb, aof, replication
     keys: int  #: written so far
     keys_total: int
-    copied: int  #: bytes that the fork has made the kernel copy
+    copied: int  #: copy-on-write bytes
     copied_peak: int
     copied_age: float  #: seconds since that was measured
     seconds: float  #: since the fork
 
 
 class Facts(TypedDict):
-    """What the node knows of the process. Memory in bytes, CPU in seconds, times in Unix milliseconds."""
+    """Measurements of the process. Memory in bytes, CPU in seconds, times in Unix milliseconds."""
 
     pid: int
     os: str  #: ``uname``: system, release, machine
@@ -49,13 +49,13 @@ class Facts(TypedDict):
     cpu_user_main: float
     cpu_sys_main: float
     forks: int
-    fork_seconds: float  #: the last one took so long
-    migrate_connections: int  #: those to targets of MIGRATE that are kept for the next one
+    fork_seconds: float  #: the duration of the last fork
+    migrate_connections: int  #: cached connections of MIGRATE
     child: ChildFacts | None
 
 
 class World(Protocol):
-    """The node, in the few verbs that commands need. Each may raise ReplyError, or OSError for the world's faults."""
+    """The operations that commands need from the node. Each may raise ReplyError or OSError."""
 
     def rewrite_config(self) -> None:
         """Write the configuration back to its file."""
@@ -67,13 +67,13 @@ class World(Protocol):
         """Close a client's connection; replies not sent yet are lost."""
 
     def wake(self, session: Session) -> None:
-        """A session that waited, or that belongs to another client, has output to send or requests to go on with."""
+        """Schedule a session that has output to send or requests to resume."""
 
     def purge_memory(self) -> None:
         """Give memory that is free back to the system, as far as the allocator does."""
 
     def shutdown(self, *, save: bool | None, force: bool) -> None:
-        """Shut down at once. Raises OSError if something cannot be saved, and then the node goes on."""
+        """Shut down at once. Raises OSError if saving fails, and then the node keeps running."""
 
     @property
     def saving_child(self) -> str | None:
@@ -89,35 +89,34 @@ class World(Protocol):
         """End the child that is active."""
 
     def reload(self, *, flush: bool, merge: bool) -> None:
-        """Load the snapshot that is on disk: into empty databases (``flush``), or among the keys that are there, whose
-        place it takes only if ``merge``. Raises ReplyError, and then nothing is changed."""
+        """Load the snapshot from disk, into empty databases if ``flush``. Existing keys are replaced only if ``merge``.
+        Raises ReplyError, and then nothing has changed."""
 
     def rewrite_log(self) -> None:
-        """Begin to write the log of writes anew in a child. Raises OSError."""
+        """Start an AOF rewrite in a child. Raises OSError."""
 
     def reload_log(self) -> None:
-        """Empty all databases and load the log that is on disk. Raises ReplyError."""
+        """Empty all databases and load the AOF. Raises ReplyError."""
 
     def emptied(self) -> bool:
-        """All keys of all databases are gone on purpose (FLUSHALL): no snapshot of them is worth finishing, and the
-        file on disk is to be as empty, if there are save points. True if it is; the log has what goes wrong."""
+        """After FLUSHALL: cancel a running snapshot, and save an empty one if there are save points. Returns whether it
+        was saved. Errors are logged."""
 
     def serve_others(self) -> None:
-        """A script runs for long: serve the clients that have sent something, all but the one that runs it."""
+        """Serve other clients during a busy script."""
 
     def debug_script(self, session: Session, work: Callable[[Conversation], bytes], *, forked: bool) -> bytes | None:
-        """A debugging session with a client: ``work`` talks with it, and returns the reply that comes last. ``forked``:
-        in a child, to which the client is left; None is returned here. Raises OSError if there can be no child."""
+        """Run a debugging session: ``work`` talks to the client and returns the final reply. If ``forked``, a child
+        takes over the client and None is returned. Raises OSError if the fork fails."""
 
     def sleep(self, seconds: float) -> None:
         """Block the whole node (DEBUG SLEEP)."""
 
     def part_from(self, nodes: frozenset[str]) -> None:
-        """Let nothing pass between this node and these nodes of its cluster; none: the network is whole again. Raises
-        ReplyError."""
+        """Simulate a network partition from these nodes; an empty set ends it. Raises ReplyError."""
 
     def delay_clients(self, seconds: float) -> None:
-        """Have clients wait so long before they are served."""
+        """Delay all clients by this many seconds."""
 
     def facts(self) -> Facts:
         """Process facts for INFO, measured now."""
@@ -129,19 +128,19 @@ class World(Protocol):
         """One line for the log: level is debug, verbose, notice or warning."""
 
     def secret(self, count: int) -> bytes:
-        """So many bytes that nobody can guess."""
+        """``count`` cryptographically random bytes."""
 
     def read_users(self) -> str:
         """The text of the ACL file (``aclfile``)."""
 
     def write_users(self, text: str) -> None:
-        """Put a new text in its place."""
+        """Replace the ACL file."""
 
     def panic(self, text: str) -> None:
-        """End the node at once: going on would do harm."""
+        """Exit at once, because continuing would do harm."""
 
     def ship(self, shipment: Any, landed: Callable[[Any], None]) -> None:
         """Send keys to another node (``migrate.Shipment``); ``landed`` is called with the ``Outcome``, once."""
 
     def ship_now(self, shipment: Any) -> Any:
-        """The same while everything else stands still: the ``Outcome``."""
+        """``ship``, blocking the node. Returns the ``Outcome``."""

@@ -1,7 +1,6 @@
-"""The end of keys whose time is over: one by one as commands meet them, and step by step in the background.
+"""Expiration of keys and hash fields: lazily on access, and actively in the background.
 
-On a replica nothing expires, for its primary says so, but the keys to which clients of a writable replica gave a time
-themselves.
+A replica waits for its primary's deletions. The exception is keys that clients of a writable replica gave an expiry.
 """
 
 from __future__ import annotations
@@ -24,16 +23,16 @@ from .databases import Databases
 if TYPE_CHECKING:
     from ...keyspace.database import Database
 
-#: Fields of hashes that are expired between two looks at the clock.
+#: How many hash fields are expired between two time checks.
 FIELDS_A_LOOK: Final = 64
 #: The most fields in one propagated HDEL.
 HDEL_FIELDS: Final = 1024
-#: Keys with a time of their own that a writable replica looks at in one step.
+#: How many locally expiring keys a writable replica checks in one step.
 OWN_KEYS_A_LOOK: Final = 512
 
 
 class Expiring:
-    """What expires in one engine, and how."""
+    """The expiration state of one engine."""
 
     __slots__ = (
         "_call",
@@ -87,18 +86,17 @@ class Expiring:
 
     @property
     def elsewhere(self) -> bool:
-        """Whether another node says what has expired: the primary, or the one that data are brought in from."""
+        """Whether another node decides on expiration: the primary, or the source of an import."""
         return self._readiness.following or self._config.import_mode
 
     @property
     def suspended(self) -> bool:
-        """Whether what has expired stays where it is and is only not shown: where another node decides, and during a
-        pause, which promises that nothing changes."""
+        """Whether expired keys are only hidden and not deleted: when another node decides, and during a pause."""
         return self.elsewhere or self._readiness.pausing.until is not None
 
     def expire(self, database: Database, key: bytes) -> None:
-        """Delete a key whose time has passed: DEL (UNLINK if ``lazyfree-lazy-expire`` says so) is propagated, the event
-        is ``expired``. While that is suspended only a client's write does so, on a replica if clients may write."""
+        """Delete an expired key, publish ``expired`` and propagate DEL or UNLINK. While expiration is suspended, only a
+        client's write deletes it."""
         may_write = not self._readiness.following or not self._config.replica_read_only
         if not self.suspended or (may_write and self._call.command.is_write):
             self._expire(database, key)
@@ -111,7 +109,7 @@ class Expiring:
             self._propagation.add(database, [deletion(lazily=self._config.lazyfree_lazy_expire), key])
 
     def remember(self, database: Database, key: bytes) -> None:
-        """A client of a writable replica has given a key a time. The primary knows nothing of it: it expires here."""
+        """Record an expiry set by a client of a writable replica, which the primary will not enforce."""
         self.remembered[database.index, key] = None
 
     # ---- hash fields
@@ -187,7 +185,7 @@ class Expiring:
                     pass
 
     def _keys_due(self, now: int, until: float) -> bool:
-        """Every cycle goes on until the stopwatch shows ``until``; whether much of what was seen was stale."""
+        """Expire keys until the stopwatch shows ``until``. Returns whether many expired keys remain."""
         stats, stopwatch = self._statistics.stats, self._time.stopwatch
         more = False
         for cycle in list(self.cycles.values()):
@@ -203,7 +201,7 @@ class Expiring:
         return more
 
     def _fields_due(self, now: int, until: float) -> bool:
-        """The same for fields of hashes; whether there are more."""
+        """Expire hash fields until the stopwatch shows ``until``. Returns whether more are due."""
         more = False
         for database in self._databases.opened:
             if database.hash_times:
@@ -213,7 +211,7 @@ class Expiring:
         return more
 
     def _expire_own(self, now: int) -> bool:
-        """Look at the keys that expire here though this node is a replica. True if there are more to look at."""
+        """Check one batch of the keys that expire locally on a writable replica."""
         remembered = self.remembered
         if not remembered:
             return False

@@ -1,8 +1,7 @@
-"""What a node takes of the memory for its clients: the number that ``maxmemory`` is about, and ``used_memory`` in INFO.
+"""Estimates the memory that ``maxmemory`` limits and INFO reports as ``used_memory``.
 
-It is the growth of the process since its start, added up from what is known: the accounting of the keyspace, the tables
-in which keys stand, buffers, the backlog, scripts. The accounting is exact at any time, the rest is measured now and
-then, and what the allocator wastes is learnt from the process itself.
+It is the sum of the accounted keys, their tables, buffers, the backlog and scripts. The accounting is always current,
+the rest is measured periodically, and the allocator's overhead is estimated from the growth of the process.
 """
 
 from __future__ import annotations
@@ -29,31 +28,30 @@ if TYPE_CHECKING:
     from ...keyspace.database import Database
     from ...keyspace.memory_accounting import MemoryAccounting
 
-#: What the process grows by for other reasons, when its program is used for the first time.
+#: Growth of the process caused by running code for the first time.
 PROGRAM_BYTES: Final = 2**20
-#: From fewer bytes in the accounting nothing is learnt.
+#: The overhead is not estimated from fewer accounted bytes.
 LEARNT_FROM: Final = 4 * 2**20
-#: How much the process grows for each byte of the keyspace, at least and at most; and so much is learnt at once, for as
-#: much has to be given up for it.
+#: The bounds of the overhead factor, and its largest change in one step, since each increase evicts keys.
 LEAST_WASTE: Final = 1.06
 MOST_WASTE: Final = 1.6
 WASTE_STEP: Final = 0.01
-#: Before any key is given up it costs nobody anything to learn faster.
+#: The largest change before the first eviction.
 FILLING_STEP: Final = 0.04
-#: How many looks it takes to unlearn as much.
+#: How many measurements it takes to undo one step.
 WASTE_TRIALS: Final = 50
-#: By so many bytes, and by so much of what there is, the process grows once more when keys begin to go: at most so much
-#: of the limit is kept free for it.
+#: The further growth expected once eviction starts: a number of bytes and a factor. The bytes are capped at the limit
+#: divided by the share.
 COMING_BYTES: Final = 4 * 2**20
 COMING_WASTE: Final = 1.03
 COMING_SHARE: Final = 7
-#: By so much is what is wasted thought to be more, for each byte that the process grows by though keys are given up.
+#: The estimated extra overhead for each byte that the process grows despite eviction.
 MORE_WASTE: Final = 2.0
 #: An empty key table.
 EMPTY_SLOT: Final = getsizeof(KeyTable(deque()))
-#: What a node holds at its start: the slots of its first database.
+#: The size of an empty database.
 STARTUP: Final = EMPTY_SLOT * SLOT_COUNT
-#: Slots whose tables are measured to know how large all are.
+#: How many slots are sampled to estimate the size of all tables.
 TABLES_MEASURED: Final = 256
 
 
@@ -82,23 +80,23 @@ class Footprint:
         self._databases = databases
         self._limits = limits
         self.overheads: list[Callable[[], int]] = []  #: the bytes held by scripts and by services
-        self.beside = STARTUP  #: what is used beside keys
-        self._tables = 0.0  #: of tables, for each byte in the accounting
-        self._waste = LEAST_WASTE  #: so much the process grows for each byte of accounting and tables
-        self._evicted = 0  #: keys, when it was last learnt how the process grows
-        self._grown_most = 0  #: by how much the process had grown at most
+        self.beside = STARTUP  #: memory other than keys
+        self._tables = 0.0  #: table bytes per accounted byte
+        self._waste = LEAST_WASTE  #: the overhead factor: process growth per byte of keys and tables
+        self._evicted = 0  #: the eviction count at the last estimate
+        self._grown_most = 0  #: the peak growth of the process
 
     def used(self, accounted: float) -> int:
-        """What is used when so much stands in the accounting."""
+        """The used memory for this many accounted bytes."""
         return int(accounted * (1 + self._tables) * self._waste) + self.beside
 
     def room(self, limit: int) -> float:
-        """What may stand in the accounting so that no more is used than ``limit``, but for what doesn't count."""
+        """How many accounted bytes fit under ``limit``."""
         return (limit - self.beside + self.uncounted) / self._waste / (1 + self._tables)
 
     @property
     def uncounted(self) -> int:
-        """Buffers whose growth must not make keys go, for that fills them: those of replicas and the log."""
+        """The replica and AOF buffers. They do not count against the limit, because eviction fills them."""
         return self._for_replicas(queued=True) + self._readiness.aof.buffered
 
     def _for_replicas(self, *, queued: bool) -> int:
@@ -109,7 +107,7 @@ class Footprint:
         return found
 
     def measure(self, accounting: MemoryAccounting | None) -> None:
-        """Look at what is not accounted with every change: tables and buffers."""
+        """Measure tables and buffers, which are not accounted on every change."""
         opened = self._databases.opened
         backlog = self._history.backlog
         self.beside = (
@@ -124,11 +122,10 @@ class Footprint:
             self._tables = sum(map(_tables, opened)) / accounting.used
 
     def learn(self, accounting: MemoryAccounting | None) -> None:
-        """Compare what is known with what the process has grown by.
+        """Adjust the overhead factor to the growth of the process.
 
-        The allocator keeps memory that is free, in portions of all sizes, and not all of it can be used again. What
-        that costs is told by how the process grows: while it fills, in proportion to what it holds; once keys are given
-        up, by how much it grows all the same. That it does not shrink then says nothing.
+        The allocator cannot reuse all free memory. While the node fills, the factor is growth divided by content. Once
+        keys are evicted, any further growth raises it. A process that does not shrink gives no information.
         """
         facts, evicted = self._world.facts(), self._stats.evicted
         grown = facts["rss"] - facts["rss_startup"] - PROGRAM_BYTES - self.beside
@@ -142,14 +139,14 @@ class Footprint:
             step = min(most, max(-most, waste - self._waste))
             self._waste = min(MOST_WASTE, max(LEAST_WASTE, self._waste + step))
         elif more <= 0 and grown + self.beside < self._config.maxmemory:
-            # What made it grow may be over: it is tried how much can be held in that, ever so slowly.
+            # The cause of the growth may have ended, so lower the estimate slowly.
             self._waste = max(LEAST_WASTE, self._waste - WASTE_STEP / WASTE_TRIALS)
         if more > 0 or grown < self._grown_most * 3 // 4:  # much was given back to the system
             self._grown_most = grown
         self._evicted = evicted
 
     def _coming(self, grown: int) -> float:
-        """By how much a process that has grown so far will have grown when keys come and go."""
+        """The expected growth of the process once keys are evicted continuously."""
         return COMING_WASTE * grown + min(COMING_BYTES, self._config.maxmemory // COMING_SHARE)
 
 

@@ -1,12 +1,8 @@
-"""``maxmemory``: whether there is room, and making some.
+"""Enforces ``maxmemory``.
 
-While the limit is on, the memory of all keys is accounted (``keyspace/memory_accounting``), and under LRU and LFU
-policies of when keys are used (``keyspace/key_usage``). A change that brings the sum above the limit sounds an alarm,
-which is that the engine is not *calm* any more: so requests meet the gates, where ``relieve`` gives up keys before the
-next command.
-
-What counts against the limit is what ``footprint`` adds up, but for buffers for replicas and the log, as in Redis:
-giving up keys fills them further.
+While a limit is set, the memory of all keys is accounted (``keyspace/memory_accounting.py``), and LRU and LFU policies
+record accesses (``keyspace/key_usage.py``). Exceeding the limit raises an objection, so the next request passes the
+gates, where ``relieve`` evicts keys. ``footprint.py`` defines what counts against the limit.
 """
 
 from __future__ import annotations
@@ -31,19 +27,19 @@ if TYPE_CHECKING:
 
     from ...keyspace.database import Database
 
-#: When room is made, a little more is made than is needed: at most so many bytes, and this share of the limit. Before
-#: whole runs it is made when half of that is used up.
+#: Eviction frees a reserve beyond what is needed: the limit divided by the share, at most this many bytes. Before a
+#: pipeline it starts when half of the reserve is used.
 SPARE_BYTES: Final = 128 * 1024
 SPARE_SHARE: Final = 128
-#: When the accounting has changed by one part in so many, what stands beside them is measured again.
+#: The footprint is measured again when the accounted memory has changed by this fraction (1/n).
 MEASURED_SHARE: Final = 32
-#: What counting the keys may take at once when the limit is switched on, and in each step from then on, in seconds.
+#: Time limits in seconds for accounting the existing keys: when the limit is set, and in each later step.
 FIRST_COUNT: Final = 0.004
 NEXT_COUNT: Final = 0.001
 
 
 class MemoryLimit:
-    """The limit of one engine. ``accounting`` is None while there is nothing to keep any for."""
+    """The limit of one engine. ``accounting`` is None while no option needs it."""
 
     def __init__(
         self,
@@ -64,19 +60,19 @@ class MemoryLimit:
         self._interests = interests
         self._evicting = evicting
         self.accounting: MemoryAccounting | None = None
-        self._known: tuple[Any, ...] = ()  #: the options as they were obeyed last
+        self._known: tuple[Any, ...] = ()  #: the options at the last ``configure``
         self._usage_kind = ""
         self.footprint = footprint
-        self._measured = 0  #: what stood in the accounting when that was measured last
-        self.pressed = False  #: the limit is exceeded, as far as is known
-        self.starved = False  #: and nothing can be given up
+        self._measured = 0  #: the accounted bytes at the last measurement
+        self.pressed = False  #: the limit is exceeded
+        self.starved = False  #: the limit is exceeded and nothing can be evicted
         self._exceeded_since: float | None = None
         self._exceeded_seconds = 0.0
 
     # ---- options
 
     def configure(self) -> None:
-        """Obey the options as they are now. Called whenever the engine's calm is found out anew."""
+        """Call after options, the role or the loading state have changed."""
         config = self._config
         exempt = self._readiness.loading or (self._readiness.following and config.replica_ignore_maxmemory)
         known = (config.maxmemory, config.maxmemory_policy, config.lfu_decay_time, exempt)
@@ -93,13 +89,13 @@ class MemoryLimit:
         self.measure()
 
     def _keep(self, kind: str, keeps: bool) -> None:
-        """Begin or end to account for memory, and what kind of use is kept in mind."""
+        """Start or stop accounting, and choose the kind of access tracking."""
         if kind != self._usage_kind:
             self._usage_kind = kind
             for database in self._databases.opened:
                 database.track_usage(self._new_usage())
             if self.accounting is not None:
-                self.accounting.recount()  # which makes the new kind know every key
+                self.accounting.recount()  # registers every key with the new tracker
         if not keeps:
             self.accounting = None
         elif self.accounting is None:
@@ -116,7 +112,7 @@ class MemoryLimit:
         database.track_usage(self._new_usage())
 
     def _new_usage(self) -> Usage | None:
-        """Something to keep the uses of a database's keys in, if that is done."""
+        """An access tracker for one database, if the policy needs one."""
         if self._usage_kind == "lfu":
             return Frequency(self._time, self._config, self._rng)
         if self._usage_kind == "lrm":
@@ -128,16 +124,16 @@ class MemoryLimit:
         until = stopwatch() + seconds
         return lambda: stopwatch() >= until
 
-    # ---- how much
+    # ---- measuring
 
     def measure(self) -> None:
-        """Look at what is not accounted with every change. To be called some ten times a second."""
+        """Measure the memory other than keys. Called about ten times a second."""
         self.footprint.measure(self.accounting)
         self._measured = 0 if self.accounting is None else self.accounting.used
         self._set_limit()
 
     def learn(self) -> None:
-        """The same, and compare with what the process has grown by."""
+        """Update the estimate of the allocator's overhead, and measure."""
         self.footprint.learn(self.accounting)
         self.measure()
 
@@ -164,7 +160,7 @@ class MemoryLimit:
 
     @property
     def _spare(self) -> int:
-        """Bytes by which more room is made than is needed, where any can be."""
+        """The reserve that eviction frees beyond what is needed, in bytes."""
         accounting = self.accounting
         if accounting is None or accounting.limit == inf or not self._evicting.policy.order:
             return 0
@@ -175,10 +171,10 @@ class MemoryLimit:
             self.pressed = True
             self._readiness.object_if(Objection.MAXMEMORY, True)
 
-    # ---- making room
+    # ---- eviction
 
     def relieve(self) -> bool:
-        """Give up keys if the limit is exceeded. False if that cannot be helped: then memory is out."""
+        """Evict keys if the limit is exceeded. Returns False if the node is out of memory."""
         accounting = self.accounting
         if accounting is None or not self.pressed or not self._may_evict():
             return True
@@ -219,7 +215,7 @@ class MemoryLimit:
 
     @property
     def deadline(self) -> int | None:
-        """When ``tick`` wants to be called (Unix milliseconds): at once, or not."""
+        """The current time if ``tick`` has work to do, or None."""
         accounting = self.accounting
         if accounting is None or not (
             not accounting.complete or (self.pressed and self._evicting.policy.order and not self.starved)
@@ -228,7 +224,7 @@ class MemoryLimit:
         return self._time.now if not accounting.complete or self._may_evict() else None
 
     def tick(self) -> None:
-        """Go on with what is not finished: counting, or giving up keys."""
+        """Continue unfinished accounting or eviction."""
         accounting = self.accounting
         if accounting is None:
             return
@@ -238,11 +234,11 @@ class MemoryLimit:
         elif self.pressed:
             self.relieve()
 
-    # ---- what INFO tells
+    # ---- INFO
 
     @property
     def exceeded_ms(self) -> tuple[int, int]:
-        """For how long the limit has been exceeded in all, and since it was last kept."""
+        """For how long the limit has been exceeded: in total, and this time."""
         since = self._exceeded_since
         current = 0.0 if since is None else self._time.stopwatch() - since
         return int((self._exceeded_seconds + current) * 1000), int(current * 1000)

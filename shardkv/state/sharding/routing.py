@@ -41,9 +41,8 @@ class Routes:
         return refusal
 
     def refusal(self, session: Session, command: Command, words: list[bytes]) -> Any:
-        """None if all keys are served here, the redirection, or POSTPONED for a write to keys on their way to another
-        node. EXEC is asked for all that it would run. ``Elsewhere.TOO``: it speaks of all shards, and this node asks
-        them all."""
+        """None if the request is served here; otherwise a redirection, POSTPONED for a write to migrating keys, or
+        ``Elsewhere.TOO`` if the proxy sends it to all shards. EXEC is routed by its queued commands."""
         keys = _keys_of(session, command, words)
         if not keys:
             spread = self._sharding.proxying and command.name in OF_ALL_SHARDS
@@ -78,7 +77,7 @@ class Routes:
         )
 
     def waiting_refusal(self, session: Session, blocked: Blocked) -> ReplyError | None:
-        """None if a client may go on waiting for its keys, which have one slot; or why not."""
+        """The error for a client blocked on a slot that is no longer served here, or None."""
         assert self._sharding.cluster is not None
         cluster = self._sharding.cluster
         asker = RequestTraits(write=blocked.command.is_write, readonly=session.readonly, tls=session.secure)
@@ -87,13 +86,13 @@ class Routes:
     def _redirect(
         self, session: Session, command: Command, keys: list[bytes], slots: list[int], words: list[bytes]
     ) -> ReplyError | None:
-        """The full decision for keys whose slot the served table does not settle."""
+        """The full routing decision, for slots that are not marked as served."""
         assert self._sharding.cluster is not None
         cluster = self._sharding.cluster
         database = session.db
 
         def missing(key: bytes) -> bool:
-            slot = slots[0]  # it is asked only where all keys have one
+            slot = slots[0]  # only called when all keys have one slot
             return key not in database.values[slot] or database.expired(key, slot)
 
         asker = RequestTraits(

@@ -10,7 +10,7 @@ from ...declaration.spec import CommandStats
 
 #: INFO keeps this many samples of each rate, one every 100 ms, as Redis does.
 SAMPLES: Final = 16
-#: More different error codes than this are not told apart.
+#: The most distinct error codes that are counted.
 ERROR_CODES_MAX: Final = 128
 
 
@@ -40,7 +40,7 @@ class Rate:
 
 @dataclass(slots=True)
 class Stats:
-    """What INFO stats tells. Bytes and counts since the start or CONFIG RESETSTAT."""
+    """The counters of INFO stats, since the start or CONFIG RESETSTAT."""
 
     hits: int = 0
     misses: int = 0
@@ -84,7 +84,7 @@ class Stats:
         self.slow_commands[name] = count + 1, total + milliseconds, max(longest, milliseconds)
 
     def reset(self) -> None:
-        """Start counting anew, in place: the data plane holds on to this object."""
+        """Reset in place, because the lane keeps a reference to this object."""
         for counted in self.by_command.values():
             counted.calls = counted.rejected = counted.failed = 0
             counted.microseconds = 0.0

@@ -1,8 +1,4 @@
-"""INFO: what the node tells of itself, in sections.
-
-A section is a function from the engine and the facts of the process to its fields. What other areas of the system
-will count stands here as the true value of a node without them: no save has run, no replica is attached.
-"""
+"""INFO. Each section is a function that yields its fields."""
 
 from __future__ import annotations
 
@@ -65,7 +61,7 @@ def _server(ctx: Context, facts: Facts) -> Fields:
 
 
 def _listeners(ctx: Context) -> Fields:
-    """Where clients can come."""
+    """The addresses that the node listens on."""
     config = ctx.config
     listeners: list[tuple[str, tuple[str, ...], str]] = []
     for name, port in (("tcp", config.port), ("tls", config.tls_port)):
@@ -245,7 +241,7 @@ SECTIONS: Final[dict[str, Section]] = {
     "Cluster": _cluster,
     "Keyspace": _keyspace,
 }
-#: Sections that have to be asked for.
+#: Sections that are not in the default output.
 _EXTRA: Final = ("commandstats", "latencystats")
 _ALL: Final = tuple(title.lower() for title in SECTIONS)
 _GROUPS: Final = {
@@ -260,9 +256,8 @@ def _text(title: str, fields: Iterable[tuple[str, object]]) -> str:
 
 
 def render(ctx: Context, sections: Iterable[str]) -> str:
-    """The text of INFO. ``sections``: names in lower case, or ``default`` (which is meant by none), ``all``,
-    ``everything``, or a module's name. Unknown ones are passed over.
-    """
+    """The text of INFO. ``sections`` are lower-case section or module names, ``default``, ``all`` or ``everything``.
+    Unknown names are ignored."""
     wanted: dict[str, None] = {}
     for name in list(sections) or ["default"]:
         wanted.update(dict.fromkeys(_GROUPS.get(name, (name,))))
