@@ -367,6 +367,7 @@ class Index:
     def close(self) -> None:
         """Stop all work, and free the memory in the background."""
         self.dropped = True
+        self.prepared = PreparedRequests()  # their plans refer to the index
         self.backlog.close()
         self.keyspace.run_in_background(self._take_apart())
 

@@ -11,10 +11,12 @@ import pytest
 
 from shardkv.types.search.options import SearchOptions
 from shardkv.types.search.results import loops, plain_kernels, rows
+from shardkv.types.search.results.nearest import NearestPlan
 from shardkv.types.search.results.prepared import PARSING_SETTINGS
 from shardkv.types.search.results.request import SearchRequest
 from shardkv.types.search.service import Indexes
 from shardkv.types.search.slicing import finished
+from shardkv.types.search.vectors import store
 from tests.support.engine_client import EngineClient, encode_words
 
 _OPTIONS = (
@@ -69,6 +71,36 @@ def test_a_repeated_request_is_answered_like_a_new_one(client: EngineClient, mon
                 assert reply == client.raw(*words[:2], query + " " * 300, *words[3:]), words
             client.raw(*rng.choice(_CHANGES.split(";")).split())
             client.wait(1)
+
+
+@pytest.mark.parametrize("resp3", [False, True])
+def test_the_plan_for_nearest_vectors_equals_the_general_stages(resp3: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(store, "GRAPH_FROM", 4)
+    monkeypatch.setattr(store, "_WALK_COST", 1)
+    rng, client, planned, answer = Random(1), EngineClient(resp3=resp3), [], NearestPlan.answer
+
+    def noted(plan: NearestPlan) -> Any:
+        planned.append(answer(plan))
+        return planned[-1]
+
+    def vector() -> bytes:
+        return bytes(array("f", [rng.randrange(9), rng.randrange(9)]))  # with many equal distances
+
+    monkeypatch.setattr(NearestPlan, "answer", noted)
+    schema = "t TEXT n NUMERIC v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
+    client("FT.CREATE", "i", "SCHEMA", *schema.split())
+    for turn in range(100):
+        query = f"*=>[KNN {rng.choice([0, 3, 10])} @v $q {rng.choice(['', 'EF_RUNTIME 3'])} AS d]"
+        options = f"DIALECT 2 SORTBY d {rng.choice([*_OPTIONS.split(';'), 'DESC', 'LIMIT 0 0'])} PARAMS 2 q".split()
+        for n in range(3):
+            key, blob = f"k{3 * turn + n if turn < 30 else rng.randrange(90)}", vector()
+            client("HSET", key, "t", "red", "n", n, "v", vector())
+            if turn > 60:
+                client("PEXPIRE", f"k{rng.randrange(90)}", int(turn > 90))
+                client.wait(2)
+            reply = client.raw("FT.SEARCH", "i", query, *options, blob)
+            assert reply == client.raw("FT.SEARCH", "i", query + " " * 300, *options, blob), (query, options)
+    assert sum(reply is not None for reply in planned) > 30
 
 
 def test_prepared_requests_know_every_option_that_parsing_reads(client: EngineClient) -> None:

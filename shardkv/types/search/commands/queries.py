@@ -54,17 +54,17 @@ _PROFILE: Final = (
 
 
 @cache
-def _searcher() -> Callable[[Context, list[bytes]], Steps[Reply]]:
+def _searcher() -> Callable[[Context, list[bytes]], Reply]:
     """An import in the command itself would be a twentieth of a short query."""
-    from ..results.search import search
+    from ..results.search import answer
 
-    return search
+    return answer
 
 
 @command("FT.SEARCH", READS, _INDEX, _QUERY, *_SEARCH, arity=-2, acl="read", complexity="O(N) for N matches")
 def search(ctx: Context, words: list[bytes]) -> Reply:
     """Returns the number of documents that match a query, and the first of them by score or by a field."""
-    return ctx.run_steps(_searcher()(ctx, words))
+    return _searcher()(ctx, words)
 
 
 @command("_FT.SEARCH", READS, value("mode"), value("statistics"), _INDEX, _QUERY, _MORE, acl="read", internal=True)

@@ -2,7 +2,9 @@
 """plain_kernels.py, compiled."""
 
 cimport cython
+from cpython.dict cimport PyDict_Next
 from cpython.mem cimport PyMem_Free, PyMem_Realloc
+from cpython.object cimport PyObject
 from libc.math cimport fabs, floor
 from libc.string cimport memcpy
 
@@ -10,7 +12,13 @@ from shardkv.resp.encoder import encode
 
 from ..arguments import number_text, to_number
 
+cdef extern from "Python.h":
+    ctypedef struct PyDictObject:
+        void* ma_keys
+    void __builtin_prefetch(const void*) noexcept
+
 cdef enum:
+    FETCHED_FIELDS = 8
     DIGITS = 32  # room for any number written here
 
 
@@ -45,10 +53,28 @@ cdef bytes _number_text(double number):
     return text[at:DIGITS]
 
 
+cdef int _fetch(list hashes) except -1:
+    """The results lie all over memory: wait for their cache misses together instead of one by one."""
+    cdef dict fields
+    cdef Py_ssize_t at
+    cdef PyObject* name
+    cdef PyObject* value
+    for fields in hashes:
+        for at in range(0, 256, 64):
+            __builtin_prefetch(<char*>(<PyDictObject*>fields).ma_keys + at)
+    for fields in hashes:
+        at = 0
+        while at < FETCHED_FIELDS and PyDict_Next(fields, &at, &name, &value):
+            __builtin_prefetch(name)
+            __builtin_prefetch(value)
+    return 0
+
+
 def pick_fields(docs, list hashes not None, list picks not None, bint whole):
     cdef list rows = []
     cdef dict row, fields
     cdef Py_ssize_t at
+    _fetch(hashes)
     for at, fields in enumerate(hashes):
         row = {}
         for name, place, numeric in picks:

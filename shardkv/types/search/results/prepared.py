@@ -14,6 +14,7 @@ from ..options import SearchOptions
 from ..query.nodes import Knn
 
 if TYPE_CHECKING:
+    from .nearest import NearestPlan
     from .request import SearchRequest
 
 _KEPT: Final = 16
@@ -39,6 +40,7 @@ class Prepared(NamedTuple):
     words: list[bytes]
     place: int  #: of the vector among the words
     settings: Any
+    plan: NearestPlan | None = None
 
 
 class PreparedRequests:
@@ -52,7 +54,7 @@ class PreparedRequests:
         prepared = self._idle.pop(words[2], None) if len(words) > 2 else None
         if prepared is None or len(words) != len(prepared.words):
             return None
-        request, root, known, place, known_settings = prepared
+        request, root, known, place, known_settings, _ = prepared
         root.blob = request.options.params[root.parameter] = known[place] = words[place]
         return prepared if known == words and request.resp3 == resp3 and known_settings == _SETTINGS(settings) else None
 

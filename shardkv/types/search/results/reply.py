@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from itertools import compress
+from typing import TYPE_CHECKING, Any, Final
 
 from shardkv.resp.replies import EncodedParts, Reply, Simple
 
@@ -12,6 +12,8 @@ from . import loops
 if TYPE_CHECKING:
     from .request import SearchRequest
     from .rows import Page
+
+_LABELS: Final = [b"+%b\r\n" % name for name in (b"id", b"score", b"payload", b"sortkey", b"extra_attributes")]
 
 
 def _lines(explanation: Any) -> Reply:
@@ -29,37 +31,35 @@ class ReplyWriter:
         self._request = request
         self._pieces: list[bytes] = []
         self._elements = 0
+        shown = (True, request.with_scores, request.with_payloads, request.with_sort_keys, not request.no_content)
+        self._shown = shown
+        self._labels, self._end = [b""] * sum(shown), b""
+        if request.resp3:
+            self._labels, self._end = list(compress(_LABELS, shown)), b"+values\r\n*0\r\n"
+            self._labels[0] = b"%%%d\r\n%b" % (sum(shown) + 1, _LABELS[0])
 
     def add(self, page: Page) -> None:
         """Append results."""
         request = self._request
         keys, scores, sort_values, _, payloads, explanations, fields = page
-        columns: dict[bytes, Sequence[Any]] = {b"id": keys}
         if request.explain_score:
-            columns[b"score"] = list(zip(scores, map(_lines, explanations), strict=True))
-        elif request.with_scores:
-            columns[b"score"] = scores
-        if request.with_payloads:
-            columns[b"payload"] = payloads
+            scores = list(zip(scores, map(_lines, explanations), strict=True))
         if request.with_sort_keys:
-            columns[b"sortkey"] = list(map(_sort_key, sort_values))
-        if not request.no_content:
-            columns[b"extra_attributes"] = fields
-        labels, end = [b""] * len(columns), b""
-        if request.resp3:
-            labels, end = [b"+%b\r\n" % name for name in columns], b"+values\r\n*0\r\n"
-            labels[0] = b"%%%d\r\n%b" % (len(columns) + 1, labels[0])
-        self._pieces.append(loops.encode_rows(labels, list(columns.values()), end, request.resp3))
+            sort_values = list(map(_sort_key, sort_values))
+        columns = list(compress((keys, scores, payloads, sort_values, fields), self._shown))
+        self._pieces.append(loops.encode_rows(self._labels, columns, self._end, request.resp3))
         self._elements += len(keys) * (1 if request.resp3 else len(columns))
 
     def reply(self, total: int, warnings: list[str]) -> Reply:
-        """The whole reply."""
+        """The whole reply. Afterwards the writer is empty again."""
+        pieces, elements = self._pieces, self._elements
+        self._pieces, self._elements = [], 0
         if not self._request.resp3:
-            return EncodedParts((b"*%d\r\n:%d\r\n" % (self._elements + 1, total), *self._pieces))
+            return EncodedParts((b"*%d\r\n:%d\r\n" % (elements + 1, total), *pieces))
         return {
             Simple("attributes"): [],
             Simple("total_results"): total,
             Simple("format"): Simple("EXPAND" if self._request.options.expand else "STRING"),
-            Simple("results"): EncodedParts((b"*%d\r\n" % self._elements, *self._pieces)),
+            Simple("results"): EncodedParts((b"*%d\r\n" % elements, *pieces)),
             Simple("warning"): list(map(Simple, warnings)),
         }

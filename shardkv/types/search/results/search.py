@@ -21,8 +21,9 @@ from ..query.running import Matches, run_query
 from ..query.scoring import Statistics, merge_statistics
 from ..service import open_index
 from ..slicing import finished, release
+from .nearest import plan_for
 from .ordering import Ranking, first_sorted
-from .prepared import is_short, prepare
+from .prepared import Prepared, is_short, prepare
 from .profile import Profile
 from .reply import ReplyWriter
 from .request import SearchRequest
@@ -44,14 +45,32 @@ class Part(NamedTuple):
     divisor: float  #: see Matches
 
 
-def search(ctx: Context, words: Sequence[bytes], profile: Profile | None = None) -> Steps[Reply]:
-    """The reply to FT.SEARCH."""
+def answer(ctx: Context, words: Sequence[bytes]) -> Reply:
+    """The reply to FT.SEARCH: at once if there is a plan for it, else in slices."""
     index = open_index(ctx, words[1])
-    settings, kept = ctx.options(SearchOptions), index.prepared
-    if (prepared := kept.take(words, settings, ctx.resp3)) is not None:
+    prepared = index.prepared.take(words, ctx.options(SearchOptions), ctx.resp3)
+    if prepared is not None and not ctx.sharded:
+        if prepared.plan is None and (plan := plan_for(index, prepared.request, prepared.root)) is not None:
+            prepared = prepared._replace(plan=plan)
+        if prepared.plan is not None and (reply := prepared.plan.answer()) is not None:
+            index.prepared.put(prepared)
+            return reply
+    return ctx.run_steps(_search(ctx, index, words, prepared, None))
+
+
+def search(ctx: Context, words: Sequence[bytes], profile: Profile | None = None) -> Steps[Reply]:
+    """The reply to FT.SEARCH, in slices."""
+    return _search(ctx, open_index(ctx, words[1]), words, None, profile)
+
+
+def _search(
+    ctx: Context, index: Index, words: Sequence[bytes], prepared: Prepared | None, profile: Profile | None
+) -> Steps[Reply]:
+    kept = index.prepared  # of the current schema
+    if prepared is not None:
         request = prepared.request
     else:
-        request = SearchRequest(index, words, settings, ctx.resp3)
+        request = SearchRequest(index, words, ctx.options(SearchOptions), ctx.resp3)
         if is_short(words):
             prepared = prepare(finished(request.parsed()), words)
         else:

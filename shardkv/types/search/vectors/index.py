@@ -12,7 +12,7 @@ from ....errors import ReplyError
 from ..arguments import Steps
 from ..fields.field_index import FieldIndex, Unindexable
 from ..schema import Field
-from .attributes import read_attributes
+from .attributes import Tuning, read_attributes
 from .elements import pack
 from .store import VectorStore
 
@@ -95,6 +95,10 @@ class VectorIndex(FieldIndex):
         if attributes:
             tuning = read_attributes(self.spec, attributes, ranged=False, filtered=allowed is not None)
         return self._store.nearest(blob, k, allowed, tuning)
+
+    def nearest_at_once(self, blob: bytes, k: int, tuning: Tuning) -> dict[int, float] | None:
+        """``nearest`` among all documents, if the vector is valid and the search is short."""
+        return self._store.nearest_at_once(blob, k, tuning) if len(blob) == self._size else None
 
     def within(self, blob: bytes, radius: float, attributes: Mapping[bytes, bytes]) -> Steps[dict[int, float]]:
         """The distances of the documents that are at most ``radius`` away."""

@@ -11,6 +11,7 @@ cdef extern from *:
     r"""
     #include <stdint.h>
     #include <string.h>
+    #include <sys/mman.h>
     #if defined(__x86_64__) && defined(__GLIBC__) && defined(__GNUC__) && !defined(__clang__)
     #define VECTORIZED __attribute__((optimize("O3"), target_clones("avx2", "default")))
     #else
@@ -52,6 +53,17 @@ cdef extern from *:
     SUMS(i8, int8_t, float, (float))
     SUMS(u8, uint8_t, float, (float))
 
+    /* Memory that costs nothing until it is written. Huge pages spare a walk most address translations. Vectors never
+       change, so a fork does not make them expensive. ``plain`` bytes at the start keep a small index small. */
+    static char *map_segment(size_t size, size_t plain) {
+        char *data = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANON, -1, 0);
+        if (data == MAP_FAILED) return NULL;
+    #ifdef MADV_HUGEPAGE
+        madvise(data + plain, size - plain, MADV_HUGEPAGE);
+    #endif
+        return data;
+    }
+
     static inline void prefetch_bytes(const char *data, Py_ssize_t size) {
         for (Py_ssize_t at = 0; at <= size; at += 64) {
             __builtin_prefetch(data + at);
@@ -73,12 +85,16 @@ cdef extern from *:
     """
     ctypedef double (*Sum)(const char *, const char *, Py_ssize_t) noexcept nogil
     Sum sum_for(int element, bint squares) noexcept
+    char *map_segment(size_t size, size_t plain) noexcept
+    int munmap(void *, size_t) noexcept
     void prefetch_bytes(const char *, Py_ssize_t) noexcept
 
 cdef enum:
     L2 = 0
     COSINE = 2
     FLOAT64 = 1
+    SEGMENT_BYTES = 1 << 23  # at least
+    HUGE_PAGE = 1 << 21
     AHEAD = 4  # vectors that are fetched while one is compared
 
 cdef struct Near:
@@ -162,18 +178,24 @@ cdef list ascending(Buffer *heap):
 cdef class Space:
     """See PlainSpace. A node's links are, for each layer, their count followed by room for the most that it may have."""
 
-    cdef Buffer vectors, scales, links, starts, visits, ahead, best, fresh
+    cdef Buffer segments  # addresses, each of ``1 << bits`` vectors
+    cdef Buffer scales, links, starts, visits, ahead, best, fresh
     cdef Py_ssize_t size, degree, count
-    cdef int element, metric
+    cdef int element, metric, bits
     cdef uint16_t visit  # marks the nodes that the current walk has seen
     cdef Sum sum
 
     def __cinit__(self, int element, int metric, Py_ssize_t size, Py_ssize_t degree):
         self.element, self.metric, self.size, self.degree = element, metric, size, degree
         self.sum = sum_for(element, metric == L2)
+        while max(size, 1) << self.bits < SEGMENT_BYTES:
+            self.bits += 1
 
     def __dealloc__(self):
-        PyMem_Free(self.vectors.data)
+        cdef size_t at
+        for at in range(self.segments.used // sizeof(char *)):
+            munmap((<char **>self.segments.data)[at], self.size << self.bits)
+        PyMem_Free(self.segments.data)
         PyMem_Free(self.scales.data)
         PyMem_Free(self.links.data)
         PyMem_Free(self.starts.data)
@@ -188,8 +210,11 @@ cdef class Space:
         cdef const char *data = blob
         return Query(data, 1 / sqrt(self.sum(data, data, self.size)) if self.metric == COSINE else 1)
 
+    cdef inline char *address(self, Py_ssize_t slot) noexcept:
+        return (<char **>self.segments.data)[slot >> self.bits] + (slot & (1 << self.bits) - 1) * self.size
+
     cdef inline Query query_at(self, Py_ssize_t slot) noexcept:
-        return Query(self.vectors.data + slot * self.size, (<double *>self.scales.data)[slot])
+        return Query(self.address(slot), (<double *>self.scales.data)[slot])
 
     cdef inline Py_ssize_t checked(self, Py_ssize_t slot) except -1:
         if not 0 <= slot < self.count:
@@ -197,7 +222,7 @@ cdef class Space:
         return slot
 
     cdef inline double measure(self, Query query, Py_ssize_t slot) noexcept:
-        cdef double found = self.sum(query.data, self.vectors.data + slot * self.size, self.size)
+        cdef double found = self.sum(query.data, self.address(slot), self.size)
         if self.metric == COSINE:
             found *= query.scale * (<double *>self.scales.data)[slot]
         if self.metric != L2:
@@ -205,7 +230,7 @@ cdef class Space:
         return found if found == found else INFINITY
 
     cdef inline void prefetch(self, Py_ssize_t slot) noexcept:
-        prefetch_bytes(self.vectors.data + slot * self.size, min(self.size, 512))
+        prefetch_bytes(self.address(slot), min(self.size, 512) - 1)
         prefetch_bytes(self.scales.data + slot * sizeof(double), 0)
 
     cdef inline uint32_t *links_of(self, Py_ssize_t slot, Py_ssize_t layer) noexcept:
@@ -214,7 +239,13 @@ cdef class Space:
 
     def append(self, bytes blob not None):
         cdef Query query = self.query_of(blob)
-        memcpy(extend(&self.vectors, self.size), query.data, self.size)
+        cdef char *segment
+        if self.count >> self.bits == self.segments.used // sizeof(char *):
+            segment = map_segment(self.size << self.bits, 0 if self.count else HUGE_PAGE)
+            if segment == NULL:
+                raise MemoryError
+            memcpy(extend(&self.segments, sizeof(char *)), &segment, sizeof(char *))
+        memcpy(self.address(self.count), query.data, self.size)
         memcpy(extend(&self.scales, sizeof(double)), &query.scale, sizeof(double))
         self.count += 1
 
@@ -228,7 +259,7 @@ cdef class Space:
         self.best.used = 0
         for at in range(slots.shape[0] if most > 0 else 0):
             if at + AHEAD < slots.shape[0]:
-                self.prefetch(slots[at + AHEAD])
+                self.prefetch(self.checked(slots[at + AHEAD]))
             distance = self.measure(query, self.checked(slots[at]))
             if distance <= bound:
                 push(&self.best, Near(distance, slots[at]))
@@ -281,7 +312,7 @@ cdef class Space:
                 fresh[count] = links[at]
                 count += visits[links[at]] != self.visit
             for at in range(count):  # the first byte of each, so that all addresses are translated at once
-                prefetch_bytes(self.vectors.data + fresh[at] * self.size, 0)
+                prefetch_bytes(self.address(fresh[at]), 0)
             for at in range(-AHEAD, count):
                 if at + AHEAD < count:
                     self.prefetch(fresh[at + AHEAD])

@@ -26,6 +26,7 @@ MAX_DEGREE: Final = 128
 MAX_WIDTH: Final = 1024
 #: A walk costs about as much as scanning this many vectors for each candidate that it keeps.
 _WALK_COST: Final = 24
+_NARROW: Final = 64
 _BYTES_PER_SLOT: Final = 100
 
 
@@ -96,13 +97,24 @@ class VectorStore:
             return {}
         width = max(k, tuning.width) * len(self.owners) // len(candidates) if tuning.width else 0
         for found, _ in self._walks(blob, width, candidates):
-            if len(found) == k and self.graph is not None and self.graph.size == len(self.owners):
-                return found
             if len(found) >= k:
                 return (yield from self._scan(blob, self._unlinked(candidates), k, math.inf, found))
             yield
         slots = self._slices(self.live) if allowed is None else self._slots_in(candidates)
         return (yield from self._scan(blob, slots, k, math.inf, {}))
+
+    def nearest_at_once(self, blob: bytes, k: int, tuning: Tuning) -> dict[int, float] | None:
+        """``nearest`` among all documents, if one narrow walk gives that."""
+        graph, slots, count = self.graph, len(self.owners), len(self._first)
+        if graph is None or graph.size < slots or not (tuning.width and 0 < k <= count):
+            return None
+        width = max(k, tuning.width) * slots // count
+        if width > _NARROW or width * _WALK_COST >= count:
+            return None
+        found, _ = self._walk(graph, blob, width, None if count == slots else self.documents)
+        if found is None or len(found) < k:
+            return None
+        return found if len(found) == k else dict(sorted(found.items(), key=itemgetter(1, 0))[:k])
 
     def within(self, blob: bytes, radius: float, tuning: Tuning) -> Steps[dict[int, float]]:
         """The distances of the documents that are at most ``radius`` away."""
@@ -117,17 +129,26 @@ class VectorStore:
         """Ever wider walks, while they are cheaper than a scan: the candidates that each finds, and how far it got."""
         graph = self.graph
         while graph is not None and 0 < width <= MAX_WIDTH and width * _WALK_COST < min(graph.size, len(candidates)):
-            nodes = graph.search(blob, width)
-            if len(nodes) < width:
+            found, reach = self._walk(graph, blob, width, candidates)
+            if found is None:
                 return
-            if graph.copies:
-                if sum(len(graph.copies.get(slot, ())) for _, slot in nodes) > MAX_WIDTH:
-                    return
-                nodes = [(distance, each) for distance, slot in nodes for each in (slot, *graph.copies.get(slot, ()))]
-            # Farthest first, so that a document with several vectors keeps its smallest distance.
-            found = {doc: distance for distance, slot in reversed(nodes) if (doc := self.owners[slot]) in candidates}
-            yield found, nodes[-1][0]
+            yield found, reach
             width *= 4
+
+    def _walk(
+        self, graph: Graph, blob: bytes, width: int, candidates: BitMap | None
+    ) -> tuple[dict[int, float] | None, float]:
+        """One of ``_walks``; None instead of the documents if a scan is needed."""
+        nodes, owners, copies = graph.search(blob, width), self.owners, graph.copies
+        reach = nodes[-1][0]
+        if len(nodes) < width or (copies and sum(len(copies.get(slot, ())) for _, slot in nodes) > MAX_WIDTH):
+            return None, reach
+        if copies:
+            nodes = [(distance, each) for distance, slot in nodes for each in (slot, *copies.get(slot, ()))]
+        if candidates is not None:
+            nodes = [near for near in nodes if owners[near[1]] in candidates]
+        nodes.reverse()  # so that a document with several vectors keeps its smallest distance
+        return {owners[slot]: distance for distance, slot in nodes}, reach
 
     def _slices(self, numbers: BitMap) -> Iterator[Sequence[int]]:
         frozen = numbers.to_array()
