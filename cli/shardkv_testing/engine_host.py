@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import gc
 import os
 import secrets
 import time
@@ -10,11 +11,13 @@ import weakref
 from collections import deque
 from collections.abc import Callable, Mapping
 from functools import partial
+from math import inf
 from threading import Condition, Event, RLock, Thread
 from typing import TYPE_CHECKING, Final, cast
 
 from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
+from shardkv.engine.lane import make_lane
 from shardkv.engine.modules.tables import load_config
 from shardkv.errors import ReplyError
 from shardkv.resp.encoder import encode
@@ -40,6 +43,8 @@ EXPIRE_SECONDS: Final = 0.001
 CATCH_UP_SECONDS: Final = 1.0
 #: How many of the last lines of its log are kept.
 LOG_LINES: Final = 1000
+#: An engine gets the compiled lane after this many requests, which take about as long as setting it up.
+LANE_AFTER: Final = 10_000
 
 
 class Client:
@@ -94,6 +99,7 @@ class EngineHost:
         self.engine = engine = engine or reuse.ReusableEngine(load_config(self._lines), _World(self), self._seed)
         self._world = cast("_World", engine.world)
         self._world.engine = engine
+        self._until_lane: float = LANE_AFTER
         self._own()
         self._timeouts = RealTimeouts(engine)
         self._expired_at = self._passed_at = self.clock.milliseconds
@@ -185,7 +191,7 @@ class EngineHost:
         with self.lock:
             if client.ended:
                 raise BrokenPipeError(errno.EPIPE, "the connection has been closed by the engine")
-            self._run(self._execute, client, data)
+            self._run(self._execute, client, data, self._running)
             if client.polls:
                 self.keep_time_for(client)
 
@@ -202,11 +208,14 @@ class EngineHost:
         finally:
             self._running = outer
 
-    def _execute(self, client: Client, data: bytes) -> None:
+    def _execute(self, client: Client, data: bytes, nested: bool) -> None:
+        """``nested``: a finalizer or a signal handler has interrupted another request."""
         self._pass_time()
         session, parser, engine = client.session, client.parser, self.engine
-        requests = parser.feed(data)
-        if requests:
+        if self._until_lane <= 0 and not nested and parser.settled and parser.authenticated:
+            data = self._feed_lane(session, data)
+        if data and (requests := parser.feed(data)):
+            self._until_lane -= len(requests)
             engine.run(session, requests)
         while not parser.authenticated and session.authenticated:
             parser.authenticated = True
@@ -217,6 +226,22 @@ class EngineHost:
             session.out.append(encode(ReplyError(f"ERR {parser.fault}"), session.resp3))
             session.close_after_reply = True
         self._world.woken[session] = None
+
+    def _feed_lane(self, session: Session, data: bytes) -> bytes:
+        """Run requests on the lane, which is created at the first call. Returns the input that it leaves."""
+        lane = self.engine.lane or (None if os.environ.get("SHARDKV_PURE") else make_lane(self.engine, None))
+        if lane is None:
+            self._until_lane = inf
+            return data
+        if len(data) > self.engine.config.proto_max_bulk_len:  # only the parser enforces that limit
+            return data
+        collecting = gc.isenabled()
+        gc.disable()  # a finalizer could delete a key while the lane holds a borrowed reference to its value
+        try:
+            return lane.feed(session, data)
+        finally:
+            if collecting:
+                gc.enable()
 
     def _settle(self) -> None:
         """Resume woken clients and deliver replies."""

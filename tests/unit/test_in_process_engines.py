@@ -6,7 +6,7 @@ import gc
 from typing import Any
 
 import pytest
-from shardkv_testing import reuse
+from shardkv_testing import engine_host, reuse
 
 import shardkv
 
@@ -112,3 +112,21 @@ def test_databases_of_an_earlier_test_take_no_memory() -> None:
     server.client().config_set("maxmemory", "2mb")
     assert server.client().set("a", 1)
     assert server.client(db=7).get("a") is None
+
+
+def test_a_busy_engine_continues_on_the_lane(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(engine_host, "LANE_AFTER", 20)
+    client: Any = shardkv.client()
+    client.clock.freeze()
+    client.set("early", 1, px=100)
+    script = client.register_script("return redis.call('incr', KEYS[1])")
+    assert client.info()["shardkv_data_plane"] == "pure"
+    assert [script(["count"]) for _ in range(30)] == list(range(1, 31))
+    assert client.info()["shardkv_data_plane"] == "compiled"
+    client.set("late", b"x" * 100_000, px=200)
+    assert client.pipeline().pttl("early").pttl("late").strlen("late").execute() == [100, 200, 100_000]
+    client.clock.advance(0.15)
+    assert (client.get("early"), client.exists("late")) == (None, 1)
+    assert client.pipeline(transaction=False).select(3).incr("count").flushall().incr("count").execute()[1::2] == [1, 1]
+    assert gc.isenabled()
+    assert not reuse.wipe(client.server._host.engine)

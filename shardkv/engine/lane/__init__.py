@@ -50,6 +50,7 @@ def make_lane(engine: Engine, host: Any, stopwatch: Callable[[], float] | None =
         from .core import Lane
     except ImportError:
         return None
+    engine.keys.databases.make_dense()
     lane = Lane(engine, host, stopwatch)
     for name in PATHS:
         import_module(f".{name}", __package__).install(lane)

@@ -42,6 +42,12 @@ class Databases(list[Database | None]):
         database.clock = self._time.now // 1000
         return database
 
+    def make_dense(self) -> None:
+        """Give all databases, including those opened later, the layout that the lane reads."""
+        self._sparse = False
+        for database in self.opened:
+            database.make_dense()
+
     def attend(self, attended: bool) -> None:
         """Set whether changes of keys must be reported."""
         if attended != self.attended:
