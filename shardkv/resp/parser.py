@@ -12,7 +12,7 @@ request, the chunk ended on a request boundary. Otherwise an incomplete request 
 from __future__ import annotations
 
 import re
-from collections.abc import Sized
+from collections.abc import Callable, Sized
 from itertools import chain
 from typing import Final
 
@@ -22,6 +22,8 @@ from .reference_parser import CarefulParser
 
 _MANY: Final = re.compile(rb"\*[0-9]{6}").search
 _MANY_ODD: Final = re.compile(rb"[~|][0-9]{6}").search
+#: The first request has an argument of 100 KB or more. The careful parser skips its bytes; screening would read them.
+_BEGINS_LARGE: Final = re.compile(rb"\*[0-9]\r\n(?:\$[0-9]{1,3}\r\n[^\r]{0,999}\r\n){1,8}\$[0-9]{6}").match
 
 _SMALL: Final = 512
 _LINES_MAX: Final = 4096
@@ -67,6 +69,10 @@ class RequestParser:
         """Bytes still missing from an argument that has begun; 0 outside of one."""
         return self._careful.bulk_left
 
+    def read_awaited(self, read_into: Callable[[memoryview], int], most: int) -> int:
+        """Read up to ``most`` of those bytes without a copy; returns their number. The final CRLF is for ``feed``."""
+        return self._careful.read_bulk(read_into, most)
+
     def feed(self, data: bytes) -> list[list[bytes]]:
         """The requests that ``data`` completes. Requests of no words are dropped."""
         if not self.settled or not self.authenticated or len(data) > self.max_bulk:
@@ -78,7 +84,7 @@ class RequestParser:
         if data[:1] != b"*":
             lines = _plain_lines(data)
             return self._feed_carefully(data) if lines is None else lines
-        if _reserves_memory(data):
+        if _BEGINS_LARGE(data) or _reserves_memory(data):
             return self._feed_carefully(data)
         requests: list[list[bytes]] = []
         reader = self._reader

@@ -7,7 +7,8 @@ since clients can see them: a header ends at its CR (the byte after it is skippe
 
 from __future__ import annotations
 
-from io import BytesIO
+from collections.abc import Callable
+from io import SEEK_END, BytesIO
 from typing import Final
 
 from ..errors import NotAnInteger
@@ -170,6 +171,22 @@ class CarefulParser:
             arguments.append(data[start : start + length])
             self._missing -= 1
         return position
+
+    def read_bulk(self, read_into: Callable[[memoryview], int], most: int) -> int:
+        """Read up to ``most`` bytes of the partial bulk string in place, without its CRLF. Returns their number."""
+        bulk = self._bulk
+        start = bulk.tell()
+        end = start + min(self.bulk_left - 2, most)
+        if bulk.seek(0, SEEK_END) < end:
+            bulk.seek(end - 1)
+            bulk.write(b"\0")
+        bulk.seek(start)
+        with bulk.getbuffer() as whole, whole[start:end] as room:
+            size = read_into(room)
+        bulk.seek(start + size)
+        self.bulk_left -= size
+        self.pending += size
+        return size
 
     def _continue_bulk(self, data: bytes) -> int:
         """Adds ``data`` to the partial bulk string; the position after it."""

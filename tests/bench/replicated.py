@@ -16,7 +16,7 @@ from tests.support.processes import Node, Server, wait_for
 from tests.support.replication import link_to, replication
 from tests.support.wire import Client, Word
 
-from .measure import SETTINGS, Plan, Sample, median, run
+from .measure import SETTINGS, Plan, Sample, cpu_seconds, median, run
 from .workloads import BY_NAME
 
 #: The share of its throughput that a primary may lose.
@@ -40,6 +40,7 @@ class Cost:
     alone: Sample
     followed: Sample
     lag: float
+    replica_us: float = 0.0  #: the replica's CPU time per write
 
     @property
     def share(self) -> float:
@@ -73,15 +74,24 @@ def _costs(kind: type[Server], plan: Plan, tell: Callable[[str], None]) -> list[
             costs = []
             for depth in plan.requests:
                 samples: dict[Server, list[Sample]] = {alone: [], followed: []}
-                lags = []
+                lags, replica_us = [], []
                 for turn in range(max(plan.rounds, ROUNDS)):
                     tell(f"a replica: {name}, depth {depth}, round {turn + 1}")
                     for server in (alone, followed) if turn % 2 == 0 else (followed, alone):
+                        before = cpu_seconds(replica)
                         samples[server].append(run(server, BY_NAME["set"], depth, plan))
                         if server is followed:
                             lags.append(_seconds_behind(primary, client))
+                            replica_us.append((cpu_seconds(replica) - before) * 1e6 / plan.count(BY_NAME["set"], depth))
                 costs.append(
-                    Cost(name, depth, median(samples[alone]), median(samples[followed]), statistics.median(lags))
+                    Cost(
+                        name,
+                        depth,
+                        median(samples[alone]),
+                        median(samples[followed]),
+                        statistics.median(lags),
+                        statistics.median(replica_us),
+                    )
                 )
             return costs
 
@@ -140,11 +150,12 @@ def missed(costs: Sequence[Cost], syncs: Sequence[FullSync]) -> list[str]:
 def as_table(costs: Sequence[Cost], syncs: Sequence[FullSync]) -> str:
     """Both servers, by depth, and the full synchronisations."""
     head = f"{'SET, 1 replica':<14}{'depth':>6}{'us/op':>8}{'followed':>10}{'rps':>10}{'followed':>10}"
-    lines = [head + f"{'cost':>7}{'lag s':>7}"]
+    lines = [head + f"{'cost':>7}{'lag s':>7}{'replica us':>12}"]
     lines.append("-" * len(lines[0]))
     lines += [
         f"{cost.server:<14}{cost.depth:>6}{cost.alone.cpu_us:>8.2f}{cost.followed.cpu_us:>10.2f}"
         f"{cost.alone.rps:>10,.0f}{cost.followed.rps:>10,.0f}{cost.share:>7.0%}{cost.lag:>7.2f}"
+        f"{cost.replica_us:>12.2f}"
         for cost in costs
     ]
     lines += ["", f"{'full sync':<14}{'keys':>10}{'seconds':>9}"]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from shardkv.errors import ReplyError
 from shardkv.resp.encoder import encode
@@ -12,6 +12,8 @@ from ..process.clock import stopwatch
 from .connections import UNREAD_MAX
 
 if TYPE_CHECKING:
+    from socket import socket
+
     from shardkv.engine.engine import Engine
     from shardkv.state.session import Session
 
@@ -22,7 +24,7 @@ if TYPE_CHECKING:
 #: Bytes per read: more than a usual pipeline, too few for one client to occupy the node for long.
 RECEIVE: Final = 32768
 #: Bytes per read inside a large argument.
-RECEIVE_LARGE: Final = 256 * 1024
+RECEIVE_LARGE: Final = 1024 * 1024
 #: Requests of one client that run before their replies are sent. A long pipeline starts with fewer, because the size of
 #: its replies is not known yet.
 BATCH: Final = 64
@@ -69,10 +71,12 @@ class Reader:
             data, connection.prefetched = connection.prefetched, b""
             size = len(data)
         else:
-            if not connection.parser.settled and not connection.session.secure:
-                # Stop at the argument's end, so that the lane gets the next request.
-                size = min(connection.parser.awaited, RECEIVE_LARGE) or RECEIVE
             try:
+                if not connection.parser.settled and not connection.session.secure:
+                    if connection.parser.awaited > RECEIVE and self._read_large(connection):
+                        return b""
+                    # Stop at the argument's end, so that the lane gets the next request.
+                    size = min(connection.parser.awaited, RECEIVE) or RECEIVE
                 data = connection.receive(size)
             except BlockingIOError:
                 return b""
@@ -86,6 +90,20 @@ class Reader:
         if len(data) == size:
             connection.rearm()  # there may be more
         return data
+
+    def _read_large(self, connection: Connection) -> bool:
+        """Read part of a large argument directly into its string. Returns whether that ends the client's turn."""
+        parser = connection.parser
+        size = parser.read_awaited(cast("socket", connection.sock).recv_into, RECEIVE_LARGE)
+        self._stats.bytes_in += size
+        self._stats.reads += 1
+        self._check_unparsed(connection)
+        if connection.session.closed:
+            return True
+        if size and parser.awaited > RECEIVE:
+            connection.rearm()
+            return True
+        return False
 
     def leave(self, connection: Connection, data: bytes) -> None:
         """Run the input that the lane has left."""

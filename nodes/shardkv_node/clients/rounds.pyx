@@ -23,7 +23,7 @@ from shardkv.engine.lane.requests cimport KEPT_MOST, Turn
 
 from .client_table cimport MAIN, RUNNING, SENDING, THREAD, Client, ClientTable
 from .io_threads cimport INPUT, NOTHING, RECEIVE, Channel
-from .system cimport EPOLLIN, MSG_DONTWAIT, MSG_NOSIGNAL, epoll_event, epoll_wait, recv, send
+from .system cimport EPOLLIN, FIONREAD, MSG_DONTWAIT, MSG_NOSIGNAL, epoll_event, epoll_wait, ioctl, recv, send
 
 from shardkv.state.session import Session
 from shardkv.state.statistics.stats import Stats
@@ -252,12 +252,15 @@ cdef class Rounds(ClientTable):
         return 0
 
     cdef bint read_large(self, int fd, const char *start, size_t size) except -1:
-        """If the input begins with a large request, read the rest of it in one call and run the batch."""
+        """If the input begins with a large request that has arrived, read the rest of it in one call and run the batch."""
         cdef size_t wanted = announced_size(start, size) + LOOKAHEAD
         cdef char *room = self.input + ROUND * ROOM
         cdef ssize_t got
+        cdef int arrived = 0
         if not RECEIVE < wanted <= LARGE_ROOM or 0 <= self.engine.config.commandlog_request_larger_than <= wanted:
             return False
+        if ioctl(fd, FIONREAD, &arrived) < 0 or size + arrived + LOOKAHEAD < wanted:
+            return False  # the parser collects it
         got = self.receive(fd, room + size, wanted - size)
         if got <= 0:
             return False

@@ -27,6 +27,10 @@ cdef extern from "<sys/socket.h>" nogil:
     int shutdown(int fd, int how)
     const int MSG_DONTWAIT, MSG_NOSIGNAL, SHUT_RDWR
 
+cdef extern from "<sys/ioctl.h>" nogil:
+    int ioctl(int fd, unsigned long request, int *result)
+    const unsigned long FIONREAD
+
 cdef extern from "<signal.h>" nogil:
     ctypedef struct sigset_t:
         pass

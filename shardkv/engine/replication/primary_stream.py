@@ -26,6 +26,7 @@ _ALL_SERVED: Final = bytearray(b"\x01" * SLOT_COUNT)
 #: The longest incomplete request that is kept for the lane. It is copied each time more of it arrives.
 _HALF_MOST: Final = 1 << 16
 _MULTI: Final = b"MULTI"
+_EXEC: Final = b"*1\r\n$4\r\nEXEC\r\n"
 _ENDS: Final = frozenset((b"EXEC", b"DISCARD"))
 #: Prefixes of errors for a command that is not understood, as opposed to one that does not fit the data.
 _NOT_UNDERSTOOD: Final = (
@@ -63,7 +64,16 @@ class PrimaryFeed:
         data = self._upstream.half + data
         self._upstream.half = b""
         at = 0
-        while at < len(data) and self._engine.lane is not None and self._stands_between:
+        while at < len(data) and self._engine.lane is not None:
+            if self._upstream.held and not self._upstream.paused and (end := data.find(_EXEC, at)) >= 0:
+                # Parse only to the transaction's end, so that the lane gets what follows it.
+                self._take(data[at : end + len(_EXEC)])
+                at = end + len(_EXEC)
+                if self._upstream.half:  # those bytes were part of an argument
+                    data, at, self._upstream.half = self._upstream.half + data[at:], 0, b""
+                continue
+            if not self._stands_between:
+                break
             done, end = self._apply_fast(data, at)
             if data.startswith(GETACK, done):
                 at = done + len(GETACK)
