@@ -19,6 +19,7 @@ from tests.support.namespaces import Network, why_not
 from tests.support.processes import Node, Server, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
+from tests.wire.test_io_threads import threaded_clients
 
 pytestmark = pytest.mark.wire
 
@@ -28,7 +29,7 @@ TAG = "b"
 @pytest.fixture(scope="module")
 def world() -> Iterator[World]:
     """Three shards of two copies."""
-    with World(Node, durability="quorum") as made:
+    with World(Node, durability="quorum", io_threads=2) as made:
         yield made
 
 
@@ -67,6 +68,20 @@ def test_clients_get_what_they_get_without_it(shard: tuple[Server, Server]) -> N
             client.send("RPUSH", "{b}list", number)
             client.send("LLEN", "{b}list")
         assert [client.read() for _ in range(1000)] == [n for length in range(1, 501) for n in (length, length)]
+
+
+def test_replies_of_io_threads_wait_for_the_replica(shard: tuple[Server, Server]) -> None:
+    primary, replica = shard
+    with threaded_clients(primary) as clients:
+        replica.signal(signal.SIGSTOP)
+        try:
+            for number, client in enumerate(clients * 3):
+                client.send("INCR", f"{{b}}threaded{number % len(clients)}")
+            assert not clients[0].pending(0.1) or in_sync(primary) == 1
+        finally:
+            replica.signal(signal.SIGCONT)
+        for client in clients:
+            assert [client.reply() for _ in range(3)] == [1, 2, 3]
 
 
 def test_status_shows_which_replicas_are_in_sync(shard: tuple[Server, Server]) -> None:

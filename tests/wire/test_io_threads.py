@@ -12,8 +12,10 @@ from random import Random
 
 import pytest
 
-from tests.support.processes import Node, wait_for
+from tests.support.processes import Node, Server, wait_for
 from tests.support.wire import Client, Word, request
+
+pytestmark = pytest.mark.wire
 
 
 def info(client: Client, field: str) -> int:
@@ -23,7 +25,7 @@ def info(client: Client, field: str) -> int:
     return int(found[1])
 
 
-def move_to_threads(node: Node, clients: list[Client]) -> None:
+def move_to_threads(node: Server, clients: list[Client]) -> None:
     """Send simultaneous requests until I/O threads read all of them."""
 
     def all_are_threaded() -> bool:
@@ -43,7 +45,7 @@ def move_to_threads(node: Node, clients: list[Client]) -> None:
 
 
 @contextmanager
-def threaded_clients(node: Node) -> Iterator[list[Client]]:
+def threaded_clients(node: Server) -> Iterator[list[Client]]:
     """Six clients on I/O threads."""
     with ExitStack() as stack:
         clients = [stack.enter_context(node.client()) for _ in range(6)]

@@ -54,3 +54,19 @@ def test_replies_larger_than_a_round_leave_in_order() -> None:
         replies = client.pipeline([("LRANGE", "list", 0, -1), ("INCR", "n")] * 60)
         assert [reply for reply in replies if isinstance(reply, int)] == list(range(1, 61))
         assert {len(reply) for reply in replies if isinstance(reply, list)} == {3000}
+
+
+def test_large_values_arrive_intact_however_they_are_cut() -> None:
+    random = Random(1)
+    with Node(save="") as node, node.client() as client, node.client() as other:
+        for size in (32_700, 65_537, 100_000, 1_048_300, 2_500_000):
+            values = [random.randbytes(size) for _ in range(3)]
+            data = b"".join(request("SET", key, value, *["EX", 99][: 2 * key]) for key, value in enumerate(values))
+            for cut in (0, 24, 40, 20_000, size, size + 30, size + 100, len(data) - 1):
+                client.send_bytes(data[:cut])
+                other("PING")  # lets the node read the first part by itself
+                client.send_bytes(data[cut:])
+                assert [client.reply() for _ in values] == ["OK"] * 3
+                assert client.pipeline([("GETDEL", key) for key in range(3)]) == values
+        client.must("SET", "key", values[0][:70_000])
+        assert client.pipeline([("GET", "key")] * 200) == [values[0][:70_000]] * 200
