@@ -116,10 +116,9 @@ def test_every_payload_of_redis_is_restored_here_and_ours_there(oracle: Redis) -
         for key in keys:
             kv("RESTORE", key, FAR if key == b"expires" else 0, client.must("DUMP", key), "ABSTTL")
         assert kv("DEBUG", "DIGEST-VALUE", *keys) == digests(client, *keys)
-        for value in kv.db.values:
-            for held in value.values():
-                if not isinstance(held, bytes):
-                    held.check()
+        for _, held in kv.db.items():
+            if not isinstance(held, bytes):
+                held.check()
         client.must("FLUSHALL")
         for key in keys:
             client.must("RESTORE", key, FAR if key == b"expires" else 0, payload_of(kv, key), "ABSTTL")
