@@ -87,6 +87,13 @@ class LoneCluster:
     def import_of(self, session: Session) -> Any:
         raise ReplyError("ERR an engine in this process has no other nodes")
 
+    @property
+    def propagates_imports(self) -> bool:
+        return False
+
+    def prevent_migration_pause(self, on: bool) -> None:
+        raise ReplyError("ERR an engine in this process has no other nodes")
+
     def take_slots(self, job: Any) -> None:
         raise ReplyError("ERR an engine in this process has no other nodes")
 

@@ -43,8 +43,11 @@ LIMITS = st.sampled_from(
     ]
 )
 
-SEALED = [dump(value, Config()) for value in (b"text" * 20, 7, ListValue.of([b"a", b"b"], -2))]
-PAYLOAD = st.sampled_from([*SEALED, b"", b"broken", SEALED[0][:-1] + b"?"])
+SEALED = [
+    dump(value, Config())
+    for value in (b"text" * 20, b"", b"short", bytes(range(70)), 7, ListValue.of([b"a", b"b"], -2))
+]
+PAYLOAD = st.sampled_from([*SEALED, b"", b"broken", SEALED[2][:-1] + b"?"])
 
 
 def request(*words: Any) -> st.SearchStrategy[list[bytes]]:

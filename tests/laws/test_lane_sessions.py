@@ -6,6 +6,7 @@ from itertools import product
 
 import pytest
 
+from shardkv.config import Config
 from tests.support.engine_client import EngineClient
 
 from .test_lane import LaneClient
@@ -76,3 +77,16 @@ def test_the_client_that_asks_is_not_idle() -> None:
     client = LaneClient()
     client.wait(5000)
     assert b" age=5 idle=0 " in client.pipeline(["CLIENT", "INFO"])
+
+
+def test_a_restored_array_raises_the_version_of_snapshots() -> None:
+    kv = LaneClient()
+    kv("ARSET", "a", 0, "x")
+    assert kv.pipeline(("RESTORE-ASKING", "b", 0, kv("DUMP", "a"))) == b"+OK\r\n"
+    assert b"b" in list(kv.session.db.extended)
+
+
+def test_commands_renamed_to_unusual_names_find_their_keys() -> None:
+    config = Config()
+    config.assign(config.options["rename-command"], (("SET", "my_set"), ("GET", "g" * 40)))
+    assert LaneClient(config=config).pipeline(("my_set", "k", "v"), ("g" * 40, "k")) == b"+OK\r\n$1\r\nv\r\n"

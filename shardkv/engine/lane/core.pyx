@@ -222,6 +222,12 @@ cdef inline int restart_clocks(Lane lane) except -1:
     return 0
 
 
+cdef bint is_imported(Lane lane, Known known, Request *request) except -1:
+    """Whether a command that implies ASKING may use a slot because that is being imported."""
+    sharding = lane.engine.sharding
+    return known.command.asks and request.slot in sharding.imported and not sharding.migrating_keys
+
+
 cdef class Lane(Keyspace):
     """The lane of one engine. ``host`` is told when Python has to go on:
 
@@ -534,7 +540,9 @@ cdef class Lane(Keyspace):
         self.writing = known.writes
         if request.key == NULL:
             return run_path(self, known, request)
-        if not self.served[request.slot] or (known.writes and (self.attended or self.observed[request.slot])):
+        if not (self.served[request.slot] or is_imported(self, known, request)):
+            return LEFT
+        if known.writes and (self.attended or self.observed[request.slot]):
             return LEFT
         if not (self.locate(request) if known.reads_entries else self.find(request)):
             return LEFT
@@ -584,7 +592,9 @@ cdef class Lane(Keyspace):
         if known.fewest == NEVER or request.count > known.most:  # COMMAND is a container, too
             command = subcommand_of(known, words) or self.look_up(words)
             known = None if command is None else self.known_of(command)
-            if known is not None and known.path != NULL and known.fewest <= request.count <= known.most:
+            # A command with an unusual name (rename-command) comes this way too, without the key that its path needs.
+            has_path = known is not None and known.path != NULL and not known.keyed
+            if has_path and known.fewest <= request.count <= known.most:
                 request.known = <PyObject *>known  # the path of a subcommand looks up its key itself
                 if run_path(self, known, request):
                     return self.book(turn, request, before)

@@ -1,6 +1,8 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths of the lane for keys of any type, and their expiry."""
 
+from functools import partial
+
 from cpython.object cimport PyObject
 from libc.limits cimport LLONG_MAX
 from libc.string cimport memchr
@@ -9,14 +11,17 @@ from ...keyspace.database import Database
 from ...keyspace.table.compact cimport (
     AS_OBJECT, CELL_EXPIRES, Bucket, Entry, KeyTable, entry_of, expiry_of, key_of, key_size_of, prefetch_bucket,
 )
+from ...persist.rdb.payload import SHORT_STRING, dump_short_string
 from ...values.stored import type_name
-from ..cluster.restore_asking import restore_asking as make_restore
+from ..cluster.restore_asking import ordinary_value
 from .borrowed cimport PyByteArray_AS_STRING, PyDict_GET_SIZE, PyList_GET_ITEM, slot_get, slot_offset
 from .core cimport Lane
 from .keyspace cimport used
 from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_number
+from .packing cimport bear
 from .requests cimport Request, Word, integer, is_word, word
 
+cdef Py_ssize_t FOOTER = 10  #: the version and the checksum of a DUMP payload
 cdef long long LATEST = LLONG_MAX // 4
 cdef Py_ssize_t OCCUPIED = slot_offset(Database, b"occupied")
 cdef Py_ssize_t HIDDEN = slot_offset(Database, b"hidden")
@@ -130,12 +135,30 @@ cdef int persist(Lane lane, Request *request) except -1:
     return say_integer(lane, 1)
 
 
+cdef object restored_value(Lane lane, bytes payload):
+    """A short string is what stands between the header and the footer, if dumping that gives the same payload."""
+    if len(payload) > FOOTER + 1 and payload[0] == 0 and payload[1] <= 0x40:
+        text = payload[2 if payload[1] < 0x40 else 3 : len(payload) - FOOTER]
+        if len(text) < SHORT_STRING and dump_short_string(text) == payload:
+            return text
+    return lane.restore(payload)
+
+
 cdef int restore_asking(Lane lane, Request *request) except -1:
-    """Keys arrive by the dozen, each in a slot that is being imported."""
-    if not lane.restore(<object>lane.db, lane.words_of(request)):
+    """RESTORE-ASKING key 0 payload [REPLACE], for a new key."""
+    cdef long long ttl
+    if request.value != NULL or lane.accounting != NULL or not integer(&request.word[2], &ttl) or ttl:
         return LEFT
-    lane.stale = True
-    lane.propagate(request.start, request.end - request.start)
+    if request.count > 5 or (request.count == 5 and not is_word(&request.word[4], b"REPLACE", 7)):
+        return LEFT
+    value = restored_value(lane, request.word[3].text[: request.word[3].size])
+    if value is None:
+        return LEFT
+    if type(value) is bytes or type(value) is int:
+        lane.put(request, value)
+    else:
+        bear(lane, request, value)
+    lane.changed(request, 1)
     return say(lane, b"+OK\r\n", 5)
 
 
@@ -208,5 +231,5 @@ def install(Lane lane):
     lane.add_entry_path("pexpire", pexpire)
     lane.add_entry_path("persist", persist)
     lane.add_entry_path("restore-asking", restore_asking)
-    lane.restore = make_restore(lane.engine)
+    lane.restore = partial(ordinary_value, lane.engine.config)
     lane.add_entry_path("scan", scan)

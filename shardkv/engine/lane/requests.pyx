@@ -41,7 +41,7 @@ cdef class Names:
         """A name, in lower case, under which a command goes (the caller keeps ``known`` alive)."""
         cdef uint64_t[3] folded
         cdef uint32_t place
-        if len(text) > NAME_MAX or not text.replace(b".", b"").isalnum() or self.count >= NAMES // 2:
+        if len(text) > NAME_MAX or not text.translate(None, b".-").isalnum() or self.count >= NAMES // 2:
             return 0  # Python looks it up
         place = fold(text, len(text), folded)
         while self.table[place].known != NULL:
