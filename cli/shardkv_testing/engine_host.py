@@ -26,7 +26,6 @@ from shardkv.state.world import Facts
 
 from . import reuse
 from .clock import Clock
-from .lone_cluster import LoneCluster
 from .options import words_of
 from .timeouts import RealTimeouts
 
@@ -105,6 +104,8 @@ class EngineHost:
         self._expired_at = self._passed_at = self.clock.milliseconds
         engine.time.begin(self._passed_at)
         if engine.config.cluster_enabled and engine.sharding.cluster is None:
+            from .lone_cluster import LoneCluster  # slow to import, and rarely needed
+
             LoneCluster(engine, self.clock, self._seed)
 
     def _own(self) -> None:

@@ -50,15 +50,17 @@ sends requests on it, and replies return on the same link.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import TYPE_CHECKING, Literal, TypeAlias
 
 from shardkv.resp.replies import Reply
 
 from .events import LinkId
 from .in_sync import Copy
-from .messages import Message
 from .nodes import NodeId
 from .view import ClusterView
+
+if TYPE_CHECKING:
+    from .messages import Message
 
 Level: TypeAlias = Literal["debug", "verbose", "notice", "warning"]
 

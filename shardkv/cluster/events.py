@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from .in_sync import Copy
-from .messages import Message
 from .orders import Order
 from .settings import Settings
+
+if TYPE_CHECKING:
+    from .messages import Message
 
 LinkId: TypeAlias = int
 """A bus connection. Positive: outbound, numbered by the machine (``Connect``). Negative: inbound, numbered by the bus

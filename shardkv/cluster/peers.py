@@ -6,9 +6,12 @@ It is not persisted and changes with every packet, so it is not part of the view
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
-from .messages import GossipEntry, Header
 from .nodes import Node, NodeId
+
+if TYPE_CHECKING:
+    from .messages import GossipEntry, Header
 
 
 @dataclass(slots=True)

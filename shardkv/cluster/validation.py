@@ -7,9 +7,12 @@ of replies, so a space or newline in one could inject other fields.
 from __future__ import annotations
 
 import re
+from typing import TYPE_CHECKING
 
-from .messages import GossipEntry, Header
 from .nodes import BITMAP_BYTES, MASTER, SLAVE, SLOTS
+
+if TYPE_CHECKING:
+    from .messages import GossipEntry, Header
 
 _ID = re.compile(r"[0-9a-f]{40}\Z")
 _IP = re.compile(r"[0-9A-Za-z.:_%-]{0,255}\Z")
