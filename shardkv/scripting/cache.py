@@ -27,6 +27,7 @@ class Script:
     flags: ScriptFlags
     function: Any
     kept: bool  #: loaded with SCRIPT LOAD
+    handle: int = 0  #: see ``Sandbox.give_handle``
 
     name: str = field(init=False)  #: used in errors and the log
     compatible: bool = field(init=False)  #: has no shebang

@@ -21,6 +21,7 @@ class Function:
     callback: Any
     description: bytes | None
     flags: ScriptFlags
+    handle: int = 0  #: see ``Sandbox.give_handle``
 
 
 @dataclass(slots=True, eq=False)

@@ -12,6 +12,7 @@ and out. It handles three risks:
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any, Final
 
 from lupa import lua51
@@ -20,8 +21,10 @@ from lupa.lua51 import LuaError, LuaRuntime
 from ..errors import ReplyError
 from ..resp.replies import OK
 from .api import CONSTANTS, EVAL_ONLY, NAMES, Api
+from .cache import Script
 from .debugger import Debugger
 from .failure import ScriptError
+from .functions import Function
 from .libraries import install
 from .lua_sources import source
 from .port import ScriptPort
@@ -67,7 +70,6 @@ class Sandbox:
         self._limit = 0  #: as it is enforced
         self._collect_above = COLLECT_ABOVE
         self.api = Api(port, self._lua.table_from, self, self._lua.get_memory_used)
-        self._as_function = functions
         names = [name for name in NAMES if not (functions and name in EVAL_ONLY)]
         self.short_way = port.short_way()
         quicken = None if self.short_way is None else self.short_way.quickener(self._lua, lua51.__file__)
@@ -86,7 +88,7 @@ class Sandbox:
         )
         own = self._lua.table_from(self.api.functions())
         parts = self._load("sandbox.lua")(own, self.api.raised, options)
-        self._compile, self._run, self._feed, self._load_library, self._urge, self._attach = parts
+        self._compile, self._run, self._feed, self._load_library, self._urge, self._attach, self._new_handle = parts
         self._prepare_references()
         self._lua.gccollect()
         self.set_limit(limit)
@@ -133,7 +135,7 @@ class Sandbox:
         self._lua.gccollect()
         self._collect_above = max(COLLECT_ABOVE, 2 * self._lua.get_memory_used())
 
-    def _collect_if_needed(self) -> None:
+    def collect_if_needed(self) -> None:
         """Collect garbage between scripts, if there is a lot."""
         if self._lua.get_memory_used() > self._collect_above:
             self.collect()
@@ -155,6 +157,12 @@ class Sandbox:
             raise ReplyError(complaint + result[1].decode("utf-8", "surrogateescape"))
         return result
 
+    def give_handle(self, code: Script | Function) -> int:
+        """Set and return the number by which the lane calls this code; 0 if Lua is out of memory."""
+        with suppress(LuaError):
+            code.handle = self._new_handle(code.function if isinstance(code, Script) else code.callback)
+        return code.handle
+
     def load_library(self, function: Any) -> None:
         """Run a library's code. Raises ReplyError if it fails."""
         try:
@@ -162,7 +170,7 @@ class Sandbox:
         except LuaError as error:
             message = str(error).encode("utf-8", "surrogateescape")
         if message is not None:
-            self._collect_if_needed()
+            self.collect_if_needed()
             raise ReplyError("ERR Error registering functions: " + message.decode("utf-8", "surrogateescape"))
 
     def run(self, function: Any, name: str, words: list[bytes], keys: int, resp3: bool) -> Any:
@@ -181,17 +189,25 @@ class Sandbox:
             if count > PORTION:
                 words = self._feed_portions(words, keys)
                 keys = count = 0
-            result = self._run(function, self._as_function, resp3, keys, count, *words)
+            result = self._run(function, resp3, keys, count, *words)
         except LuaError as error:
-            self._lua.gccollect()
-            return ScriptError(f"ERR {error}")
+            return self.aborted(str(error))
         kind = type(result)
         if kind is bytes or kind is int or result is None:
             return result
-        self._collect_if_needed()
+        return self.outcome(name, result)
+
+    def aborted(self, message: str) -> ScriptError:
+        """The reply for an error that Lua raised outside of the script's own code."""
+        self._lua.gccollect()
+        return ScriptError(f"ERR {message}")
+
+    def outcome(self, name: str, result: Any) -> Any:
+        """Convert a result other than a string, an integer or nil, as ``run`` describes."""
+        self.collect_if_needed()
         if result is True:
             return OK
-        if kind is float:
+        if type(result) is float:
             return truncated(result)
         if result[1] is not None:
             return result

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from importlib.resources import files
+from pathlib import Path
 from typing import Any, Final
 
 #: Read at the start, since the installation may be replaced before the first script runs.
-_SOURCES: Final = {file.name: file.read_bytes() for file in files(__package__).iterdir() if file.name.endswith(".lua")}
+_SOURCES: Final = {file.name: file.read_bytes() for file in Path(__file__).parent.glob("*.lua")}
 
 
 def source(name: str) -> bytes:

@@ -821,42 +821,33 @@ local function protect(fn)
   return guarded(fn)
 end
 
---- Run a function. `as_function`: keys and arguments are its arguments (FCALL), else the globals KEYS and ARGV (EVAL).
---- `count`: how many words follow.
-local function run(fn, as_function, resp3, nkeys, count, ...)
-  local k, a = keys, arguments
-  if count > 0 then
-    if nkeys == 0 then
-      a = {...}
-    elseif nkeys == count then
-      k = {...}
-    else
-      local words = {...}
-      k, a = {}, {}
-      for place = 1, nkeys do
-        k[place] = words[place]
-      end
-      for place = nkeys + 1, count do
-        a[place - nkeys] = words[place]
-      end
-    end
+--- Run a script with the globals KEYS and ARGV, or a function with these as its arguments.
+local function execute(fn, k, a)
+  base.KEYS, base.ARGV = k, a
+  local ok, result = protect(fn)
+  base.KEYS, base.ARGV = false, false
+  return ok, result
+end
+
+if options.functions then
+  function execute(fn, k, a)
+    local ok, result = protect(function() return fn(k, a) end)
+    return ok, result
   end
-  local ok, result
-  if as_function then
-    ok, result = protect(function() return fn(k, a) end)
+end
+
+--- The entry point of host.py. `count`: how many words follow. The tables are always new, since a script may keep them
+--- or give them a metatable.
+local function run(fn, resp3, nkeys, count, ...)
+  local k, a
+  if count == 0 then
+    k, a, keys, arguments = keys, arguments, {}, {}
+  elseif nkeys == count then
+    k, a = {...}, {}
   else
-    base.KEYS, base.ARGV = k, a
-    ok, result = protect(fn)
+    k, a = {unpack({...}, 1, nkeys)}, {select(nkeys + 1, ...)}
   end
-  if nkeys == 0 and next(keys) ~= nil then
-    keys = {}
-  end
-  if nkeys == count and next(arguments) ~= nil then
-    arguments = {}
-  end
-  if not as_function then
-    base.KEYS, base.ARGV = keys, arguments
-  end
+  local ok, result = execute(fn, k, a)
   if ok then
     local kind = type(result)
     if kind == "string" or kind == "number" or kind == "nil" then
@@ -867,6 +858,17 @@ local function run(fn, as_function, resp3, nkeys, count, ...)
     end
   end
   return finish(ok, result, resp3)
+end
+
+--- The entry points of the lane (scripts.pyx), which refers to a function by a number.
+local handles, last_handle = setmetatable({}, {__mode = "v"}), 0
+local registry = debug.getregistry()
+registry[-1], registry[-2], registry[-3] = execute, finish, handles
+
+local function new_handle(fn)
+  last_handle = last_handle + 1
+  handles[last_handle] = fn
+  return last_handle
 end
 
 --- While a library loads its globals are these few; `load_library` returns nil or the error's text.
@@ -911,4 +913,4 @@ sethook(hook, "", COUNT)
 for _, name in native_pairs({"debug", "python", "io", "package", "require", "os", "dofile", "loadfile", "module", "newproxy"}) do
   _G[name] = nil
 end
-return compile, run, feed, load_library, urge, attach
+return compile, run, feed, load_library, urge, attach, new_handle

@@ -22,7 +22,7 @@ SCRIPTS: Final = {
     "a loop of 1,000": "local sum = 0 for i = 1, 1000 do sum = sum + i end return sum",
 }
 #: The time that a script may take, as a multiple of redis-server's.
-MOST: Final = {"one GET": 3.0, "ten INCRs": 3.0, "a loop of 1,000": 2.0}
+MOST: Final = {"one GET": 1.5, "ten INCRs": 1.5, "a loop of 1,000": 2.0}
 #: Scripts in the cache, and the bytes that each may take.
 CACHED: Final = 10_000
 BYTES_MOST: Final = 4096
@@ -36,11 +36,21 @@ class Cost:
     depth: int
     ours: Sample
     theirs: Sample
+    command: str = "EVALSHA"
 
     @property
     def ratio(self) -> float:
-        """Our time over Redis's."""
-        return self.theirs.rps / self.ours.rps
+        """Our CPU time over Redis's."""
+        return self.ours.cpu_us / self.theirs.cpu_us
+
+
+def _sha(script: str) -> str:
+    return sha1(script.encode()).hexdigest()
+
+
+def _library(script: str) -> str:
+    """A library with the script as a function, both named by its SHA-1."""
+    return f"#!lua name={_sha(script)}\nredis.register_function('{_sha(script)}', function(KEYS) {script} end)"
 
 
 def compare(plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
@@ -54,15 +64,17 @@ def compare(plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
                 client.must("SET", "text", "xxx")
                 for script in SCRIPTS.values():
                     client.must("SCRIPT", "LOAD", script)
+                    client.must("FUNCTION", "LOAD", _library(script))
         costs = []
         for depth in plan.requests:
             for name, script in SCRIPTS.items():
-                tell(f"scripts: {name}, depth {depth}")
                 key = "text" if "get" in script else "number"
-                words = ("EVALSHA", sha1(script.encode()).hexdigest(), "1", key)
-                workload = Workload(name, words, weight=10)
-                measure = partial(run, workload=workload, depth=depth, plan=plan)
-                costs.append(Cost(name, depth, *in_turns(ours, theirs, plan.rounds, measure, 1 / MOST[name])))
+                for command in ("EVALSHA", "FCALL"):
+                    tell(f"scripts: {command} of {name}, depth {depth}")
+                    workload = Workload(name, (command, _sha(script), "1", key), weight=10)
+                    measure = partial(run, workload=workload, depth=depth, plan=plan)
+                    samples = in_turns(ours, theirs, plan.rounds, measure, 1 / MOST[name])
+                    costs.append(Cost(name, depth, *samples, command))
         return costs
 
 
@@ -84,8 +96,8 @@ def _resident(server: Server) -> int:
 def missed(costs: Sequence[Cost], each: float) -> list[str]:
     """One sentence for each script that takes too long, and for a cache that takes too much."""
     found = [
-        f"depth {cost.depth}: EVALSHA of {cost.script} takes {cost.ratio:.1f} times Redis's time, "
-        f"promised {MOST[cost.script]:.0f} at most"
+        f"depth {cost.depth}: {cost.command} of {cost.script} takes {cost.ratio:.1f} times Redis's CPU, "
+        f"promised {MOST[cost.script]:g} at most"
         for cost in costs
         if cost.ratio > MOST[cost.script]
     ]
@@ -96,10 +108,10 @@ def missed(costs: Sequence[Cost], each: float) -> list[str]:
 
 def as_table(costs: Sequence[Cost], each: float) -> str:
     """All scripts, by depth."""
-    lines = [f"{'EVALSHA of':<18}{'depth':>6}{'ours/s':>10}{'redis/s':>10}{'us/op':>8}{'redis':>8}{'time':>7}"]
+    lines = [f"{'script':<26}{'depth':>6}{'ours/s':>10}{'redis/s':>10}{'us/op':>8}{'redis':>8}{'CPU':>7}"]
     lines.append("-" * len(lines[0]))
     lines += [
-        f"{cost.script:<18}{cost.depth:>6}{cost.ours.rps:>10,.0f}{cost.theirs.rps:>10,.0f}"
+        f"{cost.command:<8}{cost.script:<18}{cost.depth:>6}{cost.ours.rps:>10,.0f}{cost.theirs.rps:>10,.0f}"
         f"{cost.ours.cpu_us:>8.2f}{cost.theirs.cpu_us:>8.2f}{cost.ratio:>6.1f}x"
         for cost in costs
     ]

@@ -100,10 +100,10 @@ def test_a_log_that_costs_too_much_is_a_missed_promise() -> None:
 
 
 def test_a_script_that_takes_too_long_is_a_missed_promise() -> None:
-    theirs, kept, broken = Sample(90_000, 3.0), Sample(30_000, 9.0), Sample(29_000, 9.2)
+    theirs, kept, broken = Sample(90_000, 3.0), Sample(30_000, 4.5), Sample(29_000, 9.2)
     assert scripts.missed([scripts.Cost("one GET", 1, kept, theirs)], 1000.0) == []
     [late, large] = scripts.missed([scripts.Cost("one GET", 1, broken, theirs)], 5000.0)
-    assert late == "depth 1: EVALSHA of one GET takes 3.1 times Redis's time, promised 3 at most"
+    assert late == "depth 1: EVALSHA of one GET takes 3.1 times Redis's CPU, promised 1.5 at most"
     assert large == "scripts: each in the cache takes 5000 bytes, promised 4096 at most"
 
 

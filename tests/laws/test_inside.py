@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
+from hashlib import sha1
+from itertools import product
+
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+
+from tests.support.engine_client import EngineClient
 
 from . import lane_comparison as common
 from .test_lane import REQUEST, STEP, LaneClient, named
@@ -85,3 +91,35 @@ def test_what_is_queued_is_one_on_both(
     steps: Steps, limits: list[bytes], resp3: bool, watched: bool, heard: bool, accounted: bool
 ) -> None:
     common.compare(LaneClient(resp3=resp3), steps, limits, resp3, watched=watched, heard=heard, accounted=accounted)
+
+
+RESULTS = """
+nil; true; false; 3.9; -3.9; 2^63; -2^63; 0/0; 1/0; ''; KEYS; ARGV; {KEYS, ARGV}; {}; {1, nil, 3}; {[2] = 2, [1] = 1};
+{true, false, 1.5}; {{{{{{1}}}}}}; {ok = 'OK'}; {1, {ok = 'OK'}, 2}; {1, ok = 'OK'}; {ok = 'OK', err = 'E x'};
+{ok = 'no'}; {1, {err = 'E x'}}; {double = 1}; {1, map = {a = 1}}; {1, name = 2}; redis; type; {type};
+{string.rep('x', 70000)}; redis.setresp(3) or {true, false}; error('x'); error({err = 'E x', source = {}});
+setmetatable({}, {__index = {1}}); ARGV[9] or #setmetatable(ARGV, {__index = function() return 'leaked' end});
+redis.call('select', 1); redis.set_repl(0); redis.call('incr', 'n'); redis.call('nothing'); redis.pcall('lpop', 'n')
+"""
+
+
+@pytest.mark.parametrize(("resp3", "flag"), [(False, ""), (True, "'no-writes'")])
+def test_cached_scripts_and_functions_reply_alike(resp3: bool, flag: str) -> None:
+    requests: list[list[str]] = []
+    for result in RESULTS.split(";"):
+        script = f"return {result}"
+        function = f"function_name = 'f', flags = {{{flag}}}, callback = function(KEYS, ARGV) {script} end"
+        requests.append(["FUNCTION", "LOAD", "REPLACE", f"#!lua name=l\nredis.register_function{{{function}}}"])
+        names = {"EVAL": script, "EVALSHA": sha1(script.encode()).hexdigest(), "FCALL": "F"}
+        for (command, name), suffix, rest in product(names.items(), ("", "_RO"), ("0", "1 a b c", "2 a", "-1")):
+            requests.append([command + suffix, name, *rest.split()])
+    steps: Steps = [[[word.encode() for word in words]] for words in requests]
+    common.compare(LaneClient(resp3=resp3), steps, [b"PING"], resp3, heard=True)
+
+
+@pytest.mark.parametrize("kind", [EngineClient, LaneClient])
+def test_a_metatable_on_empty_arguments_ends_with_its_script(kind: type[EngineClient]) -> None:
+    client = kind()
+    for _ in range(2):
+        client.pipeline(["EVAL", "setmetatable(KEYS, {}) setmetatable(ARGV, {})", 0])
+        assert client.pipeline(["EVAL", "return getmetatable(KEYS) or getmetatable(ARGV)", 0]) == b"$-1\r\n"

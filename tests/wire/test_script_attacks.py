@@ -18,6 +18,8 @@ LIMIT_SECONDS = 0.05
 MEMORY_LIMIT = 48 * 1024 * 1024
 #: What the node may hold beside Lua's memory, twice: replies in flight, and what the allocator keeps.
 RESIDENT_MAX = 600 * 1024 * 1024
+#: The lane starts a cached script, Python a new one.
+CACHED = pytest.mark.parametrize("cached", [False, True], ids=["new", "cached"])
 
 
 @pytest.fixture(scope="module")
@@ -68,17 +70,23 @@ def resident(node: Node) -> int:
         return int(file.read().split()[1]) * 4096
 
 
+@CACHED
 @pytest.mark.parametrize("name", ESCAPES)
-def test_no_escape_succeeds(node: Node, before: object, name: str) -> None:
+def test_no_escape_succeeds(node: Node, before: object, name: str, cached: bool) -> None:
     with node.client() as attacker, node.client() as other:
+        if cached:
+            attacker("SCRIPT", "LOAD", ESCAPES[name])
         reply = attacker("EVAL", ESCAPES[name], 1, "key")
         assert reply not in (b"escaped", "escaped"), name
         left_nothing(node, other, before)
 
 
+@CACHED
 @pytest.mark.parametrize("name", BOMBS)
-def test_no_bomb_does_harm(node: Node, before: object, name: str) -> None:
+def test_no_bomb_does_harm(node: Node, before: object, name: str, cached: bool) -> None:
     with node.client(timeout=60) as attacker, node.client() as other:
+        if cached:
+            attacker("SCRIPT", "LOAD", BOMBS[name])
         attacker.send("EVAL", BOMBS[name], 1, "key")
         answers_in_time(other)
         ended(attacker, other)

@@ -22,7 +22,7 @@ from types import CodeType
 from typing import Final, NamedTuple
 
 #: Packages and modules of which a node imports something only at first use.
-PINNED: Final = ("shardkv", "shardkv_node", "prometheus_client", "pyroaring", "Stemmer", "msgspec", "regex")
+PINNED: Final = ("shardkv", "shardkv_node", "lupa", "prometheus_client", "pyroaring", "Stemmer", "msgspec", "regex")
 _MODULE_SUFFIXES: Final = (".py", *EXTENSION_SUFFIXES)
 _DATA_SUFFIXES: Final = (".html", ".css", ".js")
 

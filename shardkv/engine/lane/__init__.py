@@ -38,6 +38,7 @@ PATHS: Final = (
     "streams.groups",
     "arrays",
     "pubsub",
+    "scripts",
     "transactions",
     "ahead",
 )

@@ -119,6 +119,8 @@ CALLS.failed = slot_offset(CommandStats, b"failed")
 cdef Py_ssize_t READY = slot_offset(Waiting, b"ready")
 
 cdef object ZERO = 0, ONE = 1
+cdef long STEPS = FINE  #: of the histogram of short durations
+cdef double STEPS_PER_MICROSECOND = FINE_SCALE
 cdef double EXACT = EXACT_SECONDS
 #: Seconds from which a call has a place of its own among the durations, and is not counted with its neighbours.
 cdef double ALONE = 10e-6
@@ -614,6 +616,8 @@ cdef class Lane(Keyspace):
     cdef bint served_here(self, Request *request, Known known, list words) except -1:
         if not self.routing or (known.keyless and known.name not in OF_ALL_SHARDS):
             return True
+        if known.scripted and request.count > 3 and words[2] == b"1":
+            return self.served[slot_of(request.word[3].text, request.word[3].size)] != 0
         if known.single and request.key != NULL:
             return self.served[request.slot] != 0
         return self.engine.commands.routes.refusal(<object>self.session, known.command, words) is None
@@ -869,8 +873,8 @@ cdef class Lane(Keyspace):
         known.microseconds += microseconds
         if self.tracks:
             each = microseconds / calls
-            place = <long>(each * FINE_SCALE)
-            if 0 <= place < FINE:
+            place = <long>(each * STEPS_PER_MICROSECOND)
+            if 0 <= place < STEPS:
                 known.fine[place] += calls
             else:
                 known.stats.durations.add(each, calls)

@@ -15,6 +15,7 @@ from .borrowed cimport (
     Py_None, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, slot_add, slot_offset,
 )
 from .core cimport Known, Lane
+from .lua cimport *
 from .output cimport DONE, LEFT, digits
 from .requests cimport Request, Turn, Word
 from ...keyspace.hash_slots cimport slot_of
@@ -24,36 +25,8 @@ from hiredis import Reader
 from ...declaration.flags import Flags
 from ...state.session import Session
 
-cdef extern from "lua_calls.h":
-    ctypedef struct lua_State
-    enum: UPVALUE_1, UPVALUE_2, UPVALUE_3, UPVALUE_4
-    enum: LUA_NUMBER, LUA_STRING, ALL_RESULTS, GC_COLLECT, GC_COUNT
-    ctypedef int (*lua_CFunction)(lua_State *) noexcept nogil
-    lua_CFunction opener
-    int lua_symbols(const char *library) noexcept
-    int lua_gettop(lua_State *) noexcept nogil
-    void lua_settop(lua_State *, int) noexcept nogil
-    int lua_type(lua_State *, int) noexcept nogil
-    void lua_insert(lua_State *, int) noexcept nogil
-    void lua_pushvalue(lua_State *, int) noexcept nogil
-    double lua_tonumber(lua_State *, int) noexcept nogil
-    const char *lua_tolstring(lua_State *, int, size_t *) noexcept nogil
-    void *lua_touserdata(lua_State *, int) noexcept nogil
-    void lua_pushboolean(lua_State *, int) noexcept nogil
-    void lua_pushnumber(lua_State *, double) noexcept nogil
-    void lua_pushlstring(lua_State *, const char *, size_t) noexcept nogil
-    void lua_pushlightuserdata(lua_State *, void *) noexcept nogil
-    void lua_pushcclosure(lua_State *, lua_CFunction, int) noexcept nogil
-    void lua_createtable(lua_State *, int, int) noexcept nogil
-    void lua_setfield(lua_State *, int, const char *) noexcept nogil
-    void lua_rawseti(lua_State *, int, int) noexcept nogil
-    void lua_call(lua_State *, int, int) noexcept nogil
-    int lua_gc(lua_State *, int, int) noexcept nogil
-
 cdef enum:
     MOST = 64  #: words; a request with more of them is Python's
-    NAMES = 64  #: names of commands that are kept at hand
-    NAME_MAX = 24
     SMALL = 16 * 1024  #: bytes that Lua always has room for (``scripting.host.RESERVE``)
     ELEMENT = 64  #: bytes that an element of a reply takes in Lua beside its text
     SAMPLED = 16  #: of so many calls that follow each other one is timed
@@ -64,40 +37,16 @@ cdef double PLAIN = 1e15
 
 cdef Py_ssize_t ASKED = slot_offset(Session, b"commands")
 
-cdef struct Spelling:
-    char[NAME_MAX] text
-    Py_ssize_t size
-    PyObject *known  #: NULL: a command that is not for paths
-    bint reads  #: for scripts that may not write, too
-
-cdef struct ScriptCall:
-    PyObject *inside
-    bint open  #: no check could object to what the running script calls
-    bint astray  #: others may have changed what the lane has at hand
-    bint long_since  #: much was answered since the script has looked at the clock
-    double ceiling  #: while Lua holds fewer bytes than this there is room for small things
-    const char *reply
-    size_t size
-
 
 cdef class Inside:
     """The way by which one interpreter, or EXEC, reaches the lane."""
-
-    cdef Lane lane
-    cdef object engine, run
-    cdef ScriptCall call
-    cdef Spelling[NAMES] names
-    cdef bint reads_only, wrote
-    cdef Known last
-    cdef long count, samples
-    cdef double seconds
-    cdef size_t work
 
     def __init__(self, Lane lane):
         self.lane = lane
         self.engine = lane.engine
         self.call.inside = <PyObject *>self
         self.call.ceiling = 0
+        self.only_slot = ANY_SLOT
         self.call.astray = True
 
     # ---- one request
@@ -160,6 +109,8 @@ cdef class Inside:
         request.start = request.end = words[0].text  # it is told as words, if at all
         request.key = <PyObject *>key
         request.slot = slot_of(words[1].text, words[1].size)
+        if self.only_slot != ANY_SLOT and request.slot != self.only_slot:
+            return LEFT
         logged = lane.logged
         lane.logged = False
         if timed:
@@ -255,7 +206,7 @@ cdef class Inside:
 
     # ---- scripts
 
-    def begin(self, run, bint free, bint reads_only):
+    cpdef begin(self, run, bint free, bint reads_only):
         """A script begins to run. ``free``: no check could object to anything it calls."""
         self.run = run
         self.call.open = free
@@ -268,13 +219,14 @@ cdef class Inside:
         """It has chosen another protocol; the short way knows RESP2 only."""
         self.call.open = free
 
-    def end(self):
+    cpdef end(self):
         """It is over."""
         self.count_up()
         if self.lane.turns == NULL:
             self.book()
         self.call.open = False
         self.run = None
+        self.only_slot = ANY_SLOT
         self.lane.stale = True
 
     def stray(self):
@@ -289,8 +241,8 @@ cdef class Inside:
         """A function of Lua's C interface, which puts the short way before redis.call; None if there is none here.
         ``library``: the file of the interpreter. It is for the next who calls it."""
         global next_call
-        cdef bytes path = library.encode()
-        if not lua_symbols(path):
+        self.library = library.encode()
+        if not lua_symbols(self.library):
             return None
         load = runtime.eval(b"package and package.loadlib")
         opened = None if load is None else load(__file__.encode(), b"shardkv_lane_open")
@@ -442,6 +394,7 @@ cdef int call(lua_State *L) noexcept nogil:
 
 cdef int quicken(lua_State *L) noexcept nogil:
     """Of the plain function and the two others that ``call`` wants: one with the short way before it."""
+    next_call.state = L
     lua_settop(L, 3)
     lua_pushlightuserdata(L, next_call)
     lua_insert(L, 1)

@@ -7,7 +7,8 @@ typedef struct lua_State lua_State;
 typedef int (*lua_CFunction)(lua_State *);
 
 enum { GLOBALS = -10002, UPVALUE_1 = GLOBALS - 1, UPVALUE_2 = GLOBALS - 2, UPVALUE_3 = GLOBALS - 3, UPVALUE_4 = GLOBALS - 4 };
-enum { LUA_NUMBER = 3, LUA_STRING = 4, ALL_RESULTS = -1, GC_COLLECT = 2, GC_COUNT = 3 };
+enum { LUA_NIL = 0, LUA_BOOLEAN = 1, LUA_NUMBER = 3, LUA_STRING = 4, LUA_TABLE = 5 };
+enum { REGISTRY = -10000, ALL_RESULTS = -1, GC_COLLECT = 2, GC_COUNT = 3 };
 
 /* result, name, arguments */
 #define LUA_FUNCTIONS(F) \
@@ -28,6 +29,14 @@ enum { LUA_NUMBER = 3, LUA_STRING = 4, ALL_RESULTS = -1, GC_COLLECT = 2, GC_COUN
     F(void, setfield, (lua_State *, int, const char *)) \
     F(void, rawseti, (lua_State *, int, int)) \
     F(void, call, (lua_State *, int, int)) \
+    F(int, toboolean, (lua_State *, int)) \
+    F(size_t, objlen, (lua_State *, int)) \
+    F(int, next, (lua_State *, int)) \
+    F(void, pushnil, (lua_State *)) \
+    F(void, rawget, (lua_State *, int)) \
+    F(void, rawgeti, (lua_State *, int, int)) \
+    F(int, pcall, (lua_State *, int, int, int)) \
+    F(int, cpcall, (lua_State *, lua_CFunction, void *)) \
     F(int, gc, (lua_State *, int, int))
 
 #define DECLARE(result, name, arguments) static result(*lua_##name) arguments;
@@ -51,5 +60,6 @@ static int lua_symbols(const char *library) {
 }
 
 /* What Lua's package.loadlib finds here. */
-__attribute__((visibility("default"))) int shardkv_lane_open(lua_State *L) { return opener(L); }
+/* After an upgrade, musl loads the new file, which has no opener. It returns its arguments, the plain function first. */
+__attribute__((visibility("default"))) int shardkv_lane_open(lua_State *L) { return opener ? opener(L) : 3; }
 #endif

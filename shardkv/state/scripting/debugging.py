@@ -13,14 +13,15 @@ from typing import TYPE_CHECKING, Any, Final
 from ...errors import ReplyError
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded
+from ...scripting import sandbox_class
 from ...scripting.debugger import Conversation, Debugger
-from ...scripting.host import Sandbox
 from ...scripting.port import ScriptPort
 from ..call import Call
 from ..versions import script_versions
 
 if TYPE_CHECKING:
     from ...config import Config
+    from ...scripting.host import Sandbox
     from ..world import World
     from .calls import ScriptCalls
 
@@ -65,7 +66,7 @@ class ScriptDebugging:
         port = _DebuggedPort(self._port, self._calls, debugger)
         debugger.call = port.call
         limit = self._config.lua_memory_limit
-        sandbox = Sandbox(port, functions=False, limit=limit, versions=script_versions())
+        sandbox = sandbox_class()(port, functions=False, limit=limit, versions=script_versions())
         sandbox.attach(debugger)
         reply: Any
         try:

@@ -2,37 +2,38 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from typing import ClassVar
+
 from ...scripting.functions import Library
 from ...scripting.shebang import ScriptFlags
 from ..session import Session
 
 
+@dataclass(slots=True, eq=False)
 class Running:
-    """A running script. One is created per call, so rarely set fields are class attributes."""
+    """One call of a script. ``lane/scripts.pyx`` sets the fields in this order."""
 
-    free = False  #: its commands need only the minimal checks
-    direct = False  #: the lane may answer its commands
-    wrote = False
+    name: str  #: the SHA-1, or the function's name
+    words: list[bytes]  #: the request
+    session: Session
+    started: float  #: seconds of the stopwatch
+    flags: ScriptFlags
+    read_only: bool  #: a command such as EVAL_RO, or the flag no-writes
+    free: bool = False  #: its commands need only the minimal checks
+    direct: bool = False  #: the lane may answer its commands
+    wrote: bool = False
     slot: int | None = None  #: of its keys, in a cluster
-    starved = False  #: it started out of memory, without ``allow-oom``
-    killed = False
-    library: Library | None = None  #: the library being loaded
-    patient = False  #: loading has no time limit
+    starved: bool = False  #: it started out of memory, without the flag allow-oom
+    killed: bool = False
+    library: Library | None = None  #: the one being loaded
+    patient: bool = False  #: loading has no time limit
 
-    def __init__(
-        self, name: str, words: list[bytes], session: Session, started: float, flags: ScriptFlags, read_only: bool
-    ) -> None:
-        self.name = name  #: the sha, or the function
-        self.words = words  #: the request that runs it
-        self.session = session
-        self.started = started  #: seconds of the stopwatch
-        self.flags = flags
-        self.read_only = read_only  #: an _RO command, or the flag no-writes
-
-    is_function = False
+    is_function: ClassVar[bool] = False
 
 
 class RunningFunction(Running):
-    """A running function, or a library being loaded."""
+    """One call of a function, or the loading of a library."""
 
+    __slots__ = ()
     is_function = True

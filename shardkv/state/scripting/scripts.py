@@ -13,9 +13,9 @@ from ...errors import NotAnInteger, ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.numbers import parse_int
 from ...resp.replies import Encoded
+from ...scripting import sandbox_class
 from ...scripting.cache import Script, sha_of
 from ...scripting.functions import Function, Library, Registry
-from ...scripting.host import Sandbox
 from ...scripting.shebang import ScriptFlags, checked_name, library_name, named_flags, script_flags
 from ..batch_time import BatchTime
 from ..call import Call
@@ -38,6 +38,7 @@ from .timeouts import Overtime
 
 if TYPE_CHECKING:
     from ...declaration.spec import Command
+    from ...scripting.host import Sandbox
 
 _NO_SCRIPT: Final = ReplyError("NOSCRIPT No matching script. Please use EVAL.")
 _MASTER_DOWN: Final = ReplyError("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
@@ -107,7 +108,7 @@ class Scripts:
 
     def _sandbox(self, *, functions: bool) -> Sandbox:
         limit = self._config.lua_memory_limit
-        return Sandbox(self, functions=functions, limit=limit, versions=script_versions())
+        return sandbox_class()(self, functions=functions, limit=limit, versions=script_versions())
 
     @property
     def _evaluating(self) -> Sandbox:
@@ -244,12 +245,14 @@ class Scripts:
             self._propagation.audience = EVERYBODY
             if ctx.db is not db:
                 ctx.db = session.db = db  # SELECT does not outlast the script
-        if type(reply) is tuple:
-            _, data, codes = reply
-            if codes is not None:
-                self._count_errors(ctx.command, codes.decode("utf-8", "surrogateescape"))
-            return Encoded(data)
-        return reply
+        return self.encoded_reply(ctx, reply) if type(reply) is tuple else reply
+
+    def encoded_reply(self, ctx: Call, result: tuple[bool, bytes, bytes | None]) -> Encoded:
+        """The reply for a table that the sandbox has encoded. Counts the errors in it."""
+        _, data, codes = result
+        if codes is not None:
+            self._count_errors(ctx.command, codes.decode("utf-8", "surrogateescape"))
+        return Encoded(data)
 
     def _count_errors(self, command: Command, codes: str) -> None:
         """Count the errors in a script's return value."""

@@ -1,0 +1,300 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""Starts cached scripts and functions through Lua's C API: ``Scripts._run`` and ``Sandbox.run`` without their overhead.
+
+A ``Launcher`` replaces the command's function rather than being a path, so timing, the slow log and propagation are
+unchanged. The script runs in ``execute`` of ``sandbox.lua``, under the same limits as any other.
+
+Lua raises errors by ``longjmp``. So whatever allocates in Lua is in a ``nogil`` function below a protected call; the
+rest only reads Lua's stack.
+"""
+
+from cpython.object cimport PyObject, PyTypeObject
+from libc.limits cimport LLONG_MIN
+from libc.string cimport memcmp
+
+from ...keyspace.hash_slots cimport slot_of
+from ...resp.replies import OK
+from ...scripting.shebang import ScriptFlags
+from ...state.replication.propagation import EVERYBODY
+from ...state.scripting.running import Running, RunningFunction
+from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, slot_offset, slot_set
+from .core cimport Known, Lane
+from .inside cimport ANY_SLOT, Inside
+from .lua cimport *
+from .requests cimport Word, integer, word
+
+cdef extern from "Python.h":
+    object PyType_GenericAlloc(PyTypeObject *, Py_ssize_t)
+
+cdef enum:
+    MAX_WORDS = 200  #: keys and arguments
+    MAX_DEPTH = 4  #: of the arrays that are converted here; each takes two of Lua's 20 guaranteed stack slots
+    MAX_ARRAY_BYTES = 64 * 1024  #: larger ones are encoded in Lua, where memory and time are limited
+    ELEMENT_BYTES = 64
+    LITTLE_GARBAGE = 16 * 1024  #: kilobytes (``host.COLLECT_ABOVE``)
+
+cdef enum:  # indexes in Lua's registry; ``sandbox.lua`` sets the first three
+    EXECUTE = -1
+    FINISH = -2
+    HANDLES = -3
+    START = -4
+
+cdef enum Source:
+    BY_BODY, BY_SHA, BY_NAME
+
+cdef struct Launch:
+    double handle
+    Word *words
+    int keys, count
+
+cdef int NO_WRITES = ScriptFlags.NO_WRITES, NO_CLUSTER = ScriptFlags.NO_CLUSTER, COMPATIBLE = ScriptFlags.COMPATIBLE
+cdef int CROSSES_SLOTS = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_KEYS
+cdef object NOT_SIMPLE = object(), ALL_SINKS = EVERYBODY
+cdef object SCRIPT_RUN = Running, FUNCTION_RUN = RunningFunction
+
+cdef Py_ssize_t[14] RUNNING_FIELDS = [slot_offset(Running, name.encode()) for name in Running.__slots__]
+
+
+# ---- below a protected call
+
+cdef void push_table(lua_State *L, Word *words, int count) noexcept nogil:
+    cdef int i
+    lua_createtable(L, count, 0)
+    for i in range(count):
+        lua_pushlstring(L, words[i].text, words[i].size)
+        lua_rawseti(L, -2, i + 1)
+
+
+cdef int start(lua_State *L) noexcept nogil:
+    """Run a ``Launch``. Returns to Lua whether the script succeeded, and its result or error."""
+    cdef Launch *launch = <Launch *>lua_touserdata(L, 1)
+    lua_rawgeti(L, REGISTRY, HANDLES)
+    lua_rawgeti(L, REGISTRY, EXECUTE)
+    lua_pushnumber(L, launch.handle)
+    lua_rawget(L, 2)
+    push_table(L, launch.words, launch.keys)
+    push_table(L, launch.words + launch.keys, launch.count - launch.keys)
+    lua_call(L, 3, 2)
+    return 2
+
+
+cdef int register_start(lua_State *L) noexcept nogil:
+    lua_pushcclosure(L, start, 0)
+    lua_rawseti(L, REGISTRY, START)
+    return 0
+
+
+# ---- reading results
+
+cdef bytes string_at(lua_State *L, int index):
+    cdef size_t size
+    cdef const char *text = lua_tolstring(L, index, &size)
+    return text[:size]
+
+
+cdef bint has_letters(lua_State *L, int index, const char *pair) noexcept:
+    if lua_type(L, index) != LUA_STRING or lua_objlen(L, index) != 2:
+        return False
+    return memcmp(lua_tolstring(L, index, NULL), pair, 2) == 0
+
+
+cdef object simple_reply(lua_State *L, object api, int depth, Py_ssize_t *budget):
+    """The reply for the value on top of the stack. After NOT_SIMPLE, the caller has to reset the stack."""
+    cdef int kind = lua_type(L, -1)
+    cdef double number
+    if kind == LUA_STRING:
+        budget[0] -= lua_objlen(L, -1)
+        return string_at(L, -1) if depth == 0 or budget[0] >= 0 else NOT_SIMPLE
+    if kind == LUA_NUMBER:
+        number = lua_tonumber(L, -1)
+        return <long long>number if <double>LLONG_MIN <= number < -<double>LLONG_MIN else LLONG_MIN
+    if kind == LUA_NIL:
+        return None
+    if kind == LUA_BOOLEAN and not api.resp3:
+        return 1 if lua_toboolean(L, -1) else None
+    if kind != LUA_TABLE or depth == MAX_DEPTH:
+        return NOT_SIMPLE
+    cdef list items = []
+    lua_pushnil(L)
+    while lua_next(L, -2):
+        if has_letters(L, -2, b"ok") and has_letters(L, -1, b"OK"):
+            lua_settop(L, -2)
+            return NOT_SIMPLE if lua_next(L, -2) else OK
+        # To find a table's end, lua_next walks all its empty slots. So nested tables must be few.
+        budget[0] -= MAX_ARRAY_BYTES // 8 if lua_type(L, -1) == LUA_TABLE else ELEMENT_BYTES
+        if budget[0] < 0 or lua_type(L, -2) != LUA_NUMBER or lua_tonumber(L, -2) != len(items) + 1:
+            return NOT_SIMPLE
+        item = simple_reply(L, api, depth + 1, budget)
+        if item is NOT_SIMPLE:
+            return item
+        items.append(item)
+        lua_settop(L, -2)
+    return items
+
+
+cdef tuple results_above(lua_State *L, int base):
+    """What ``finish`` returned: strings, True, and None for false and nil."""
+    cdef list results = []
+    cdef int index
+    for index in range(base + 1, lua_gettop(L) + 1):
+        if lua_type(L, index) == LUA_STRING:
+            results.append(string_at(L, index))
+        else:
+            results.append(True if lua_toboolean(L, index) else None)
+    return tuple(results)
+
+
+cdef class Launcher:
+    """The function of one script command, for plain sessions on a calm node. Errors are left to ``plain``."""
+
+    cdef Lane lane
+    cdef Source source
+    cdef bint read_only
+    cdef object plain, scripts, calls, config, readiness, stopwatch, sandbox, api
+    cdef dict cached
+    cdef Inside inside
+
+    def __init__(self, Lane lane, plain, Source source, bint read_only):
+        self.lane, self.plain, self.source, self.read_only = lane, plain, source, read_only
+        engine = lane.engine
+        self.scripts, self.config, self.readiness = engine.scripts, engine.config, engine.readiness
+        self.calls, self.stopwatch = self.scripts._calls, engine.time.stopwatch
+        self.cached = self.scripts.cache._by_sha if source == BY_SHA else self.scripts.cache._by_body
+
+    def run(self, ctx, list words):
+        cdef Word[MAX_WORDS] arguments
+        cdef Launch launch
+        launch.words = arguments
+        script = self.find(words[1])
+        if script is None or (self.inside is None and not self.connect()) or not self.parse(words, &launch):
+            return self.plain(ctx, words)
+        session, declared = ctx.session, script.flags
+        cdef int flags = declared
+        launch.handle = script.handle or self.sandbox.give_handle(script)
+        if (
+            not launch.handle
+            or not self.lane.calm
+            or self.readiness.following
+            or session.script_debug
+            or (flags & NO_CLUSTER and self.lane.clustered)
+            or (self.read_only and not flags & (COMPATIBLE | NO_WRITES))
+            or self.sandbox.limit != self.config.lua_memory_limit
+        ):
+            return self.plain(ctx, words)
+        name = (<bytes>script.name).decode() if self.source == BY_NAME else script.name
+        db = ctx.db
+        ctx.effects = []
+        ctx.script_resp3 = False
+        self.begin(name, words, session, declared, &launch)
+        try:
+            reply = self.execute(&launch, name, session)
+        finally:
+            self.calls.running = ctx.script_resp3 = None
+            self.inside.end()
+            if not self.lane.calm:
+                self.scripts.overtime.end()
+            self.lane.propagation.audience = ALL_SINKS
+            if ctx.db is not db:
+                ctx.db = session.db = db
+        return self.scripts.encoded_reply(ctx, reply) if type(reply) is tuple else reply
+
+    cdef object find(self, name):
+        if self.source == BY_NAME:
+            functions = <dict>self.scripts.store.registry.functions
+            return functions.get(name) or functions.get(name.lower())
+        script = self.cached.get(name)
+        if script is not None and not script.kept:
+            self.scripts.cache._evaluated.move_to_end(script)
+        return script
+
+    cdef bint connect(self) except -1:
+        """Attach to the interpreter, which exists once a script does. False if its C API is not available."""
+        self.sandbox = self.scripts._for_functions if self.source == BY_NAME else self.scripts._for_eval
+        self.api = self.sandbox.api
+        cdef Inside inside = self.sandbox.short_way
+        if inside is None or inside.lane is not self.lane or inside.call.state == NULL:
+            return False
+        if not lua_symbols(inside.library):
+            return False
+        if lua_cpcall(inside.call.state, register_start, NULL):
+            lua_settop(inside.call.state, -2)
+            return False
+        self.inside = inside
+        return True
+
+    cdef bint parse(self, list words, Launch *launch) except -1:
+        """Whether the key count is valid, and Lua has room for the keys and arguments."""
+        cdef Word count = word(<bytes>words[2], len(<bytes>words[2]))
+        cdef long long keys
+        cdef double needed = 1024.0 * (lua_gc(self.inside.call.state, GC_COUNT, 0) + 1)
+        cdef PyObject *text
+        cdef int i
+        launch.count = len(words) - 3
+        if launch.count > MAX_WORDS or not integer(&count, &keys) or not 0 <= keys <= launch.count:
+            return False
+        launch.keys = <int>keys
+        for i in range(launch.count):
+            text = PyList_GET_ITEM(<PyObject *>words, i + 3)
+            launch.words[i] = word(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
+            needed += 2 * launch.words[i].size + ELEMENT_BYTES
+        return needed <= self.inside.call.ceiling
+
+    cdef int begin(self, name, words, session, declared, Launch *launch) except -1:
+        cdef int i, flags = declared, slot = ANY_SLOT
+        if self.lane.clustered and launch.keys:
+            slot = slot_of(launch.words[0].text, launch.words[0].size)
+        cdef bint read_only = self.read_only or flags & NO_WRITES != 0, free = not self.lane.routing
+        cdef bint anywhere = free or flags & CROSSES_SLOTS != 0, direct = anywhere or slot != ANY_SLOT
+        run = PyType_GenericAlloc(<PyTypeObject *>(FUNCTION_RUN if self.source == BY_NAME else SCRIPT_RUN), 0)
+        cdef tuple fields = (  # in the order of their declaration
+            name, words, session, self.stopwatch(), declared, read_only, free, direct, False,
+            None if slot == ANY_SLOT else slot, False, False, None, False,
+        )
+        for i in range(len(fields)):
+            slot_set(<PyObject *>run, RUNNING_FIELDS[i], fields[i])
+        self.calls.running, self.calls.urged = run, self.sandbox
+        self.api.resp3 = False
+        self.inside.begin(run, direct, read_only)
+        if not anywhere:
+            self.inside.only_slot = slot
+        return 0
+
+    cdef object execute(self, Launch *launch, name, session):
+        """Returns what ``Sandbox.run`` does, or a list."""
+        cdef lua_State *L = self.inside.call.state
+        cdef int base = lua_gettop(L)
+        cdef Py_ssize_t budget = MAX_ARRAY_BYTES
+        try:
+            lua_rawgeti(L, REGISTRY, START)
+            lua_pushlightuserdata(L, launch)
+            if lua_pcall(L, 1, 2, 0):
+                return self.aborted(L)
+            if lua_toboolean(L, base + 1):
+                reply = simple_reply(L, self.api, 0, &budget)
+                if reply is not NOT_SIMPLE:
+                    if lua_type(L, -1) == LUA_TABLE and lua_gc(L, GC_COUNT, 0) > LITTLE_GARBAGE:
+                        self.sandbox.collect_if_needed()
+                    return reply
+                lua_settop(L, base + 2)
+            lua_rawgeti(L, REGISTRY, FINISH)
+            lua_insert(L, base + 1)
+            lua_pushboolean(L, session.resp3 is True)
+            if lua_pcall(L, 3, ALL_RESULTS, 0):
+                return self.aborted(L)
+            results = results_above(L, base)
+        finally:
+            lua_settop(L, base)
+        return self.sandbox.outcome(name, results)
+
+    cdef object aborted(self, lua_State *L):
+        message = string_at(L, -1) if lua_type(L, -1) == LUA_STRING else b"unknown error"
+        return self.sandbox.aborted(message.decode("utf-8", "surrogateescape"))
+
+
+def install(Lane lane):
+    """Put launchers in front of the script commands."""
+    cdef Known known
+    for name, source in (("eval", BY_BODY), ("evalsha", BY_SHA), ("fcall", BY_NAME)):
+        for suffix in ("", "_ro"):
+            known = lane.known_of(lane.engine.commands.names.table[name + suffix])
+            known.run = Launcher(lane, known.run, source, bool(suffix)).run
