@@ -824,14 +824,19 @@ end
 --- Run a script with the globals KEYS and ARGV, or a function with these as its arguments.
 local function execute(fn, k, a)
   base.KEYS, base.ARGV = k, a
-  local ok, result = protect(fn)
+  local ok, result = (debugging and protect or guarded)(fn)
   base.KEYS, base.ARGV = false, false
   return ok, result
 end
 
 if options.functions then
+  local callback, its_keys, its_arguments  -- xpcall passes no arguments, and a closure per call is slow
+  local function call_back() return callback(its_keys, its_arguments) end
+
   function execute(fn, k, a)
-    local ok, result = protect(function() return fn(k, a) end)
+    callback, its_keys, its_arguments = fn, k, a
+    local ok, result = guarded(call_back)
+    callback, its_keys, its_arguments = nil, nil, nil
     return ok, result
   end
 end

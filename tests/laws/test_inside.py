@@ -113,7 +113,8 @@ def test_cached_scripts_and_functions_reply_alike(resp3: bool, flag: str) -> Non
         names = {"EVAL": script, "EVALSHA": sha1(script.encode()).hexdigest(), "FCALL": "F"}
         for (command, name), suffix, rest in product(names.items(), ("", "_RO"), ("0", "1 a b c", "2 a", "-1")):
             requests.append([command + suffix, name, *rest.split()])
-    steps: Steps = [[[word.encode() for word in words]] for words in requests]
+    encoded = [[word.encode() for word in words] for words in requests]
+    steps: Steps = [encoded[at : at + 25] for at in range(0, len(encoded), 25)]
     common.compare(LaneClient(resp3=resp3), steps, [b"PING"], resp3, heard=True)
 
 

@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 from shardkv.errors import NotAnInteger, ReplyError
 from shardkv.keyspace import slots
 from shardkv.resp import longdouble, numbers
+from shardkv.resp.info_text import field_lines
 from shardkv.values import bits, geo, geohash, hyperloglog, lcs, sparse_registers
 from shardkv.values.geohash import LATITUDES, LONGITUDES
 from shardkv.values.zsets import ZSetValue
@@ -168,3 +169,16 @@ def test_searches_find_the_same_in_the_same_order(
 def test_a_field_outside_of_the_string_is_not_written() -> None:
     with pytest.raises(IndexError):
         bits.set_field(bytearray(1), 4, 8, 1)
+
+
+_ANY_TEXT = st.text("az:é\udc80\0")
+
+
+@given(st.lists(st.tuples(_ANY_TEXT, _ANY_TEXT | st.integers() | st.floats() | st.booleans() | st.just("x" * 3000))))
+def test_fields_are_joined_as_by_an_f_string(fields: list[tuple[str, object]]) -> None:
+    assert field_lines(fields) == "".join(f"{name}:{value}\r\n" for name, value in fields)
+
+
+@given(st.binary(max_size=70), st.integers(0, 9))
+def test_bits_are_counted_at_any_alignment(text: bytes, start: int) -> None:
+    assert bits.count_in_bytes(b"x" * start + text + b"x", start, start + len(text)) == int.from_bytes(text).bit_count()

@@ -116,3 +116,12 @@ def test_lane_equals_plain_commands_on_existing_data(family: str, variant: str) 
         steps += [pause, [filled_in(rng.choice(TEMPLATES[family]), rng) for _ in range(80)]]
     resp3 = variant == "RESP3"
     compare(LaneClient(resp3=resp3), steps, [b"PING"], resp3, heard=resp3, accounted=variant == "maxmemory")
+
+
+def test_client_info_is_the_same_in_each_state() -> None:
+    changes = "PING; CLIENT SETNAME a; SELECT 3; WATCH a b; CLIENT SETINFO LIB-NAME l; CLIENT SETINFO LIB-VER 1; "
+    changes += "CLIENT NO-EVICT ON; HELLO 3; CLIENT TRACKING ON; CLIENT TRACKING OFF; SUBSCRIBE c; RESET"
+    steps: list[list[list[bytes]] | int] = []
+    for change in changes.encode().split(b";"):
+        steps += [[change.split()], 1500, [[b"CLIENT", b"INFO"]]]
+    compare(LaneClient(), steps, [b"PING"], False)

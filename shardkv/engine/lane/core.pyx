@@ -12,7 +12,7 @@ The plain commands are the truth. A path answers and changes what they would, he
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.exc cimport PyErr_Clear, PyErr_ExceptionMatches
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
-from cpython.object cimport PyObject
+from cpython.object cimport PyObject, PyObject_TypeCheck, PyTypeObject
 from cpython.ref cimport Py_INCREF
 from libc.string cimport memcmp
 
@@ -116,9 +116,10 @@ CALLS.calls = slot_offset(CommandStats, b"calls")
 CALLS.microseconds = slot_offset(CommandStats, b"microseconds")
 CALLS.failed = slot_offset(CommandStats, b"failed")
 
+cdef Py_ssize_t IN_SCRIPT = slot_offset(Context, b"in_script")
 cdef Py_ssize_t READY = slot_offset(Waiting, b"ready")
 
-cdef object ZERO = 0, ONE = 1
+cdef object ZERO = 0, ONE = 1, ERROR = ReplyError
 cdef long STEPS = FINE  #: of the histogram of short durations
 cdef double STEPS_PER_MICROSECOND = FINE_SCALE
 cdef double EXACT = EXACT_SECONDS
@@ -632,9 +633,12 @@ cdef class Lane(Keyspace):
         cdef size_t before = self.size
         cdef Py_ssize_t told
         cdef bint failed = False, silent
-        if known is not self.last or known.keyless or known.scripted:
+        if known is not self.last or known.keyless:
             self.close_run()
-        self.hand_over(turn)
+        if known.scripted and not (turn.answered or turn.wrote or self.queued or self.log_size):
+            slot_set(session, SESSION.last_seen, self.engine_now)  # statistics are booked when a script could see them
+        else:
+            self.hand_over(turn)
         self.stale = True
         db = slot_get(session, SESSION.db)
         slot_set(context, CONTEXT.session, <object>session)
@@ -648,7 +652,7 @@ cdef class Lane(Keyspace):
         slot_set(session, SESSION.last_command, known.name)
         slot_add(session, SESSION.commands, 1)
         if known.scripted:
-            self.context.in_script = True
+            slot_set(context, IN_SCRIPT, True)
         told = PyList_GET_SIZE(slot_get(session, SESSION.out))
         started = self.time()
         try:
@@ -658,10 +662,10 @@ cdef class Lane(Keyspace):
             failed = True
         finally:
             if known.scripted:
-                self.context.in_script = False
+                slot_set(context, IN_SCRIPT, False)
         ended = self.time()
         seconds = ended - started
-        if failed or isinstance(reply, ReplyError):
+        if failed or PyObject_TypeCheck(reply, <PyTypeObject *>ERROR):
             if self.obeying:
                 self.failure = reply
             if not self.replaying:
@@ -875,7 +879,7 @@ cdef class Lane(Keyspace):
             each = microseconds / calls
             place = <long>(each * STEPS_PER_MICROSECOND)
             if 0 <= place < STEPS:
-                known.fine[place] += calls
+                (<list>known.fine)[place] += calls
             else:
                 known.stats.durations.add(each, calls)
         return 0

@@ -97,7 +97,7 @@ cdef class Inside:
             return LEFT
         known = <Known>spelling.known
         if known is not self.last:
-            self.book()
+            self.count_up()
             self.last = known
         timed = self.count % SAMPLED == 0
         lane.resp3 = resp3
@@ -275,7 +275,8 @@ cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
 cdef void leave(ScriptCall *call) noexcept with gil:
     """The plain function is next: it may do anything, and ask for the counts."""
     call.astray = True
-    (<Inside>call.inside).book()
+    (<Inside>call.inside).count_up()
+    (<Inside>call.inside).lane.close_run()
 
 
 cdef const char *number_at(const char *at, long long *number) noexcept nogil:

@@ -1,7 +1,8 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths that inspect, serialize, copy or rename a value as a whole."""
 
-from ...persist.rdb.payload import dump
+from ...persist.rdb import opcodes
+from ...persist.rdb.primitives import crc64, plain_string, short_string
 from ...values.stored import encoding
 from .borrowed cimport Py_XDECREF, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_CheckExact
 from .core cimport Lane
@@ -11,6 +12,8 @@ from .requests cimport Request, is_word
 
 cdef enum:
     MAX_STRING = 16 * 1024  #: bytes; longer strings take time to compress or to free
+
+cdef bytes STRING_TYPE = bytes((opcodes.STRING,)), RDB_VERSION = opcodes.VERSION_WRITTEN.to_bytes(2, "little")
 
 ctypedef int (*Inspection)(Lane lane, Request *key) except -1
 
@@ -56,9 +59,11 @@ cdef int object_freq(Lane lane, Request *request) except -1:
 # ---- strings
 
 cdef int dump_(Lane lane, Request *request) except -1:
-    if not is_short_string(request):
+    if not is_short_string(request) or not PyBytes_CheckExact(request.value):
         return LEFT
-    cdef bytes payload = dump(<object>request.value, lane.engine.config)
+    encode = short_string if lane.engine.config.rdbcompression else plain_string
+    cdef bytes payload = STRING_TYPE + encode(<object>request.value) + RDB_VERSION
+    payload += crc64(payload).to_bytes(8, "little")
     lane.hits += 1
     used(lane, request)
     return say_bulk(lane, payload, len(payload))

@@ -8,6 +8,7 @@ Lua raises errors by ``longjmp``. So whatever allocates in Lua is in a ``nogil``
 rest only reads Lua's stack.
 """
 
+cimport cython
 from cpython.object cimport PyObject, PyTypeObject
 from libc.limits cimport LLONG_MIN
 from libc.string cimport memcmp
@@ -15,9 +16,10 @@ from libc.string cimport memcmp
 from ...keyspace.hash_slots cimport slot_of
 from ...resp.replies import OK
 from ...scripting.shebang import ScriptFlags
+from ...state.call import Call
 from ...state.replication.propagation import EVERYBODY
 from ...state.scripting.running import Running, RunningFunction
-from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, slot_offset, slot_set
+from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, slot_get, slot_offset, slot_set
 from .core cimport Known, Lane
 from .inside cimport ANY_SLOT, Inside
 from .lua cimport *
@@ -52,6 +54,8 @@ cdef int CROSSES_SLOTS = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_K
 cdef object NOT_SIMPLE = object(), ALL_SINKS = EVERYBODY
 cdef object SCRIPT_RUN = Running, FUNCTION_RUN = RunningFunction
 
+cdef Py_ssize_t DB = slot_offset(Call, b"db"), EFFECTS = slot_offset(Call, b"effects")
+cdef Py_ssize_t SCRIPT_RESP3 = slot_offset(Call, b"script_resp3")
 cdef Py_ssize_t[14] RUNNING_FIELDS = [slot_offset(Running, name.encode()) for name in Running.__slots__]
 
 
@@ -144,6 +148,7 @@ cdef tuple results_above(lua_State *L, int base):
     return tuple(results)
 
 
+@cython.final
 cdef class Launcher:
     """The function of one script command, for plain sessions on a calm node. Errors are left to ``plain``."""
 
@@ -173,7 +178,7 @@ cdef class Launcher:
         launch.handle = script.handle or self.sandbox.give_handle(script)
         if (
             not launch.handle
-            or not self.lane.calm
+            or not self.readiness.calm
             or self.readiness.following
             or session.script_debug
             or (flags & NO_CLUSTER and self.lane.clustered)
@@ -182,19 +187,20 @@ cdef class Launcher:
         ):
             return self.plain(ctx, words)
         name = (<bytes>script.name).decode() if self.source == BY_NAME else script.name
-        db = ctx.db
-        ctx.effects = []
-        ctx.script_resp3 = False
+        db = <object>slot_get(<PyObject *>ctx, DB)
+        slot_set(<PyObject *>ctx, EFFECTS, [])
+        slot_set(<PyObject *>ctx, SCRIPT_RESP3, False)
         self.begin(name, words, session, declared, &launch)
         try:
             reply = self.execute(&launch, name, session)
         finally:
-            self.calls.running = ctx.script_resp3 = None
+            self.calls.running = None
+            slot_set(<PyObject *>ctx, SCRIPT_RESP3, None)
             self.inside.end()
             if not self.lane.calm:
                 self.scripts.overtime.end()
             self.lane.propagation.audience = ALL_SINKS
-            if ctx.db is not db:
+            if slot_get(<PyObject *>ctx, DB) != <PyObject *>db:
                 ctx.db = session.db = db
         return self.scripts.encoded_reply(ctx, reply) if type(reply) is tuple else reply
 

@@ -1,10 +1,15 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths for commands without keys that report the state of the server or the connection."""
 
-from ...config.quoting import to_bytes
+from ...state.clients.client_info import flags_of
+from ...state.session import SESSION_BYTES
 from .core cimport Lane
-from .output cimport LEFT, digits, say, say_bulk, say_integer
+from .output cimport LEFT, digits, say, say_bulk, say_integer, say_number
 from .requests cimport Request, Word, integer
+
+
+cdef inline bytes encoded(str text):
+    return text.encode("utf-8", "surrogateescape")
 
 
 cdef int time(Lane lane, Request *request) except -1:
@@ -23,6 +28,34 @@ cdef int client_id(Lane lane, Request *request) except -1:
     return say_integer(lane, (<object>lane.session).id)
 
 
+cdef int client_info(Lane lane, Request *request) except -1:
+    """``client_line`` for the usual connection: no output is pending, and it has no subscriptions or tracking."""
+    session = <object>lane.session
+    if session.out or session.unsent or session.channels or session.patterns or session.shard_channels:
+        return LEFT
+    if session.tracking is not None or session.user is None:
+        return LEFT
+    cdef long long now = lane.context.now, pending = session.query_pending
+    cdef long long arguments = request.word[0].size + request.word[1].size
+    cdef bytes line = (
+        b"id=%d addr=%b laddr=%b fd=%d name=%b age=%d idle=0 flags=%b db=%d sub=0 psub=0 ssub=0 multi=-1 watch=%d "
+        b"qbuf=%d qbuf-free=0 argv-mem=%d multi-mem=0 rbs=0 rbp=%d obl=0 oll=0 omem=0 tot-mem=%d events=r "
+        b"cmd=client|info user=%b redir=-1 resp=%d lib-name=%b lib-ver=%b\n"
+    ) % (
+        session.id, encoded(session.address), encoded(session.local_address), session.fd, session.name,
+        (now - session.created) // 1000, encoded(flags_of(session)), session.db.index, len(session.watching),
+        pending + (request.end - request.start), arguments, session.unsent_peak,
+        pending + arguments + SESSION_BYTES + session.waiting_bytes + session.names_bytes,
+        session.user.name, 2 + lane.resp3, session.library_name, session.library_version,
+    )
+    if not lane.resp3:
+        return say_bulk(lane, line, len(line))
+    say_number(lane, c"=", len(line) + 4)
+    say(lane, b"txt:", 4)
+    say(lane, line, len(line))
+    return say(lane, b"\r\n", 2)
+
+
 cdef int command_count(Lane lane, Request *request) except -1:
     return say_integer(lane, len(lane.engine.commands.names.table.top))
 
@@ -34,7 +67,7 @@ cdef int config_get(Lane lane, Request *request) except -1:
     option = config.names.get(name.text[: name.size].decode("latin-1"))
     if request.count != 3 or option is None or option.file_only:
         return LEFT
-    cdef bytes value = to_bytes(config.shown(option))
+    cdef bytes value = encoded(config.shown(option))
     say(lane, b"%1\r\n" if lane.resp3 else b"*2\r\n", 4)
     say_bulk(lane, name.text, name.size)
     return say_bulk(lane, value, len(value))
@@ -57,6 +90,7 @@ def install(Lane lane):
     lane.add_path("time", time)
     lane.add_path("dbsize", dbsize)
     lane.add_path("client|id", client_id)
+    lane.add_path("client|info", client_info)
     lane.add_path("command|count", command_count)
     lane.add_path("config|get", config_get)
     lane.add_path("wait", wait)

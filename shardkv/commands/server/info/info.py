@@ -7,6 +7,7 @@ from typing import Any, Final, TypeAlias
 
 from ....acl.selector import Reason
 from ....pubsub.channels import Way
+from ....resp.info_text import field_lines
 from ....state.context import Context
 from ....state.versions import REDIS_VERSION, SHARDKV_VERSION
 from ....state.world import Facts
@@ -252,7 +253,7 @@ _GROUPS: Final = {
 
 
 def _text(title: str, fields: Iterable[tuple[str, object]]) -> str:
-    return f"# {title}\r\n" + "".join(f"{name}:{shown}\r\n" for name, shown in fields)
+    return f"# {title}\r\n" + field_lines(fields)
 
 
 def render(ctx: Context, sections: Iterable[str]) -> str:
@@ -268,7 +269,7 @@ def render(ctx: Context, sections: Iterable[str]) -> str:
             section is not _hotkeys or ctx.statistics.instruments.hot_keys.latest is not None
         ):
             texts.append(_text(title, section(ctx, facts)))
-    for module in ctx.modules.listing():
+    for module in ctx.modules.listing() if wanted.keys() - _ALL else ():
         name = module[b"name"].decode()
         if name.lower() in wanted:
             fields = [

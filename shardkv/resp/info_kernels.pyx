@@ -1,0 +1,43 @@
+# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
+"""The compiled ``info_text.field_lines``."""
+
+from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_Resize
+from cpython.long cimport PyLong_AsLongLongAndOverflow
+from libc.string cimport memcpy
+
+cdef extern from "Python.h":
+    bint PyUnicode_IS_ASCII(object) noexcept
+    void *PyUnicode_DATA(object) noexcept
+
+
+cdef inline Py_ssize_t append(bytearray out, Py_ssize_t at, const char *text, Py_ssize_t size) except -1:
+    """Returns the position after the text."""
+    if at + size > len(out):
+        PyByteArray_Resize(out, 2 * (at + size) + 400)
+    memcpy(PyByteArray_AS_STRING(out) + at, text, size)
+    return at + size
+
+
+cdef Py_ssize_t append_value(bytearray out, Py_ssize_t at, object value) except -1:
+    cdef char[20] digits
+    cdef int overflow, first = 20
+    if type(value) is str and PyUnicode_IS_ASCII(value):
+        return append(out, at, <char *>PyUnicode_DATA(value), len(<str>value))
+    cdef long long number = PyLong_AsLongLongAndOverflow(value, &overflow) if type(value) is int else -1
+    if number < 0:
+        text = f"{value}".encode("utf-8", "surrogatepass")
+        return append(out, at, text, len(text))
+    while number or first == 20:
+        first -= 1
+        digits[first] = c"0" + number % 10
+        number //= 10
+    return append(out, at, &digits[first], 20 - first)
+
+
+def field_lines(fields):
+    cdef bytearray out = bytearray()
+    cdef Py_ssize_t at = 0
+    for name, value in fields:
+        at = append(out, append_value(out, at, name), b":", 1)
+        at = append(out, append_value(out, at, value), b"\r\n", 2)
+    return PyByteArray_AS_STRING(out)[:at].decode("utf-8", "surrogatepass")
