@@ -23,7 +23,6 @@ from .fields.numbers import NumberIndex
 from .fields.places import PlaceIndex
 from .fields.tags import TagIndex
 from .options import SearchOptions
-from .results.prepared import PreparedRequests
 from .schema import Field, Schema
 from .shapes.index import ShapeIndex
 from .tables.column import Column
@@ -124,7 +123,7 @@ class Index:
     def follow_schema(self, *, rescan: bool = False) -> None:
         """Take over new fields and synonyms. Without ``rescan`` they only apply to later writes."""
         self.text.follow_schema()
-        self.prepared = PreparedRequests()
+        self.prepared: dict[bytes, Any] = {}  #: parsed requests by their query; see ``results.prepared``
         for name, field in self.schema.fields.items():
             if field.kind != "TEXT" and name not in self.fields:
                 self.fields[name] = _FIELD_INDEXES[field.kind](field, self.schema.on_json)
@@ -367,7 +366,7 @@ class Index:
     def close(self) -> None:
         """Stop all work, and free the memory in the background."""
         self.dropped = True
-        self.prepared = PreparedRequests()  # their plans refer to the index
+        self.prepared = {}  # their plans refer to the index
         self.backlog.close()
         self.keyspace.run_in_background(self._take_apart())
 

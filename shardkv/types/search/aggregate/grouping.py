@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
-from itertools import count, islice, product
+from itertools import islice, product
 from typing import Final
 
 from ....errors import ReplyError
 from ..arguments import Steps
 from ..expressions.values import NULL, Value
+from ..slicing import release
+from ..tables.loops import untracked
+from ..tables.split_dict import SplitDict
 from . import loops
 from .batches import BATCH, Batch, Name, displayed
 from .reducers import Reducer, items
@@ -38,8 +41,8 @@ class Group(Collector):
         self.names = names
         self.reducers = reducers
         #: By the tuple of values, or by the value itself if there is one property.
-        self._numbers: dict[Value, int] = {}
-        self._columns: dict[Name, list[Value]] = {name: [] for name in names}
+        self._numbers: SplitDict[int] = SplitDict()
+        self._columns: dict[Name, list[Value]] = {name: untracked([]) for name in names}
         self._count = 0
         self._emits_states = self._reads_states = False
 
@@ -53,17 +56,24 @@ class Group(Collector):
         self._emits_states, self._reads_states = on_shard, not on_shard
         return True
 
+    def take_apart(self) -> Iterator[None]:
+        """See Stage."""
+        if self._count > BATCH:
+            yield from self._numbers.take_apart()
+            yield from release(*self._columns.values(), *(reducer.states for reducer in self.reducers.values()))
+
     def _collect(self, batch: Batch) -> Iterator[None]:
         keys = batch.column(self.names[0]) if len(self.names) == 1 else list(batch.rows(self.names))
-        known = loops.look_up(self._numbers, keys)
+        known = loops.look_up(self._numbers.parts, keys)
         if not loops.has_none(known):
             yield from self._reduce(known, batch)
         elif len(self.names) == 1 and displayed(self.names[0]) not in batch.columns and _are_plain(keys):
-            fresh = [key for key in dict.fromkeys(keys) if key not in self._numbers]
-            self._numbers.update(zip(fresh, count(self._count)))
+            fresh = dict.fromkeys(key for key, number in zip(keys, known, strict=True) if number is None)
+            for number, key in enumerate(fresh, self._count):
+                self._numbers[key] = number
             self._columns[self.names[0]] += fresh
             self._count += len(fresh)
-            yield from self._reduce(loops.look_up(self._numbers, keys), batch)
+            yield from self._reduce(loops.look_up(self._numbers.parts, keys), batch)
         elif self._reads_states or not any(tuple in map(type, batch.column(name)) for name in self.names):
             new: dict[Value, int] = {}
             for at, key in enumerate(keys):
@@ -79,7 +89,9 @@ class Group(Collector):
     def _group_of(self, given: tuple[Value, ...], batch: Batch, at: int) -> int:
         """The number of the group with these values. A new one is displayed like the row at ``at``."""
         values = tuple(map(_canonical, given))
-        number = self._numbers.setdefault(values[0] if len(values) == 1 else values, self._count)
+        key = values[0] if len(values) == 1 else values
+        if (number := self._numbers.get(key)) is None:
+            number = self._numbers[key] = self._count
         if None in given:
             self._numbers[None if len(given) == 1 else given] = number
         if number == self._count:

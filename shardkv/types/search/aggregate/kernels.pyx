@@ -19,7 +19,7 @@ cdef inline object _listed(values):
     return PySequence_Fast(values, "a column must be a sequence")
 
 
-def look_up(dict table not None, keys):
+def look_up(list tables not None, keys):
     """Equal tags are one object, so most keys are recognized by their address."""
     keys = _listed(keys)
     cdef PyObject** items = PySequence_Fast_ITEMS(keys)
@@ -31,7 +31,7 @@ def look_up(dict table not None, keys):
     for at in range(len(keys)):
         entry = recent + (<size_t>items[at] * 0x9E3779B97F4A7C15ULL >> 64 - RECENT_BITS)
         if entry.key != items[at]:
-            value = table.get(<object>items[at])
+            value = (<dict?>tables[hash(<object>items[at]) % len(tables)]).get(<object>items[at])
             entry.key, entry.value = items[at], <PyObject*>value
         Py_INCREF(<object>entry.value)
         PyList_SET_ITEM(found, at, <object>entry.value)

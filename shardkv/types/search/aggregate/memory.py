@@ -7,6 +7,7 @@ from itertools import islice
 from sys import getsizeof
 from typing import Final
 
+from ..tables.split_dict import SplitDict
 from .batches import Batch
 from .loading import Matching
 from .plan import Plan
@@ -22,9 +23,7 @@ def pipeline_size(plan: Plan) -> int:
     size = _EMPTY_PIPELINE + sum(_attributes(stage) for stage in (plan.origin, *plan.stages))
     if isinstance(plan.origin, Matching):
         matches = plan.origin.matches
-        size += _size(matches.distances) + sum(
-            getsizeof(hits.ids) + _size(hits.postings) for hits in matches.root.walk()
-        )
+        size += _size(matches.distances) + sum(getsizeof(hits.ids) for hits in matches.root.walk())
     return size
 
 
@@ -38,6 +37,8 @@ def _size(value: object, samples: int = _SAMPLES) -> int:
         return getsizeof(value) + _items(value.keys(), samples) + _items(value.values(), samples)
     if isinstance(value, list | tuple | set):
         return getsizeof(value) + _items(value, samples)
+    if isinstance(value, SplitDict):
+        return _size(value.parts)
     if isinstance(value, Batch):
         return _size(value.columns)
     return _attributes(value) if isinstance(value, Reducer) else getsizeof(value)

@@ -44,6 +44,8 @@ class Pipeline:
             batch = yield from self.last.pull(int(min(count, BATCH)))
             if batch is None:
                 self.finished = True
+                for stage in self.plan.stages:
+                    yield from stage.take_apart()
                 break
             count -= batch.size
             if batch.size:

@@ -7,9 +7,9 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 
-def look_up(table: dict[Any, Any], keys: Iterable[Any]) -> list[Any]:
-    """The value of each key, or None."""
-    return list(map(table.get, keys))
+def look_up(tables: list[dict[Any, Any]], keys: Iterable[Any]) -> list[Any]:
+    """The value of each key, or None. ``tables`` are the parts of a SplitDict, or one dict."""
+    return [tables[hash(key) % len(tables)].get(key) for key in keys]
 
 
 def has_none(values: Sequence[Any]) -> bool:

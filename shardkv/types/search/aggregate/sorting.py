@@ -10,7 +10,8 @@ from typing import Any, Final
 from ....errors import ReplyError
 from ..arguments import Arguments, Steps, shown
 from ..expressions.values import Value, sort_key
-from ..slicing import MERGED_PER_SLICE, drained, in_slices
+from ..slicing import MERGED_PER_SLICE, drained, in_slices, release
+from ..tables.loops import untracked
 from . import loops
 from .batches import BATCH, Batch, Name
 from .stages import Collector
@@ -78,6 +79,10 @@ class Sort(Collector):
             self._keys = [(copy, ascends) for copy, (_, ascends) in zip(copies, self._keys, strict=True)]
         return True
 
+    def take_apart(self) -> Iterator[None]:
+        """See Stage."""
+        return release(*self._runs)
+
     def _collect(self, batch: Batch) -> Iterator[None]:
         if not self._end:
             return
@@ -94,7 +99,7 @@ class Sort(Collector):
         if self._end <= BATCH:
             self._runs[0] = sorted((*self._runs[0], *entries))[: self._end]
         else:
-            self._runs.append(sorted(entries))
+            self._runs.append(untracked(sorted(entries)))
 
     def _contenders(self, batch: Batch) -> Batch:
         """The batch without the rows whose first key alone puts them after all that are kept."""
@@ -109,7 +114,8 @@ class Sort(Collector):
     def _emit(self, wanted: int) -> Steps[Batch | None]:
         if self._merged is None:
             self._merged = islice(merge(*map(drained, self._runs)), self._end)
-            yield from in_slices(islice(self._merged, self._offset), MERGED_PER_SLICE)
+            for _ in islice(self._merged, 0, self._offset, MERGED_PER_SLICE):
+                yield
         entries = yield from in_slices(islice(self._merged, wanted), MERGED_PER_SLICE)
         return Batch.of_rows(self._names, [entry[-1] for entry in entries]) if entries else None
 

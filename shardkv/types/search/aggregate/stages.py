@@ -55,6 +55,10 @@ class Stage(ABC):
         """If the stage needs the rows of all shards, make it a shard's half or the merging half, and return True."""
         return False
 
+    def take_apart(self) -> Iterator[None]:
+        """After the last row: free in slices what the stage still holds."""
+        return iter(())
+
 
 class Origin(Stage):
     """The first stage of a pipeline. ``found`` and ``warnings`` are known once it has started."""
@@ -146,7 +150,7 @@ def _evaluated(expression: Expression, batch: Batch) -> Steps[list[Value]]:
     if len(columns) == 1 and loops.all_of_type(columns[0], bytes):  # often a tag, with few distinct values
         distinct = dict.fromkeys(columns[0])
         results = yield from in_slices(map(expression.evaluate, zip(distinct)), per_slice)
-        return loops.look_up(dict(zip(distinct, results, strict=True)), columns[0])
+        return loops.look_up([dict(zip(distinct, results, strict=True))], columns[0])
     return (yield from in_slices(map(expression.evaluate, batch.rows(expression.properties)), per_slice))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final
 
 from shardkv.errors import ReplyError
@@ -167,7 +167,8 @@ class _Parser(ABC):
                     raise tokens.error(token)
                 if tokens.pause_is_due():
                     yield
-        terms: list[Node] = yield from in_slices((nodes.Term(word, verbatim=True) for word in words), TOKENS_PER_SLICE)
+        quoted: Iterator[Node] = (nodes.Term(word, verbatim=True) for word in words)
+        terms = yield from in_slices(quoted, TOKENS_PER_SLICE)
         return terms[0] if len(terms) == 1 and not (tokens.modern and text) else nodes.Phrase(children=terms)
 
     def _of_field(self) -> Steps[Node]:

@@ -70,6 +70,7 @@ class Scorer(ABC):
         return False
 
     def document_score(self, doc: int) -> float:
+        """From SCORE_FIELD, or else the default of the index."""
         score = self.index.scores.get(doc)
         return self.index.default_score if score is None else score
 

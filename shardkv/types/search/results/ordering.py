@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from ..fields.numbers import NumberIndex
 from ..query.hits import batches
 from ..slicing import in_slices, release
+from ..tables.loops import untracked
 
 if TYPE_CHECKING:
     from ..arguments import Steps
@@ -77,4 +78,4 @@ def _add_run(runs: list[list[tuple[Any, int]]], pairs: list[tuple[Any, int]], de
             limit = best[-1][0]
             pairs = [pair for pair in pairs if (pair[0] >= limit) == descending]
         pairs += best
-    runs.append(sorted(pairs, reverse=descending)[:count])
+    runs.append(untracked(sorted(pairs, reverse=descending)[:count]))

@@ -43,27 +43,22 @@ class Prepared(NamedTuple):
     plan: NearestPlan | None = None
 
 
-class PreparedRequests:
-    """Those of one schema, by their query. A request is taken out while it runs, so no two clients share one."""
+def take(idle: dict[bytes, Prepared], words: Sequence[bytes], settings: SearchOptions, resp3: bool) -> Prepared | None:
+    """The request for these words, if one that differs only in its vector is idle. No two clients share one."""
+    prepared = idle.pop(words[2], None) if len(words) > 2 else None
+    if prepared is None or len(words) != len(prepared.words):
+        return None
+    request, root, known, place, known_settings, _ = prepared
+    root.blob = request.options.params[root.parameter] = known[place] = words[place]
+    return prepared if known == words and request.resp3 == resp3 and known_settings == _SETTINGS(settings) else None
 
-    def __init__(self) -> None:
-        self._idle: dict[bytes, Prepared] = {}
 
-    def take(self, words: Sequence[bytes], settings: SearchOptions, resp3: bool) -> Prepared | None:
-        """The request for these words, if one that differs only in its vector was put here."""
-        prepared = self._idle.pop(words[2], None) if len(words) > 2 else None
-        if prepared is None or len(words) != len(prepared.words):
-            return None
-        request, root, known, place, known_settings, _ = prepared
-        root.blob = request.options.params[root.parameter] = known[place] = words[place]
-        return prepared if known == words and request.resp3 == resp3 and known_settings == _SETTINGS(settings) else None
-
-    def put(self, prepared: Prepared) -> None:
-        """Keep a request that has run, in place of the one that was idle for longest."""
-        if len(prepared.root.blob) <= _MOST_BYTES:
-            self._idle[prepared.words[2]] = prepared
-            if len(self._idle) > _KEPT:
-                del self._idle[next(iter(self._idle))]
+def put(idle: dict[bytes, Prepared], prepared: Prepared) -> None:
+    """Keep a request that has run, in place of the one that was idle for longest."""
+    if len(prepared.root.blob) <= _MOST_BYTES:
+        idle[prepared.words[2]] = prepared
+        if len(idle) > _KEPT:
+            del idle[next(iter(idle))]
 
 
 def is_short(words: Sequence[bytes]) -> bool:

@@ -23,7 +23,7 @@ from ..service import open_index
 from ..slicing import finished, release
 from .nearest import plan_for
 from .ordering import Ranking, first_sorted
-from .prepared import Prepared, is_short, prepare
+from .prepared import Prepared, is_short, prepare, put, take
 from .profile import Profile
 from .reply import ReplyWriter
 from .request import SearchRequest
@@ -48,12 +48,12 @@ class Part(NamedTuple):
 def answer(ctx: Context, words: Sequence[bytes]) -> Reply:
     """The reply to FT.SEARCH: at once if there is a plan for it, else in slices."""
     index = open_index(ctx, words[1])
-    prepared = index.prepared.take(words, ctx.options(SearchOptions), ctx.resp3)
+    prepared = take(index.prepared, words, ctx.options(SearchOptions), ctx.resp3)
     if prepared is not None and not ctx.sharded:
         if prepared.plan is None and (plan := plan_for(index, prepared.request, prepared.root)) is not None:
             prepared = prepared._replace(plan=plan)
         if prepared.plan is not None and (reply := prepared.plan.answer()) is not None:
-            index.prepared.put(prepared)
+            put(index.prepared, prepared)
             return reply
     return ctx.run_steps(_search(ctx, index, words, prepared, None))
 
@@ -89,7 +89,7 @@ def _search(
         matches = yield from _find(index, request, request.offset, request.count, profile, writer.add)
         total, warnings = len(matches.ids), matches.warnings
     if prepared is not None:
-        kept.put(prepared)
+        put(kept, prepared)
     return writer.reply(total, warnings)
 
 

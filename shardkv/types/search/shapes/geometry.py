@@ -8,7 +8,7 @@ from itertools import chain, pairwise
 from typing import Final, TypeAlias
 
 from ..arguments import Steps
-from ..slicing import in_slices
+from ..slicing import in_slices, release
 
 Point: TypeAlias = tuple[float, float]
 Edge: TypeAlias = tuple[Point, Point]
@@ -91,6 +91,10 @@ class Shape:
         for ring in self.rings:
             rings.append((yield from in_slices(((x + by, y) for x, y in ring), POINTS_PER_SLICE)))
         return (yield from Shape.of(rings))
+
+    def take_apart(self) -> Iterator[None]:
+        """Free all but the rings and the box, in slices."""
+        return release(self.edges, *self._tree)
 
     def edges_near(self, box: Box) -> Iterator[int]:
         """The positions of the edges whose bounding boxes meet ``box``."""

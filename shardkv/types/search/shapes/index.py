@@ -47,9 +47,11 @@ class ShapeIndex(FieldIndex):
 
     def _read(self, text: bytes) -> Steps[Shape]:
         try:
-            return (yield from read_shape(text, self._spherical))
+            shape = yield from read_shape(text, self._spherical)
         except BadShape as error:
             raise Unindexable(f"Error indexing geoshape: {error}", whole=False) from None
+        yield from shape.take_apart()
+        return shape
 
     def add(self, doc: int, prepared: Shape) -> None:
         """See FieldIndex."""
@@ -98,8 +100,10 @@ class ShapeIndex(FieldIndex):
                         pair = (query, stored) if relation == "CONTAINS" else (stored, query)
                         if (yield from holds(*pair)):
                             found.add(doc)
+                        yield from stored.take_apart()
                     yield
                 yield
+        yield from shape.take_apart()
         return everything - found if relation == "DISJOINT" else found
 
     def _candidates(self, box: Box) -> Iterator[list[int]]:

@@ -1,9 +1,9 @@
-"""A mapping from keys, terms or tags."""
+"""A mapping from keys, terms, tags or groups."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import Final, Generic, TypeVar
+from collections.abc import Hashable, Iterator
+from typing import Any, Final, Generic, TypeVar
 
 V = TypeVar("V")
 
@@ -18,7 +18,7 @@ class SplitDict(Generic[V]):
     __slots__ = ("parts",)
 
     def __init__(self) -> None:
-        self.parts: list[dict[bytes, V]] = [{} for _ in range(_PARTS)]  #: by the remainder of the key's hash
+        self.parts: list[dict[Any, V]] = [{} for _ in range(_PARTS)]  #: by the remainder of the key's hash
 
     def __len__(self) -> int:
         return sum(map(len, self.parts))
@@ -26,17 +26,17 @@ class SplitDict(Generic[V]):
     def __contains__(self, key: object) -> bool:
         return key in self.parts[hash(key) % _PARTS]
 
-    def __getitem__(self, key: bytes) -> V:
+    def __getitem__(self, key: Hashable) -> V:
         return self.parts[hash(key) % _PARTS][key]
 
-    def __setitem__(self, key: bytes, value: V) -> None:
+    def __setitem__(self, key: Hashable, value: V) -> None:
         self.parts[hash(key) % _PARTS][key] = value
 
-    def get(self, key: bytes) -> V | None:
+    def get(self, key: Hashable) -> V | None:
         """The value of a key, or None."""
         return self.parts[hash(key) % _PARTS].get(key)
 
-    def pop(self, key: bytes) -> V | None:
+    def pop(self, key: Hashable) -> V | None:
         """Remove and return the value of a key, if it has one."""
         return self.parts[hash(key) % _PARTS].pop(key, None)
 
