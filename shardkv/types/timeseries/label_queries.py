@@ -24,7 +24,7 @@ from .ranges import as_array_in_steps, ascending, evaluate, limited
 from .reading import last_sample, range_in_steps
 from .samples import reverse
 from .series import Labels
-from .shortcuts import render_array, render_entry, render_labels, render_last, short_range
+from .shortcuts import last_entries, render_array, render_entry, render_labels, short_range
 
 T = TypeVar("T")
 Steps: TypeAlias = Generator[Any, Any, T]
@@ -53,6 +53,7 @@ class LabelQuery(ABC):
 
     filter: Filter | None = None  #: None: all series with labels
     skips_unreadable = False  #: otherwise a series that the user may not read is an error
+    series_per_step = 64
 
     @abstractmethod
     def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
@@ -137,13 +138,15 @@ class _Listing(LabelQuery):
         known = {label[0].lower(): label for label in reversed(labels)}
         return render_labels(tuple([known.get(name.lower()) or (name, None) for name in self.selected]), self.resp3)
 
+    def labels_of(self, found: Found) -> list[bytes]:
+        """``labels`` for each series."""
+        if self.with_labels:
+            return [render_labels(series.labels, self.resp3) for _, series in found]
+        return [self.labels(series.labels) for _, series in found] if self.selected else [self._header(0)] * len(found)
+
     def entries(self, found: Found, data: list[bytes]) -> Rows:
         """The encoded entry of each series."""
-        labels: Iterable[bytes] = repeat(self._header(0))
-        if self.with_labels:
-            labels = [render_labels(series.labels, self.resp3) for _, series in found]
-        elif self.selected:
-            labels = [self.labels(series.labels) for _, series in found]
+        labels = self.labels_of(found)
         keys = [key for key, _ in found]
         return dict(zip(keys, map(render_entry, repeat(self._frame), keys, labels, data), strict=True))
 
@@ -156,6 +159,8 @@ class _Listing(LabelQuery):
 class LastQuery(_Listing):
     """TS.MGET."""
 
+    series_per_step = 256
+
     def __init__(self, words: list[bytes], resp3: bool) -> None:
         given = Arguments(words, 1)
         if not (at := given.find(b"FILTER")):
@@ -165,13 +170,12 @@ class LastQuery(_Listing):
         self.latest = bool(given.find(b"LATEST"))
 
     def rows(self, ctx: Context, found: Found) -> Steps[Rows]:
-        resp3 = self.resp3
         if self.latest:
-            data = [last_sample(ctx, key, series, True, resp3) for key, series in found]
+            rows = self.entries(found, [last_sample(ctx, key, series, True, self.resp3) for key, series in found])
         else:
-            data = [render_last(series.timeline, resp3) for _, series in found]
+            rows = last_entries(self._frame, found, self.labels_of(found), self.resp3)
         yield
-        return self.entries(found, data)
+        return rows
 
 
 class RangesQuery(_Listing):

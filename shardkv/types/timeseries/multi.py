@@ -7,7 +7,6 @@ from typing import Final
 import msgpack
 
 from ...declaration.grammar import flag, integer, maybe, one_of, value
-from ...keyspace.slots import key_slot
 from ...module import AskShards, Context, ReplyError
 from ...resp.replies import Reply
 from . import syntax
@@ -16,6 +15,7 @@ from .filters import Found
 from .index import LabelIndex
 from .label_queries import LabelQuery, Rows, Steps, parse_query
 from .series import Series
+from .shortcuts import stored_of_type
 
 _NOT_PERMITTED: Final = (
     "NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter"
@@ -23,7 +23,6 @@ _NOT_PERMITTED: Final = (
 _PER_SERIES: Final = "O(N log N) for N matching series"
 _PER_SAMPLE: Final = "O(N log N + M) for N matching series and M samples"
 _RANGES: Final = (*syntax.RANGE, maybe(flag("EXCLUDEEMPTY")), *syntax.FILTER, syntax.GROUP)
-_SERIES_PER_STEP: Final = 64
 
 
 @module.command(
@@ -99,8 +98,8 @@ def _rows(ctx: Context, query: LabelQuery) -> Steps[Rows]:
     yield from index.complete()
     keys, version = index.candidates(ctx.db.index, query.filter), index.version
     rows: Rows = {}
-    for at in range(0, len(keys), _SERIES_PER_STEP):
-        found = _visible_series(ctx, index, keys[at : at + _SERIES_PER_STEP])
+    for at in range(0, len(keys), query.series_per_step):
+        found = _visible_series(ctx, index, keys[at : at + query.series_per_step])
         if query.filter:
             found = query.filter.select(found, have_required=ctx.service(LabelIndex).version == version)
         readable = found if ctx.may_read_all else [entry for entry in found if ctx.may_read(entry[0])]
@@ -112,7 +111,7 @@ def _rows(ctx: Context, query: LabelQuery) -> Steps[Rows]:
 
 def _visible_series(ctx: Context, index: LabelIndex, keys: list[bytes]) -> Found:
     db, slots = ctx.db.index, ctx.db.values
-    found = [(key, series) for key in keys if type(series := slots[key_slot(key)].get(key)) is Series]
+    found = stored_of_type(slots, keys, Series)
     if len(found) < len(keys):
         index.changed(db, keys)
     if index.keyspace.all_visible(db):

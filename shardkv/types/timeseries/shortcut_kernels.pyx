@@ -9,6 +9,7 @@ from .aggregation_kernels cimport Aggregator
 from .chunk_kernels cimport Chunk
 from .sample_kernels cimport RENDERED_MOST, Sample, count_of, first_of, write_header, write_sample
 
+from ...keyspace.slots import key_slot
 from .sample_kernels import render, reverse
 
 
@@ -85,3 +86,37 @@ def render_entry(frame, bytes key not None, labels, data):
     cdef char[HEADER_MOST] header
     cdef bytes length = header[: write_header(header, c"$", len(key)) - header]
     return b"".join((frame[0], length, key, b"\r\n", frame[1], labels, frame[2], data))
+
+
+cdef inline char *write_raw(char *at, bytes text) except NULL:
+    memcpy(at, PyBytes_AS_STRING(text), len(text))
+    return at + len(text)
+
+
+def last_entries(frame, list found not None, list labels not None, bint resp3):
+    cdef bytes before_key, before_labels, before_data, key, shown, buffer = b""
+    before_key, before_labels, before_data = frame
+    cdef Py_ssize_t index, fixed = len(before_key + before_labels + before_data) + 2 * HEADER_MOST + RENDERED_MOST
+    cdef list timelines = [series.timeline for _, series in found]  # short loops overlap their cache misses
+    cdef list tails = [timeline.tail for timeline in timelines]
+    cdef dict entries = {}
+    cdef Chunk tail
+    cdef char *at
+    if len(labels) != len(found):
+        raise ValueError("each series needs its labels")
+    for index in range(len(found)):
+        key, shown, tail = found[index][0], labels[index], <Chunk?>tails[index]
+        if len(buffer) < fixed + len(key) + len(shown):
+            buffer = PyBytes_FromStringAndSize(NULL, fixed + 2 * (len(key) + len(shown)))
+        at = write_bulk(write_raw(PyBytes_AS_STRING(buffer), before_key), key)
+        at = write_raw(write_raw(write_raw(at, before_labels), shown), before_data)
+        at = write_sample(at, tail.last_time, tail.last_value, resp3) if tail.count else write_header(at, c"*", 0)
+        entries[key] = PyBytes_AS_STRING(buffer)[: at - PyBytes_AS_STRING(buffer)]
+    return entries
+
+
+def stored_of_type(slots, list keys not None, kind):
+    cdef list tables = [slots[key_slot(key)] for key in keys]
+    cdef Py_ssize_t index
+    cdef list values = [tables[index].get(keys[index]) for index in range(len(keys))]
+    return [(keys[index], values[index]) for index in range(len(keys)) if type(values[index]) is kind]

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ...resp.replies import Named
+from .filters import Found
 from .range_query import RangeQuery
 from .ranges import evaluate
 from .samples import SAMPLE, WIDTH, render
@@ -41,11 +43,28 @@ def render_entry(frame: tuple[bytes, bytes, bytes], key: bytes, labels: bytes, d
     return b"".join((frame[0], b"$%d\r\n%b\r\n" % (len(key), key), frame[1], labels, frame[2], data))
 
 
+def last_entries(
+    frame: tuple[bytes, bytes, bytes], found: Found, labels: list[bytes], resp3: bool
+) -> dict[bytes, bytes]:
+    """``render_entry`` of each series with its last sample."""
+    return {
+        key: render_entry(frame, key, shown, render_last(series.timeline, resp3))
+        for (key, series), shown in zip(found, labels, strict=True)
+    }
+
+
+def stored_of_type(slots: Any, keys: list[bytes], kind: type) -> list[tuple[bytes, Any]]:
+    """Those of the keys whose values have this type, with the values."""
+    return [(key, value) for key in keys if type(value := slots[key_slot(key)].get(key)) is kind]
+
+
 if not TYPE_CHECKING:
     with suppress(ImportError):
         # The same, compiled.
+        from .shortcut_kernels import last_entries as last_entries
         from .shortcut_kernels import render_array as render_array
         from .shortcut_kernels import render_entry as render_entry
         from .shortcut_kernels import render_labels as render_labels
         from .shortcut_kernels import render_last as render_last
         from .shortcut_kernels import short_range as short_range
+        from .shortcut_kernels import stored_of_type as stored_of_type

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable
 from importlib.util import find_spec, module_from_spec
 from random import Random
-from types import ModuleType
+from types import ModuleType, SimpleNamespace
 from typing import Any
 from unittest.mock import patch
 
@@ -132,10 +132,13 @@ def test_shortcuts_agree_with_the_general_evaluation(seed: int) -> None:
         options = random.choice(("", "COUNT 3", "AGGREGATION last 9", "ALIGN 2 COUNT 2 AGGREGATION count 5", "LATEST"))
         words = f"{random.randrange(50)} {random.choice((40, '+'))} {options}".encode().split()
         labels = tuple((random.randbytes(3), random.choice((None, run))) for _ in range(random.randrange(4)))
+        series = SimpleNamespace(timeline=timeline)
         for name, *arguments in (
             ("short_range", RangeQuery(words, 0, random.random() < 0.5), timeline, 30),
             ("render_array", run, resp3, 5),
             ("render_entry", (b"1", b"2", b"3"), run, b"labels", b"data"),
+            ("last_entries", (b"1", b"2", b"3"), [(key, series) for key in (b"", run)], [run, b"labels"], resp3),
+            ("stored_of_type", [{b"a": 1, b"b": run}] * 16384, [b"c", b"b", b"a"], bytes),
             ("render_last", timeline, resp3),
             ("render_labels", labels, resp3),
         ):
