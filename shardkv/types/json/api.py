@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from .access import plain, text_of
-from .codec import dumps
+from .codec import dumps, loads
 from .document import Document
 from .paths import Path, path_of
 
@@ -21,6 +21,8 @@ def compile_path(text: bytes) -> Path:
 
 def select(document: Document, path: Path) -> list[Any]:
     """The matches as plain Python values. Raises ReplyError if the path takes too many steps."""
+    if (array := path.array_at_once(document.root)) is not None:
+        return list(loads(array))
     return [plain(match[1]) for match in path.matches(document.root) if match]
 
 

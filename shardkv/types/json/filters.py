@@ -6,9 +6,10 @@ import operator
 from collections.abc import Callable
 from typing import Any, Final, TypeAlias
 
-from . import access
+from . import access, programs
 from .codec import number
 from .nodes import BOOLEANS, CONTAINERS, NUMBERS, STRING, Location, Node, Steps
+from .programs import Instruction
 from .selectors import Matches, Query, Search, Selector
 
 _COMPARE: Final[dict[bytes, Callable[[Any, Any], bool]]] = {
@@ -50,7 +51,7 @@ def _evaluate(operand: Query, current: Node, search: Search) -> Steps[Node | Non
     return found
 
 
-def _comparable(left: Node, right: Node) -> tuple[Any, Any] | None:
+def comparable(left: Node, right: Node) -> tuple[Any, Any] | None:
     """Two scalars of one type as values that Python orders as Redis does."""
     first, second = left[0], right[0]
     if first in NUMBERS and second in NUMBERS:
@@ -82,6 +83,15 @@ class Comparison:
         self._operator = sign
         self._operands = operands
 
+    def instruction(self) -> Instruction | None:
+        """See Selector."""
+        operands = [each.location if isinstance(each, Relative) else each for each in self._operands]
+        if self._operator == b"=~" or not all(isinstance(each, bytes | tuple) for each in operands):
+            return None
+        if not self._operator:
+            return programs.EXISTS, *operands
+        return programs.COMPARE, programs.OUTCOMES[self._operator], *operands
+
     def holds(self, current: Node, search: Search) -> Steps[bool]:
         """Whether it is true where ``@`` is this value."""
         sign = self._operator
@@ -102,7 +112,7 @@ class Comparison:
         left, right = values
         if sign == b"=~":
             return (yield from _regex_matches(left, right, search))
-        if pair := _comparable(left, right):
+        if pair := comparable(left, right):
             return _COMPARE[sign](*pair)
         return sign in (b"==", b"!=") and (yield from access.equal(left, right, strict=False)) == (sign == b"==")
 
@@ -114,6 +124,12 @@ class Filter(Selector):
 
     def __init__(self, alternatives: list[list[Comparison | Filter]]) -> None:
         self._alternatives = alternatives
+
+    def instruction(self) -> Instruction | None:
+        alternatives = programs.all_of(
+            [programs.all_of([each.instruction() for each in conditions]) for conditions in self._alternatives]
+        )
+        return alternatives and (programs.FILTER, alternatives)
 
     def holds(self, current: Node, search: Search) -> Steps[bool]:
         """Whether it is true where ``@`` is this value."""

@@ -23,15 +23,16 @@ cdef Py_ssize_t ROOT = slot_offset(Document, b"root")
 cdef Py_ssize_t PAGE = nodes.PAGE, AT_ONCE = nodes.AT_ONCE
 cdef object MAX_VALUE_DEPTH = nodes.MAX_VALUE_DEPTH
 cdef long long MAX_SIZE = nodes.MAX_SIZE
-cdef object dumps = None, number = None, compacted = None, text_of = None, parse_at_once = None
+cdef object dumps = None, number = None, compacted = None, text_of = None, parse_at_once = None, path_of = None
 
 
 cdef int import_the_rest() except -1:
     """A node that gets no JSON commands does not need these."""
-    global dumps, number, compacted, text_of, parse_at_once
+    global dumps, number, compacted, text_of, parse_at_once, path_of
     from .codec import dumps, number
     from .compacting import compacted
     from .paging import text_of
+    from .paths import path_of
     from .parsing import parse_at_once
 
 
@@ -131,11 +132,27 @@ cdef bint is_option(Word *name) noexcept:
     )
 
 
+cdef int get_matches(Lane lane, Request *request, Word *path) except -1:
+    """JSON.GET with wildcards, slices or filters."""
+    root = root_of(request)
+    if root is None or not 2 < path.size <= LONGEST_PATH or is_legacy(path) or path.text[1] not in b".[":
+        return LEFT
+    cdef bytes text = path.text[:path.size]
+    text = path_of(text).array_at_once(root) if text.isascii() else None
+    if text is None:
+        return LEFT
+    lane.hits += 1
+    used(lane, request)
+    return say_bulk(lane, text, len(text))
+
+
 cdef int get(Lane lane, Request *request) except -1:
     cdef Word path = request.word[2] if request.count == 3 else word(b".", 1)
     location = location_of(&path)
-    if request.count > 3 or location is None or is_option(&path):
+    if request.count > 3 or is_option(&path):
         return LEFT
+    if location is None:
+        return get_matches(lane, request, &path)
     if request.value == NULL:
         return say_nil(lane) if miss(lane) else LEFT
     text = match_text(request, location)

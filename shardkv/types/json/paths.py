@@ -2,18 +2,30 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import cached_property, lru_cache
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from ...errors import ReplyError
 from . import access
-from .nodes import Node, Steps
+from .nodes import Location, Node, Steps
 from .parsing import utf8
 from .path_parser import parse_path
+from .programs import Program
 from .selectors import Matches, Query, Search
 
 #: Longer paths are not cached.
 _CACHED_LENGTH: Final = 256
+
+
+def match_at_once(root: Node, start: Location, program: Program) -> bytes | None:
+    """The matches as a JSON array, or None to leave them to ``Query.walk``. Only compiled code tries."""
+    return None
+
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from .matching import match_at_once
 
 
 class Path:
@@ -52,6 +64,14 @@ class Path:
             return self.query.walk(root, Search(root, limited=limited))
         node = access.find(root, location)
         return () if node is None else ((location, node),)
+
+    @cached_property
+    def _compiled(self) -> tuple[Location, Program] | None:
+        return self.query.compiled() if len(self.text) <= _CACHED_LENGTH and self.is_valid else None
+
+    def array_at_once(self, root: Node) -> bytes | None:
+        """The text of an array of its matches, if compiled code finds them within a millisecond or two."""
+        return None if self._compiled is None else match_at_once(root, *self._compiled)
 
     def first(self, root: Node) -> Steps[Node | None]:
         """The value of its first match."""

@@ -13,7 +13,7 @@ from .building import Builder
 from .codec import dumps
 from .declaration import wrong_arity
 from .document import Document
-from .nodes import ARRAY, OBJECT, Node, Steps
+from .nodes import ARRAY, OBJECT, PAGE, Node, Steps
 from .parsing import utf8
 from .paths import Path, path_of
 from .replies import as_resp, as_text, in_format
@@ -33,6 +33,9 @@ def _all_matches(root: Node, path: Path) -> Steps[Node]:
     matches = path.matches(root)
     if isinstance(matches, tuple) and matches and isinstance(text := matches[0][1], bytes):
         return b"[%b]" % text
+    if (array := path.array_at_once(root)) is not None and len(array) <= PAGE:
+        yield
+        return array
     builder = Builder(ARRAY)
     for match in matches:
         if match is None:
@@ -89,6 +92,8 @@ def get(ctx: Context, words: list[bytes]) -> Steps[Reply]:
                 (yield from for_each(ctx, root, path, partial(in_format, form=form))) if path.is_valid else []
             )
         return replies
+    if len(paths) == 1 and not (options or paths[0].legacy) and (array := paths[0].array_at_once(root)):
+        return array
     node = yield from (_selected(root, paths[0]) if len(paths) == 1 else _by_path(root, paths))
     layout = [options.get(name, b"") for name in _LAYOUT] if options else ()
     return (yield from as_text(node, *layout))

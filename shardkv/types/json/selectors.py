@@ -6,9 +6,10 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeAlias
 
-from . import access
+from . import access, programs
 from .budget import Budget
 from .nodes import ARRAY, CONTAINERS, Key, Location, Node, size_of
+from .programs import Instruction, Program
 
 Match: TypeAlias = tuple[Location, Node]
 #: Matches in order, with None wherever the search may pause.
@@ -35,6 +36,10 @@ class Selector(ABC):
     def select(self, location: Location, node: Node, search: Search) -> Matches:
         """What this step leads to from one value."""
 
+    @abstractmethod
+    def instruction(self) -> Instruction | None:
+        """This step for the compiled matcher, if that supports it."""
+
 
 class Keys(Selector):
     """``.name``, ``['a','b']`` or ``[0,2]``."""
@@ -43,6 +48,9 @@ class Keys(Selector):
 
     def __init__(self, keys: Sequence[Key]) -> None:
         self.keys = keys
+
+    def instruction(self) -> Instruction | None:
+        return programs.KEYS, tuple(self.keys)
 
     def select(self, location: Location, node: Node, search: Search) -> Matches:
         for key in self.keys:
@@ -60,6 +68,9 @@ class Wildcard(Selector):
 
     __slots__ = ()
 
+    def instruction(self) -> Instruction | None:
+        return (programs.WILDCARD,)
+
     def select(self, location: Location, node: Node, search: Search) -> Matches:
         return (((*location, key), child) for key, child in access.children(node))
 
@@ -71,6 +82,9 @@ class Slice(Selector):
 
     def __init__(self, bounds: slice) -> None:
         self._bounds = bounds
+
+    def instruction(self) -> Instruction | None:
+        return programs.SLICE, self._bounds
 
     def select(self, location: Location, node: Node, search: Search) -> Matches:
         if node[0] != ARRAY:
@@ -87,6 +101,9 @@ class Descendants(Selector):
         key = only_key(following)
         self._needle = key + b":" if isinstance(key, bytes) else b""
         self._scalars = not isinstance(following, Keys | Wildcard | Slice)
+
+    def instruction(self) -> Instruction | None:
+        return (programs.DESCENDANTS,)
 
     def select(self, location: Location, node: Node, search: Search) -> Matches:
         yield location, node
@@ -121,6 +138,16 @@ class Query:
         keys = tuple(key for key in map(only_key, selectors) if key is not None)
         #: Where the only possible match is; None if there can be several.
         self.location: Location | None = keys if len(keys) == len(selectors) else None
+
+    def compiled(self) -> tuple[Location, Program] | None:
+        """The location below which all matches lie, and the program that finds them from there."""
+        start = []
+        for key in map(only_key, self._selectors):
+            if key is None:
+                break
+            start.append(key)
+        program = programs.all_of([selector.instruction() for selector in self._selectors[len(start) :]])
+        return None if program is None else (tuple(start), program)
 
     def walk(self, start: Node, search: Search) -> Matches:
         """The matches below a value, depth first."""

@@ -8,6 +8,12 @@ from functools import lru_cache, partial
 
 from tests.bench.modules import Memory, Request, Speed
 
+_PATHS = {
+    "a wildcard": "$.orders[*].price",
+    "a filter": "$.orders[?(@.price>5 && @.paid==true)].sku",
+    "a descent": "$..price",
+}
+
 
 @lru_cache(maxsize=64)
 def document(number: int, orders: int) -> bytes:
@@ -32,6 +38,9 @@ def _cases(size: str, orders: int, keys: int, whole: int) -> list[Speed]:
     def key(n: int) -> str:
         return f"doc:{n * 7 % keys}"
 
+    def get(path: str, n: int) -> Request:
+        return "JSON.GET", key(n), path
+
     def several(n: int) -> list[str]:
         return [key(n + step) for step in range(10)]
 
@@ -39,6 +48,7 @@ def _cases(size: str, orders: int, keys: int, whole: int) -> list[Speed]:
         Speed(f"JSON.SET {size}", lambda n: ("JSON.SET", key(n), "$", document(n % 61, orders)), setup, whole),
         Speed(f"JSON.GET {size}", lambda n: ("JSON.GET", key(n), "$"), setup, whole),
         Speed(f"JSON.GET a field of {size}", lambda n: ("JSON.GET", key(n), "$.address.city"), setup),
+        *(Speed(f"JSON.GET with {name} in {size}", partial(get, path), setup, whole) for name, path in _PATHS.items()),
         Speed(f"JSON.SET a field of {size}", lambda n: ("JSON.SET", key(n), "$.address.city", f'"town {n}"'), setup),
         Speed(f"JSON.NUMINCRBY in {size}", lambda n: ("JSON.NUMINCRBY", key(n), "$.visits", 1), setup),
         Speed(f"JSON.MGET a field of 10 × {size}", lambda n: ("JSON.MGET", *several(n), "$.visits"), setup, 10_000),

@@ -13,8 +13,9 @@ import pytest
 
 from shardkv.types.json.access import children, text_of
 from shardkv.types.json.codec import dumps
-from shardkv.types.json.nodes import OBJECT, Location, finish
+from shardkv.types.json.nodes import OBJECT, Location, Node, finish
 from shardkv.types.json.parsing import parse
+from shardkv.types.json.paths import path_of
 from tests.support.recordings import Player
 from tests.types.json import examples
 
@@ -73,6 +74,29 @@ def test_values_are_found_and_replaced_alike(rng: Random) -> None:
             assert kernels.find(root, location) == node
             if changed := kernels.replace_in_page(root, location, b"[1]"):
                 assert text_of(changed) == text_of(editing.replaced(root, location, b"[1]"))
+
+
+def matched_alike(root: Node, word: bytes) -> bool:
+    """Whether the compiled matcher took the path. If so it must have found what the walk finds."""
+    path = path_of(word)
+    array = path.array_at_once(root)
+    if array is not None:
+        assert array == b"[%b]" % b",".join(text_of(match[1]) for match in path.matches(root) if match), word
+    return array is not None
+
+
+def test_paths_are_matched_alike(rng: Random) -> None:
+    roots = [finish(parse(examples.text(rng, size))) for size in [1, 4, 20, 20, 600] * 4]
+    paths = [examples.path(rng) for _ in range(400)]
+    paths += [b"$..[?@>0]", b"$..*..a", b"$..[-2:]", b"$..[1:9:3]", b"$..[-9,1]", b"$..[?(@.a&&(@.b||@[0]!=1))].*"]
+    assert sum(matched_alike(root, path) for root in roots for path in paths) > 5000
+
+
+@pytest.mark.parametrize("sign", [b"<", b"<=", b">", b">=", b"==", b"!="])
+def test_scalars_are_compared_alike(sign: bytes) -> None:
+    scalars = [*examples.SCALARS, 0.1, 0.30000000000000004, 0.3, 2**53 + 1, 2.0**53, -1e-7, "a b", "a\n", "é", "q"]
+    for left in [*scalars, [], {}]:
+        assert matched_alike(finish(parse(dumps([[left, right] for right in scalars]))), b"$[?@[0]%b@[1]]" % sign)
 
 
 def assert_alike(requests: list[list[bytes]], resp3: bool) -> None:
