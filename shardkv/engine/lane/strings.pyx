@@ -14,6 +14,7 @@ from .requests cimport Request, Word, integer, is_word, word
 
 cdef enum:
     LARGE = 64 * 1024  #: a longer string is not copied
+    FREED_AT_ONCE = 1024 * 1024  #: SET leaves a longer old value to the plain command
 
 cdef long long LATEST = LLONG_MAX // 4
 
@@ -23,6 +24,10 @@ cdef inline bint is_small(Request *request) noexcept:
     if request.entry == NULL or request.entry.kind < AS_OBJECT:
         return True
     return PyBytes_CheckExact(request.value) and PyBytes_GET_SIZE(request.value) <= LARGE
+
+
+cdef inline bint is_replaceable(Request *request) noexcept:
+    return is_small(request) or (PyBytes_CheckExact(request.value) and PyBytes_GET_SIZE(request.value) <= FREED_AT_ONCE)
 
 
 cdef inline Word string_at(Request *request, char *buffer) noexcept:
@@ -146,7 +151,7 @@ cdef int set_(Lane lane, Request *request) except -1:
     cdef Word *option
     cdef char[24] moment
     cdef Word[5] told
-    if not is_small(request):
+    if not is_replaceable(request):
         return LEFT
     cdef bint compares = request.count > 4 and is_comparison(&request.word[3])
     if compares:
