@@ -1,4 +1,4 @@
-"""The listeners of the node: who comes in as a client, and who is told why not."""
+"""Accepts client connections, or refuses them with an error."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     Welcome: TypeAlias = Callable[[socket.socket], SecureSocket]
 
-#: Out of file descriptors: how long the listeners rest.
+#: How long accepting pauses when the process is out of file descriptors.
 ACCEPT_REST_SECONDS: Final = 0.1
 
 _TOO_MANY: Final = b"-ERR max number of clients reached\r\n"
@@ -65,7 +65,7 @@ class Reception:
         self._listeners: dict[int, socket.socket] = {}
         self._secured: dict[int, Welcome] = {}  #: listeners whose clients speak TLS
         self._resting_until = 0.0
-        self._told = ""  #: why nobody can be accepted, as the log has it
+        self._told = ""  #: the logged reason why accepting fails
 
     def listen(self, socks: Iterable[socket.socket], secure: Welcome | None = None) -> None:
         """Accept clients from these listening sockets; ``secure`` puts each one inside TLS."""
@@ -76,7 +76,7 @@ class Reception:
             self._poller.register(sock.fileno(), READ)
 
     def stop_listening(self, socks: Iterable[socket.socket]) -> None:
-        """Accept nobody from these any more, and close them."""
+        """Stop accepting from these sockets and close them."""
         for sock in socks:
             fd = sock.fileno()
             del self._listeners[fd]
@@ -85,18 +85,18 @@ class Reception:
             sock.close()
 
     def close(self) -> None:
-        """Let nobody in any more."""
+        """Close all listeners."""
         self.stop_listening(list(self._listeners.values()))
 
     def look(self) -> None:
-        """Accept again if the rest is over; called about ten times a second."""
+        """Resume accepting after a pause; called about ten times a second."""
         if self._resting_until and stopwatch() >= self._resting_until:
             self._resting_until = 0.0
             for fd in self._listeners:
                 self._poller.modify(fd, READ)
 
     def accept(self, fd: int) -> None:
-        """Somebody may be at the door: take whoever is there, up to the most of a cycle."""
+        """Accept pending connections, up to the limit per cycle."""
         listener = self._listeners.get(fd)
         if listener is None:
             return
@@ -112,7 +112,7 @@ class Reception:
                 if error.errno in (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM):
                     self._rest(error)
                     return
-                continue  # the client went away before we took it
+                continue  # the client disconnected before it was accepted
             self._told = ""
             self.admit(sock, peer, secure)
 
@@ -128,7 +128,7 @@ class Reception:
         self._resting_until = stopwatch() + ACCEPT_REST_SECONDS
 
     def admit(self, sock: socket.socket, peer: object, secure: Welcome | None) -> None:
-        """Make a client of a connection, or tell it why not and close it."""
+        """Open a session for a connection, or send an error and close it."""
         sock.setblocking(False)
         stats = self._stats
         refusal = b""

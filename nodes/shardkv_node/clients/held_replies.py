@@ -1,7 +1,6 @@
-"""Replies that wait until what they tell can't be lost any more (``durability quorum``).
+"""Replies that wait until the writes they reflect are on a quorum (``durability quorum``).
 
-When they may leave is for ``shardkv.state.replication.answers`` to say. They do so in the order in which they were
-made, so that one queue serves all clients.
+``shardkv.state.replication.answers`` decides when. They are released in order, so one queue serves all clients.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class HeldReplies:
-    """The queue. How much of it is a client's stands in ``connection.held``."""
+    """The queue. ``connection.held`` counts each client's bytes in it."""
 
     __slots__ = ("_answers", "_queue")
 
@@ -28,23 +27,23 @@ class HeldReplies:
         self._queue: deque[tuple[int, float, list[tuple[Connection, bytes]]]] = deque()
 
     def may_leave(self) -> bool:
-        """Whether what was made just now, with all writes shared, need not wait."""
+        """Whether a new reply can be sent at once. All writes must have been passed to the replicas."""
         return not self._queue and self._answers.release(self._answers.written, stopwatch())
 
     def keep(self, replies: list[tuple[Connection, bytes]]) -> None:
-        """Have the replies of a round wait."""
+        """Hold the replies of a round."""
         self._queue.append((self._answers.written, stopwatch(), replies))
         for connection, data in replies:
             connection.held += len(data)
 
     def due(self) -> Iterator[tuple[Connection, bytes]]:
-        """What has waited long enough."""
+        """Remove and yield the replies that are safe now."""
         queue = self._queue
         while queue and self._answers.release(queue[0][0], queue[0][1]):
             yield from self._take()
 
     def all(self) -> Iterator[tuple[Connection, bytes]]:
-        """What waits, whatever the reason."""
+        """Remove and yield all replies."""
         while self._queue:
             yield from self._take()
 

@@ -95,7 +95,7 @@ def listen_unix(path: str, mode: int, group: str, backlog: int) -> socket.socket
 
 
 class Listeners:
-    """The TCP sockets that clients come to: made at start-up, changed by CONFIG SET port and bind."""
+    """The TCP listeners for clients: created at start-up, changed by CONFIG SET port and bind."""
 
     def __init__(
         self,
@@ -116,11 +116,10 @@ class Listeners:
         return bool(self._sockets)
 
     def open(self, addresses: Sequence[str], port: int) -> None:
-        """Listen there, and no longer where it was before; port 0: nowhere. Raises ListenFault, and then all is as it
-        was."""
+        """Replace the listeners; port 0 means none. Raises ListenFault and then keeps the old addresses."""
         before, old = self._where, self._sockets
         if port == before[1]:
-            # An address and the one that stands for all exclude each other on one port: the old ones go first.
+            # A specific and a wildcard address conflict on one port, so the old sockets close first.
             self._close(old)
             old = self._sockets = []
         try:
@@ -135,5 +134,5 @@ class Listeners:
         self._watch(made)
 
     def go_back(self) -> None:
-        """Listen where it was before the last change."""
+        """Undo the last change."""
         self.open(*self._before)

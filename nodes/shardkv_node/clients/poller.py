@@ -11,7 +11,7 @@ from typing import Final, Protocol
 
 READ = 1
 WRITE = 4
-#: Descriptors of one round: more make the clients wait for the server and it for them, fewer cost more system calls.
+#: Descriptors per round. With more, clients and server wait for each other; fewer cost more system calls.
 ROUND_MAX = 32
 
 
@@ -28,8 +28,8 @@ class Poller(Protocol):
         """Change what is watched for."""
 
     def follow(self, fd: int, interest: int) -> None:
-        """The same for a client that is only read from: it is ready once for what has come, and stands behind those
-        that became ready before. Whoever leaves something unread, be it the end, calls this again."""
+        """Like ``modify``, but READ alone is edge-triggered, so clients are reported in order of arrival. Call it again
+        after leaving input, or the end of input, unread."""
 
     def unregister(self, fd: int) -> None:
         """Stop watching."""
@@ -39,7 +39,7 @@ class Poller(Protocol):
         hang-up."""
 
     def close(self) -> None:
-        """Give the descriptor back."""
+        """Close the descriptor."""
 
 
 if sys.platform == "linux":
@@ -47,7 +47,7 @@ if sys.platform == "linux":
     assert select.EPOLLOUT == WRITE
 
     class EpollPoller:
-        """epoll: its bits for reading and writing are ours."""
+        """epoll, whose event bits equal READ and WRITE."""
 
         __slots__ = ("_epoll", "modify", "register", "unregister")
 

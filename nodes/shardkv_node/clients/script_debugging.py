@@ -1,7 +1,7 @@
-"""A client under the debugger of scripts: its line, and the fork that it is left to.
+"""The connection of a client that debugs a script, and the forked child that serves it.
 
-The child has no other descriptor than that client's (and the pipe by which the node learns that it has ended), and a
-copy of all data; it never touches trio, and leaves by ``os._exit``. Redis does the same.
+As in Redis, the child has a copy of all data. It keeps only that client's descriptor and a pipe that signals its end,
+never touches trio, and exits with ``os._exit``.
 """
 
 from __future__ import annotations
@@ -24,23 +24,23 @@ if TYPE_CHECKING:
     from .connection import Connection
 
 RECEIVE: Final = 65536
-#: A client that takes nothing for so long is not waited for.
+#: Sending is abandoned when the client reads nothing for this long.
 SEND_PATIENCE_MS: Final = 5000
 
 
 class Line:
-    """The connection of one client, waited for: a ``Conversation``."""
+    """Blocking access to a client's connection: a ``Conversation``."""
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
 
     @property
     def descriptor(self) -> int:
-        """Of the socket."""
+        """The socket's descriptor."""
         return self._connection.sock.fileno()
 
     def send(self, data: bytes) -> None:
-        """Send all of it, or give up."""
+        """Send all data, unless the client stops reading or disconnects."""
         rest = memoryview(data)
         while rest:
             try:
@@ -49,10 +49,10 @@ class Line:
                 if not self._wait(select.POLLOUT, SEND_PATIENCE_MS):
                     return
             except OSError:
-                return  # it is gone; that is learned from the next receive()
+                return  # disconnected; the next receive() reports it
 
     def receive(self) -> bytes:
-        """Wait for what comes; empty at the end."""
+        """Wait for input; empty at its end."""
         while True:
             try:
                 return self._connection.receive(RECEIVE)
@@ -68,7 +68,7 @@ class Line:
 
 
 def debug_in_a_fork(line: Line, work: Callable[[Conversation], bytes], log: Callable[[str, str], None]) -> None:
-    """Leave the client to a child, which carries out ``work`` and sends what it returns. Raises OSError."""
+    """Fork a child that runs ``work`` and sends its result to the client. Raises OSError."""
     hearing, telling = os.pipe()
     try:
         pid = fork()
@@ -84,7 +84,7 @@ def debug_in_a_fork(line: Line, work: Callable[[Conversation], bytes], log: Call
 
 
 def _be_child(line: Line, work: Callable[[Conversation], bytes], telling: int, log: Callable[[str, str], None]) -> None:
-    """The child's whole life. Does not return."""
+    """The child's main function. Does not return."""
     try:
         gc.disable()
         shed_signals()

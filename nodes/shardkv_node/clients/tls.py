@@ -1,6 +1,6 @@
-"""TLS as the options ask for it: contexts for who comes and for whom we go to, and a socket that the reactor can use.
+"""TLS: contexts for incoming and outgoing connections, and a non-blocking socket for the reactor.
 
-The contexts are made anew by CONFIG SET; a connection keeps the one it was made with.
+CONFIG SET creates new contexts; existing connections keep theirs.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ Stream: TypeAlias = "trio.SocketStream | trio.SSLStream[trio.SocketStream]"
 
 #: The most that one TLS record holds.
 RECORD: Final = 16384
-#: Until it is looked again whether files are to be watched.
+#: Seconds between checks of whether automatic reloading has been turned on.
 _IDLE_SECONDS: Final = 1.0
 _VERSIONS: Final = {
     "tlsv1": ssl.OP_NO_TLSv1,
@@ -44,14 +44,14 @@ _BAD_PROTOCOLS: Final = (
 
 
 class TlsFault(Exception):
-    """The options do not make TLS possible; ``str()`` is one line for the log."""
+    """The TLS options are invalid; ``str()`` is one line for the log."""
 
 
 class SecureSocket:
-    """A non-blocking socket inside TLS, with the few methods of a plain one that are asked of it.
+    """A non-blocking TLS socket with the few socket methods that the node uses.
 
-    ``recv`` and ``send`` raise BlockingIOError where a plain socket would, also while the handshake goes on, which they
-    carry forward. A failed handshake is an OSError.
+    ``recv`` and ``send`` drive the handshake, and raise BlockingIOError during it and where a plain socket would. A
+    failed handshake is an OSError.
     """
 
     __slots__ = ("_log", "_secure", "fileno", "getpeername", "getsockname", "on_established", "setsockopt")
@@ -78,7 +78,7 @@ class SecureSocket:
         """What has arrived, up to about ``most`` bytes; empty at the end."""
         pieces: list[bytes] = []
         got = 0
-        # A record is taken whole or not at all, so that nothing stays here of which the poller knows nothing.
+        # Read whole records only: the poller cannot see bytes that are buffered here.
         while got < most:
             try:
                 piece = self._secure.recv(RECORD)
@@ -90,7 +90,7 @@ class SecureSocket:
                 self._log("verbose", f"Error accepting a client connection: {error.reason or error}")
                 raise
             if not piece:
-                break  # the end; a plain recv finds it again
+                break  # end of input; the next recv reports it again
             pieces.append(piece)
             got += len(piece)
         if pieces and self.on_established is not None:
@@ -99,7 +99,7 @@ class SecureSocket:
         return pieces[0] if len(pieces) == 1 else b"".join(pieces)
 
     def send(self, data: bytes | memoryview) -> int:
-        """Send as much as is taken; how many bytes that were."""
+        """Send what the socket accepts; returns the number of bytes."""
         view = memoryview(data)
         sent = 0
         while sent < len(view):
@@ -112,7 +112,7 @@ class SecureSocket:
         return sent
 
     def close(self) -> None:
-        """Say good-bye, as far as that can be done at once, and close."""
+        """Send close_notify if that does not block, and close."""
         try:
             self._secure.unwrap()
         except (OSError, ValueError):
@@ -120,17 +120,16 @@ class SecureSocket:
         self._secure.close()
 
     def dup(self) -> SharedSocket:
-        """A second way to send by this connection."""
+        """A second handle for sending on this connection."""
         return SharedSocket(self)
 
     def shutdown(self, how: int) -> None:
-        """End the connection below, without a word."""
+        """Shut the TCP connection down without close_notify."""
         socket.socket.shutdown(self._secure, how)
 
 
 class SharedSocket:
-    """Somebody else's use of a connection inside TLS: with a descriptor of its own to wait for, and without the right
-    to close it."""
+    """A second handle of a TLS connection. It has its own descriptor to wait on, and closes only that."""
 
     __slots__ = ("_secure", "_waited")
 
@@ -139,15 +138,15 @@ class SharedSocket:
         self._waited = os.dup(secure.fileno())
 
     def fileno(self) -> int:
-        """What can be waited for."""
+        """The descriptor to wait on."""
         return self._waited
 
     def send(self, data: bytes | memoryview) -> int:
-        """As that of the connection. Raises OSError once that is closed."""
+        """Send on the connection. Raises OSError once that is closed."""
         return self._secure.send(data)
 
     def setsockopt(self, level: int, option: int, value: int) -> None:
-        """An option of the connection below."""
+        """Set an option of the TCP socket."""
         self._secure.setsockopt(level, option, value)
 
     def shutdown(self, how: int) -> None:
@@ -155,7 +154,7 @@ class SharedSocket:
         self._secure.shutdown(how)
 
     def close(self) -> None:
-        """Give the descriptor back."""
+        """Close this handle's descriptor."""
         os.close(self._waited)
 
     def __enter__(self) -> SharedSocket:
@@ -181,7 +180,7 @@ class Tls:
 
     @property
     def contexts(self) -> tuple[ssl.SSLContext | None, ssl.SSLContext | None]:
-        """That for who comes, and that for whom we go to."""
+        """The contexts for incoming and for outgoing connections."""
         return self._server, self._client
 
     @contexts.setter
@@ -195,7 +194,7 @@ class Tls:
         return bool(config.tls_port or config.tls_replication or config.tls_cluster)
 
     def renew(self) -> None:
-        """Make the contexts that the options describe now. Raises TlsFault, and then all is as it was."""
+        """Create contexts from the current options. Raises TlsFault and then changes nothing."""
         if not self.wanted:
             return
         config = self._config
@@ -210,7 +209,7 @@ class Tls:
         self._present(server, config.tls_cert_file, config.tls_key_file, config.tls_key_file_pass)
         self._tune_server(server)
         client = self._context(ssl.PROTOCOL_TLS_CLIENT)
-        client.check_hostname = False  # nodes know each other by address, and by the authority that vouches for them
+        client.check_hostname = False  # nodes are identified by address and certificate authority
         client.verify_mode = ssl.CERT_REQUIRED
         if config.tls_client_cert_file and config.tls_client_key_file:
             secret = config.tls_client_key_file_pass
@@ -221,7 +220,7 @@ class Tls:
         self._taken = self._files()
 
     def _files(self) -> list[tuple[int, int]]:
-        """When the files were changed, and which they are. One that is being replaced is missed once."""
+        """The files' modification times and identities. A file that is being replaced is missed once."""
         config = self._config
         paths = [config.tls_cert_file, config.tls_key_file, config.tls_client_cert_file, config.tls_client_key_file]
         found = []
@@ -232,8 +231,7 @@ class Tls:
         return found
 
     async def watch_files(self) -> None:
-        """Take new certificates as often as ``tls-auto-reload-interval`` says. Bad ones are told of once, and those
-        that are in use stay."""
+        """Reload changed certificates every ``tls-auto-reload-interval``. Invalid ones are logged once and not used."""
         while True:
             if self._config.tls_auto_reload_interval:
                 await trio.sleep(self._config.tls_auto_reload_interval)
@@ -246,12 +244,12 @@ class Tls:
             try:
                 self.renew()
             except TlsFault as fault:
-                self._log("warning", f"The files for TLS have changed and are not taken: {fault}")
+                self._log("warning", f"Cannot reload TLS certificates and keys: {fault}")
             else:
-                self._log("notice", "The files for TLS have changed and were taken")
+                self._log("notice", "TLS certificates and keys reloaded")
 
     def _context(self, protocol: ssl._SSLMethod) -> ssl.SSLContext:
-        """What both sides have in common: versions, ciphers and whom to trust."""
+        """The settings for both directions: versions, ciphers and trusted authorities."""
         config = self._config
         context = ssl.SSLContext(protocol)
         context.minimum_version = ssl.TLSVersion.MINIMUM_SUPPORTED if config.tls_protocols else ssl.TLSVersion.TLSv1_2
@@ -273,7 +271,7 @@ class Tls:
         return context
 
     def _choose_suites(self, context: ssl.SSLContext) -> None:
-        """The suites of TLS 1.3, which Python lets nobody choose before 3.15: then it is better not to start."""
+        """Set the TLS 1.3 suites. Python before 3.15 cannot, so the option is refused there."""
         suites = self._config.tls_ciphersuites
         if not hasattr(context, "set_ciphersuites"):
             raise TlsFault("tls-ciphersuites needs Python 3.15 or later; leave it empty for the library's choice")
@@ -283,7 +281,7 @@ class Tls:
             raise TlsFault(f"Failed to configure ciphersuites: {suites}") from error
 
     def _trust(self, context: ssl.SSLContext) -> None:
-        """Load the certificates of the authorities; without any, nobody is trusted."""
+        """Load the CA certificates; without any, no peer is trusted."""
         file, folder = self._config.tls_ca_cert_file, self._config.tls_ca_cert_dir
         if not file and not folder:
             return
@@ -295,7 +293,7 @@ class Tls:
             ) from error
 
     def _present(self, context: ssl.SSLContext, certificate: str, key: str, secret: str) -> None:
-        """Load what this side shows of itself."""
+        """Load this side's certificate and key."""
         try:
             # Never ask a terminal for the password of a key.
             context.load_cert_chain(certificate, key, password=lambda: secret.encode("utf-8", "surrogateescape"))
@@ -325,13 +323,12 @@ class Tls:
     # ---- connections
 
     def welcome(self, sock: socket.socket) -> SecureSocket:
-        """A client's socket, inside TLS from now on; ``sock`` itself is used no more. Raises OSError."""
+        """Wrap a client's socket in TLS; ``sock`` must not be used afterwards. Raises OSError."""
         assert self._server is not None, "nobody listens for TLS without a context"
         return SecureSocket(self._wrapped(self._server, sock, server=True), self._log)
 
     async def enter(self, sock: socket.socket) -> SecureSocket:
-        """The same for a socket that is connected to another node, once that has shown a certificate. Raises
-        OSError."""
+        """Wrap a socket to another node, and verify that node's certificate. Raises OSError."""
         assert self._client is not None, "nobody is dialled by TLS without a context"
         secure = self._wrapped(self._client, sock, server=False)
         while True:
@@ -353,21 +350,21 @@ class Tls:
         return context.wrap_socket(sock, server_side=server, do_handshake_on_connect=False)
 
     def accepted(self, stream: trio.SocketStream) -> trio.SSLStream[trio.SocketStream]:
-        """A stream that came in, inside TLS."""
+        """Wrap an incoming stream in TLS."""
         assert self._server is not None
         return trio.SSLStream(stream, self._server, server_side=True)
 
     def wrapped(self, connection: socket.socket) -> ssl.SSLSocket:
-        """A connection that we have dialled and that blocks, inside TLS. Raises OSError."""
+        """Wrap a blocking outgoing socket in TLS. Raises OSError."""
         assert self._client is not None
         return self._client.wrap_socket(connection)
 
     def dialled(self, stream: trio.SocketStream) -> trio.SSLStream[trio.SocketStream]:
-        """A stream that we have dialled, inside TLS."""
+        """Wrap an outgoing stream in TLS."""
         assert self._client is not None
         return trio.SSLStream(stream, self._client)
 
 
 def plain(stream: Stream) -> trio.SocketStream:
-    """The connection below TLS, if there is any: where addresses and socket options are."""
+    """The underlying TCP stream, which has the addresses and socket options."""
     return stream.transport_stream if isinstance(stream, trio.SSLStream) else stream

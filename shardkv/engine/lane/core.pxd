@@ -10,7 +10,7 @@ from .requests cimport Names, Request, Turn, Word
 ctypedef int (*Path)(Lane lane, Request *request) except -1
 
 cdef enum:
-    COUNTED = 16  #: commands whose calls are counted before the engine hears of them
+    COUNTED = 16  #: commands whose calls are counted here before the engine's statistics are updated
 
 
 cdef class Known:
@@ -27,16 +27,16 @@ cdef class Known:
     cdef bint keyed  #: the first word is a key
     cdef bint single  #: and the only one
     cdef bint keyless
-    cdef long calls  #: that the engine does not know of yet
-    cdef double microseconds  #: that those took
+    cdef long calls  #: not yet in the engine's statistics
+    cdef double microseconds  #: of those calls
     cdef int element  #: the word that is sought in a large collection, 0 for none
-    cdef bint queueable  #: in a transaction, without a question
+    cdef bint queueable  #: MULTI can queue it without further checks
 
 
-#: Has the processor fetch what the requests of a window are going to need.
+#: Prefetches the memory that a window's requests will need.
 ctypedef int (*Ahead)(Lane lane, Request *requests, int count) except -1
 
-#: Sees to a request of a client that is in MULTI.
+#: Handles a request of a client in MULTI.
 ctypedef int (*QueueUp)(Lane lane, Turn *turn, Request *request) except -1
 
 
@@ -45,11 +45,11 @@ cdef class Lane(Keyspace):
     cdef Ahead ahead
     cdef public bint calm
     cdef object readable_slots  #: ``ReplicaReads.slots_for`` while this is a replica that may serve reads, else None
-    cdef public long long begun  #: the time that the engine's batch has, 0 where it obeys another's
+    cdef public long long begun  #: the time of the engine's batch; 0 while it applies a primary's stream or an AOF
     cdef public bint routing
     cdef public double slow
     cdef public double large_reply
-    cdef public double long_output  #: bytes from which Python has a look at what a client is about to be sent
+    cdef public double long_output  #: output of at least this size is checked against limits in Python
     cdef public bint tracks
     # limits of small collections
     cdef long hash_most, hash_longest, list_fill, intset_most, set_most, set_longest, zset_most, zset_longest
@@ -64,28 +64,28 @@ cdef class Lane(Keyspace):
     cdef object restore  #: see ``cluster/restore_asking.py``
     # ---- a transaction
     cdef QueueUp queue_up
-    cdef Py_ssize_t queued  #: bytes that the session does not know of yet
+    cdef Py_ssize_t queued  #: bytes not yet added to the session's count
     cdef object ended  #: the queue of which EXEC runs the commands now
     # ---- a primary's stream
-    cdef bint obeying  #: no gate asks, and nobody reads the replies
-    cdef public bint replaying  #: it is a log: what is called was counted when that was written
+    cdef bint obeying  #: gates are skipped and replies discarded
+    cdef public bint replaying  #: the stream is an AOF, whose calls are not counted
     cdef object disagree, failure
-    cdef const char *left  #: what comes from here on is Python's
-    cdef const char *refused  #: the end of the first request of that
-    cdef bint partial  #: and that has not come as a whole
+    cdef const char *left  #: the start of the input that is left to Python
+    cdef const char *refused  #: the end of its first request
+    cdef bint partial  #: that request is incomplete
     # ---- counting
     cdef Known last  #: the command of the run that is not accounted yet
     cdef long calls
     cdef double began
     cdef double stamp
     cdef bint stamped  #: no time has passed since ``stamp``
-    cdef PyObject *unbooked[COUNTED]  #: commands with calls that the engine does not know of yet
+    cdef PyObject *unbooked[COUNTED]  #: commands with calls not yet in the engine's statistics
     cdef int counted
     # ---- the window
     cdef Word *words
     cdef Turn *turns
     cdef int turn_count
-    cdef int current  #: whose turn it is
+    cdef int current  #: the index of the running turn
 
     cdef Known known_of(self, object command)
     cdef int add_path(self, str name, Path path) except -1

@@ -1,4 +1,4 @@
-"""What leaves the lane: replies, and the writes that go to the log and to the replicas."""
+"""The lane's output buffers: replies, and writes for the AOF and the replicas."""
 
 from cpython.object cimport PyObject
 from libc.string cimport memcpy
@@ -6,20 +6,20 @@ from libc.string cimport memcpy
 from .requests cimport Word
 
 
-cdef enum:  #: what a path says
+cdef enum:  #: the result of a path
     LEFT = 0  #: it leaves a request to the plain command, with nothing changed
     DONE = 1
 
 
 cdef class Output:
-    """The bytes that have come together in a round."""
+    """The output of one round."""
 
     # ---- replies
     cdef char *out
     cdef size_t size, capacity
-    cdef bint resp3  #: what the client speaks
+    cdef bint resp3  #: the client's protocol
     # ---- writes
-    cdef PyObject *db  #: the database that the client has chosen
+    cdef PyObject *db  #: the client's selected database
     cdef char *log  #: requests to be propagated
     cdef size_t log_size, log_capacity
     cdef PyObject *log_db
@@ -43,14 +43,14 @@ cdef inline char *room(Output output, size_t more) except NULL:
 
 
 cdef inline int say(Output output, const char *text, size_t size) except -1:
-    """Bytes as they are."""
+    """Append raw bytes."""
     memcpy(room(output, size), text, size)
     output.size += size
     return DONE
 
 
 cdef inline char *digits(char *at, unsigned long long number) noexcept nogil:
-    """Writes a number in decimal; the place behind it."""
+    """Write a number in decimal; returns the position after it."""
     cdef char[20] text
     cdef int first = 20
     while True:

@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""What leaves the lane: replies, and the writes that go to the log and to the replicas."""
+"""The lane's output buffers: replies, and writes for the AOF and the replicas."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.mem cimport PyMem_Free, PyMem_Malloc, PyMem_Realloc
@@ -8,11 +8,11 @@ from .borrowed cimport PyList_GET_SIZE
 
 cdef enum:
     FIRST = 64 * 1024  #: bytes
-    ROOMY = 4 * 1024 * 1024  #: bytes of replies for which the room is not kept
+    ROOMY = 4 * 1024 * 1024  #: a larger reply buffer is shrunk at the next round
 
 
 cdef char *enlarged(char *held, size_t *capacity, size_t least) except NULL:
-    """The same bytes, with more room behind them."""
+    """Grow a buffer to at least ``least`` bytes."""
     cdef size_t size = capacity[0]
     cdef char *made
     while size < least:
@@ -44,21 +44,21 @@ cdef class Output:
         """A new round."""
         cdef char *made
         self.size = 0
-        if self.capacity > ROOMY:  # somebody has asked for very much
+        if self.capacity > ROOMY:  # after a very large reply
             made = <char *>PyMem_Realloc(self.out, FIRST)
             if made != NULL:
                 self.out, self.capacity = made, FIRST
         return 0
 
     cdef int grow_out(self, size_t more) except -1:
-        """Have room for so many bytes more."""
+        """Make room for ``more`` bytes."""
         self.out = enlarged(self.out, &self.capacity, self.size + more)
         return 0
 
     # ---- writes
 
     cdef int propagate(self, const char *text, size_t size) except -1:
-        """A request has changed something: these bytes tell it to whoever follows."""
+        """Propagate an encoded request to the AOF and the replicas."""
         if PyList_GET_SIZE(<PyObject *>self.sinks):
             self.log_room(size)
             memcpy(self.log + self.log_size, text, size)
@@ -66,7 +66,7 @@ cdef class Output:
         return 0
 
     cdef int tell(self, Word *words, int count) except -1:
-        """The same, where other words than the request's tell it."""
+        """Propagate a request given as words."""
         cdef char *at
         cdef size_t size = 32
         cdef int i
@@ -89,7 +89,7 @@ cdef class Output:
         return 0
 
     cdef int log_room(self, size_t more) except -1:
-        """Have room for what is propagated next, from the session's database."""
+        """Make room for the next propagated request of the selected database."""
         self.logged = True
         if self.log_db != self.db and self.log_size:
             self.flush_log()

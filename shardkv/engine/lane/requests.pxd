@@ -1,4 +1,4 @@
-"""Requests, as they are cut from what clients have sent, and the names of their commands."""
+"""Parsed requests, and the table of command names."""
 
 from cpython.object cimport PyObject
 from libc.stdint cimport uint64_t
@@ -7,7 +7,7 @@ from ...keyspace.table.compact cimport Entry
 
 
 cdef enum:
-    #: Bytes of half a request that wait for the others here; Python's parser has larger ones.
+    #: The longest incomplete request that is kept for the next read; Python's parser buffers longer ones.
     KEPT_MOST = 16 * 1024
 
 
@@ -17,10 +17,10 @@ cdef struct Word:
 
 
 cdef struct Request:
-    PyObject *known  #: the Known of its command; NULL: this is where Python has to go on
-    Word *word  #: its name and what follows
+    PyObject *known  #: the Known of its command; NULL: Python continues from here
+    Word *word  #: the command name and arguments
     int count  #: of words
-    int turn  #: of whom
+    int turn  #: the index of its client's Turn
     int slot  #: of its first key
     bint timed  #: the first key has an expiry time, which has not passed
     const char *start
@@ -33,18 +33,18 @@ cdef struct Request:
 
 cdef struct Turn:
     PyObject *session
-    PyObject *owner  #: who is told that Python has to go on: the connection
+    PyObject *owner  #: the connection, which is passed to the host
     const char *begin
-    const char *at  #: how far its bytes are cut
+    const char *at  #: how far its input is parsed
     const char *end
     size_t first  #: its replies in the lane's output
     size_t last
     long answered
     bint over  #: Python has taken over
-    bint spilled  #: replies wait in session.out, and all later ones have to stand behind them
-    bint keeps  #: half a request may wait for the rest of it
-    bint cut_short  #: the last request is not whole
-    const char *rest  #: where it begins, if it waits
+    bint spilled  #: replies are in session.out, so later ones must go there too
+    bint keeps  #: an incomplete request may be kept for the next read
+    bint cut_short  #: the last request is incomplete
+    const char *rest  #: its start, if it is kept
     bint wrote  #: it has changed something that was propagated
 
 
@@ -54,7 +54,7 @@ cdef struct Name:
 
 
 cdef class Names:
-    """The commands that go by a plain name, in any case."""
+    """A case-insensitive hash table of command names."""
 
     cdef Name *table
     cdef int count
@@ -95,7 +95,7 @@ cdef inline bint integer(Word *word, long long *value) noexcept:
 
 
 cdef inline bint is_word(Word *word, const char *upper, Py_ssize_t size) noexcept:
-    """Whether it is this one, in any case. ``upper`` consists of letters."""
+    """Compare a word with ``upper``, which consists of capital letters, ignoring case."""
     cdef Py_ssize_t i
     if word.size != size:
         return False

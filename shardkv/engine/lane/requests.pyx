@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Requests, as they are cut from what clients have sent: words without objects, for as long as the bytes stand."""
+"""Parses requests without creating objects: words point into the input, and are valid as long as it is."""
 
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from libc.stdint cimport uint32_t, uint64_t
@@ -21,7 +21,7 @@ cdef inline uint32_t fold(const char *text, Py_ssize_t size, uint64_t *folded) n
     if size > 8:
         folded[1] |= (folded[1] & 0x4040404040404040ULL) >> 1
         folded[2] |= (folded[2] & 0x4040404040404040ULL) >> 1
-    (<unsigned char *>folded)[NAME_MAX] = <unsigned char>size  # tells padding from zero bytes
+    (<unsigned char *>folded)[NAME_MAX] = <unsigned char>size  # distinguishes padding from zero bytes
     return <uint32_t>(((folded[0] ^ folded[1] * 31 ^ folded[2] * 7) * 0x9E3779B97F4A7C15ULL) >> 53)
 
 
@@ -38,7 +38,7 @@ cdef class Names:
         PyMem_Free(self.table)
 
     cdef int add(self, bytes text, object known) except -1:
-        """A name, in lower case, under which a command goes (the caller keeps ``known`` alive)."""
+        """Add a command's lower-case name. The caller keeps ``known`` alive."""
         cdef uint64_t[3] folded
         cdef uint32_t place
         if len(text) > NAME_MAX or not text.translate(None, b".-").isalnum() or self.count >= NAMES // 2:
@@ -73,7 +73,7 @@ cdef class Names:
 
 # ---- from bytes to words
 
-#: What ``header`` gives when the bytes end before it does.
+#: Returned by ``header`` for incomplete input.
 cdef const char *MORE = b"more"
 
 
@@ -104,7 +104,7 @@ cdef const char *header(const char *at, const char *end, char sign, long *value)
 
 
 cdef bint cut_line(Turn *turn, Request *request, int room) noexcept:
-    """Cut a short line of plain words; quotes are for Python."""
+    """Parse a short inline request; quotes are left to Python."""
     cdef const char *at = turn.at
     cdef const char *end = min(turn.end, at + LINE_MOST)
     cdef int count = 0
@@ -133,7 +133,7 @@ cdef bint cut_line(Turn *turn, Request *request, int room) noexcept:
 
 
 cdef bint cut(Turn *turn, Request *request, int room) noexcept:
-    """Cut the next request; whether it is whole and canonical."""
+    """Parse the next request; False if it is incomplete or not canonical."""
     cdef const char *at
     cdef long count, size
     cdef int i
