@@ -22,7 +22,6 @@ from ..state.ports import ClusterPort, DataPlane, ForwarderPort
 from ..state.session import Session
 from ..state.world import World
 from .assembly import assemble
-from .cluster.proxying import Proxying
 from .gates import check, reject
 from .http_guard import HttpGuard
 from .modules.registry import Modules
@@ -31,6 +30,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from ..config import Config
+    from .cluster.proxying import Proxying
 
 
 class Engine:
@@ -65,6 +65,8 @@ class Engine:
         """Route requests by this cluster's slots from now on."""
         self.sharding.cluster, self.sharding.forwarder = cluster, forwarder
         if forwarder is not None:
+            from .cluster.proxying import Proxying  # a standalone node never loads it
+
             self.proxy = Proxying(self.context, forwarder)
             self.commands.route = self.proxy.admit
         apply_config(self.context)

@@ -50,6 +50,7 @@ TEMPLATES = {
     ],
     "keys": [
         "SET $string $element |PX,5|EX,100",
+        "INCRBYFLOAT $string 0.5|-1.25|3|1e3|x",
         "APPEND $string ab",
         "COPY $string $string |REPLACE|replace|DB,1",
         "RENAME|LCS $string $string",
@@ -68,7 +69,7 @@ TEMPLATES = {
         "TIME|DBSIZE|CLIENT,ID|command,count|RANDOMKEY ||x",
         "CONFIG GET maxmemory|MAXMEMORY|save|slaveof|include|none|maxc* ||port",
         "WAIT 0|-1|x 0|5|-1",
-        "SET $string 1 |PX,5",
+        "SET $string 1 |EX,100",
     ],
 }
 
@@ -125,3 +126,10 @@ def test_client_info_is_the_same_in_each_state() -> None:
     for change in changes.encode().split(b";"):
         steps += [[change.split()], 1500, [[b"CLIENT", b"INFO"]]]
     compare(LaneClient(), steps, [b"PING"], False)
+
+
+def test_randomkey_never_returns_an_expired_key() -> None:
+    client = LaneClient()
+    client.pipeline(["SET", "kept", 1], *(["SET", number, 1, "PX", 5] for number in range(20)))
+    client.wait(10)
+    assert client.pipeline(*[["RANDOMKEY"]] * 20) == b"$4\r\nkept\r\n" * 20

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 
 import pytest
 
@@ -161,3 +162,15 @@ def test_functions_and_what_scripts_did_reach_a_replica() -> None:
         assert refusal.text.startswith("READONLY You can't write against a read only replica. script: ")
         assert there("EVAL", "#!lua\nreturn 1", 0) == Refusal("READONLY You can't write against a read only replica.")
         assert there("EVAL", "#!lua flags=no-writes\nreturn redis.call('get', KEYS[1])", 1, "a") == b"v"
+
+
+def test_a_function_in_a_cluster_stays_within_the_slot_of_its_keys(start_node: Callable[..., Node]) -> None:
+    code = "#!lua name=l\nredis.register_function('f', function(_, words) return redis.call(unpack(words)) end)"
+    with start_node(cluster_enabled="yes").client() as client:
+        client.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        wait_for(lambda: client("SET", "b", "other") == "OK")
+        client.must("FUNCTION", "LOAD", code)
+        assert client("FCALL", "f", 1, "a", "SET", "{a}1", "own") == "OK"
+        for words in ("GET b", "SET b x", "MGET {a}1 b", "MSET a x b x", "RENAME {a}1 b"):
+            assert isinstance(client("FCALL", "f", 1, "a", *words.split()), Refusal), words
+        assert client("FCALL", "f", 0, "GET", "b") == b"other"

@@ -4,7 +4,7 @@
 from cpython.object cimport PyObject
 from libc.limits cimport LLONG_MAX, LLONG_MIN
 
-from ...resp.long_doubles import bounded_sum
+from ...resp.long_doubles import bounded_sum, sum_of
 from ...keyspace.table.compact cimport AS_INTEGER, AS_TEXT, Entry, integer_of, value_of
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact
 from .core cimport Lane
@@ -187,6 +187,16 @@ cdef int store(Lane lane, Request *request, object total, Word text, long long m
     return lane.tell(told, 5 if milliseconds else 4)
 
 
+cdef int incrbyfloat(Lane lane, Request *request) except -1:
+    if request.value == NULL or not PyBytes_CheckExact(request.value):
+        return LEFT
+    cdef bytes total = sum_of(<bytes>request.value, text_or_none(&request.word[2]))
+    if total is None:
+        return LEFT
+    store(lane, request, total, word(total, len(total)), 0)
+    return say_bulk(lane, total, len(total))
+
+
 def install(Lane lane):
     """Let the lane answer these commands."""
     lane.add_entry_path("incr", incr)
@@ -194,3 +204,4 @@ def install(Lane lane):
     lane.add_entry_path("incrby", incrby)
     lane.add_entry_path("decrby", decrby)
     lane.add_path("increx", increx)
+    lane.add_path("incrbyfloat", incrbyfloat)

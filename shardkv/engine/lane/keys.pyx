@@ -218,6 +218,26 @@ cdef int scan(Lane lane, Request *request) except -1:
     return DONE
 
 
+cdef int randomkey(Lane lane, Request *request) except -1:
+    """Draws as ``Database.choose`` does. If the key has expired, the plain command draws again."""
+    cdef Request drawn
+    cdef KeyTable table
+    cdef int attempt
+    live = (<object>lane.db).live
+    if lane.routing or not live or PyDict_GET_SIZE(slot_get(lane.db, HIDDEN)):
+        return LEFT
+    rng = lane.engine.rng
+    random = rng.random
+    for attempt in range(64):
+        drawn.slot = live[<Py_ssize_t>(<double>random() * len(live))]
+        table = <KeyTable>PyList_GET_ITEM(lane.values, drawn.slot)
+        if <double>random() * lane.filled < table.count:
+            break
+    cdef bytes key = table.sample(rng, 1, False)[0]
+    drawn.key = <PyObject *>key
+    return lane.locate(&drawn) and say_bulk(lane, key, len(key))
+
+
 def install(Lane lane):
     """Let the lane answer these commands."""
     lane.add_entry_path("exists", exists)
@@ -233,3 +253,4 @@ def install(Lane lane):
     lane.add_entry_path("restore-asking", restore_asking)
     lane.restore = partial(ordinary_value, lane.engine.config)
     lane.add_entry_path("scan", scan)
+    lane.add_path("randomkey", randomkey)

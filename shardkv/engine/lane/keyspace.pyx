@@ -63,6 +63,17 @@ cdef inline int set_key(Request *request, Word *key) except -1:
     return 0
 
 
+cdef int mark_empty(object db, int slot) except -1:
+    """``Database.emptied``. In a small database, most deletions empty a slot."""
+    live, place = db.live, db.place
+    db.occupied[slot] = 0
+    last = live.pop()
+    if <int>last != slot:
+        index = place[slot]
+        live[index], place[last] = last, index
+    return 0
+
+
 cdef class Keyspace(Output):
     """See ``keyspace.pxd``."""
 
@@ -228,7 +239,7 @@ cdef class Keyspace(Output):
         delete_entry(<KeyTable>request.table, first_key(request))
         slot_add(self.db, SIZE, -1)
         if not (<KeyTable>request.table).count:
-            (<object>self.db).emptied((request.slot,))
+            mark_empty(<object>self.db, request.slot)
         return 0
 
     cdef int changed(self, Request *request, long changes) except -1:

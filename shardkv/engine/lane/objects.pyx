@@ -63,7 +63,12 @@ cdef int dump_(Lane lane, Request *request) except -1:
         return LEFT
     encode = short_string if lane.engine.config.rdbcompression else plain_string
     cdef bytes payload = STRING_TYPE + encode(<object>request.value) + RDB_VERSION
-    payload += crc64(payload).to_bytes(8, "little")
+    cdef unsigned long long checksum = crc64(payload)
+    cdef char[8] footer
+    cdef int i
+    for i in range(8):
+        footer[i] = <char>(checksum >> 8 * i)
+    payload += footer[:8]
     lane.hits += 1
     used(lane, request)
     return say_bulk(lane, payload, len(payload))
@@ -91,7 +96,6 @@ cdef int duplicate(Lane lane, Request *request, bint replace) except -1:
         used(lane, &target)
     finally:
         Py_XDECREF(target.key)
-    lane.find(request)  # the new key may have moved it
     lane.dirtied(1)
     lane.propagate(request.start, request.end - request.start)
     return DONE
