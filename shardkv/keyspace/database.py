@@ -5,6 +5,7 @@ A string is ``bytes``, ``int`` or ``bytearray``. Any other value is an object of
 
 from __future__ import annotations
 
+from collections import deque
 from typing import TYPE_CHECKING, Final
 
 from ..values.deadlines import Deadlines
@@ -94,6 +95,20 @@ class Database(SlotTables):
             if self.usage is not None:
                 self.usage.new(slot, key)
         return old is None
+
+    def add_strings(self, slot: int, strings: dict[bytes, bytes]) -> bool:
+        """Store new keys of one slot in bulk. False, and nothing is stored, if each key needs individual attention."""
+        table = self.values[slot]
+        if self.attended or self.accounting is not None or any(map(table.__contains__, strings)):
+            return False
+        before = len(table)
+        if strings:
+            deque(map(table.put, strings, strings.values()), maxlen=0)
+            self.grown(slot, before + 1)
+            self.size += len(strings) - 1
+            self.filled = max(self.filled, len(table))
+            self.access[slot] = self.clock
+        return True
 
     def remove(self, key: bytes) -> Value | None:
         """Remove a key. Returns its value, or None."""

@@ -40,8 +40,8 @@ if TYPE_CHECKING:
 #: Keys per message to the target. Clients are served between messages.
 BATCH: Final = 100
 #: A message of the snapshot takes several batches, until it has this many keys or bytes.
-MESSAGE_KEYS: Final = 500
-MESSAGE_BYTES: Final = 64 * 1024
+MESSAGE_KEYS: Final = 1000
+MESSAGE_BYTES: Final = 128 * 1024
 #: A larger batch is sent key by key: this is the lowest ``proto-max-bulk-len`` that the target may have.
 BATCH_BYTES_MAX: Final = 1024 * 1024
 #: Messages that may be unanswered while the next is made.
@@ -68,8 +68,9 @@ def _batches(database: Database, slots: int) -> Iterator[tuple[int, list[bytes]]
     for slot in filter(database.count_in_slot, slots_of(slots)):
         cursor, keys = database.scan(slot, BATCH, slot + 1, with_hidden=True)
         while True:
-            for start in range(0, len(keys), BATCH):
-                yield slot, keys[start : start + BATCH]
+            parts = max(1, len(keys) // BATCH)
+            for part in range(parts):
+                yield slot, keys[part::parts]
             if not cursor:
                 break
             cursor, keys = database.scan(cursor, BATCH, slot + 1, with_hidden=True)

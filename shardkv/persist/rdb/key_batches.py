@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from . import opcodes
-from .events import Key
 from .faults import RdbFault
 from .packing import Packing
 from .payload import sealed, unsealed
 from .reader import RdbReader
 from .writer import write_slot
+
+try:
+    from .key_taker import take_strings
+except ImportError:
+    take_strings = None  # type: ignore[assignment]  # then the reader reads every key
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -20,16 +25,32 @@ _HEADER: Final = opcodes.MAGIC + b"%04d" % opcodes.VERSION_READ
 _END: Final = bytes((opcodes.EOF,)) + bytes(8)
 
 
+class KeyBatch(NamedTuple):
+    """Values and expiry times (Unix milliseconds) by key."""
+
+    strings: dict[bytes, bytes]
+    others: dict[bytes, Any]
+    expiries: dict[bytes, int]
+
+
 def dump_keys(database: Database, slot: int, keys: list[bytes], config: Config) -> bytes:
     """Those of a slot's ``keys`` that exist, with their expiry times. Raises SaveError."""
     return sealed(write_slot(database.values[slot], Packing.of(config, compress=False), None, keys))
 
 
-def load_keys(payload: bytes, config: Config) -> list[Key]:
+def load_keys(payload: bytes, config: Config) -> KeyBatch:
     """The keys in a payload of ``dump_keys``. Raises RdbFault."""
     opened = unsealed(payload)
     if opened is None:
         raise RdbFault(0, "the version or the checksum is wrong")
     data = _HEADER + opened[0] + _END
-    reader = RdbReader(config, len(data))
-    return [event for event in (*reader.feed(data), *reader.finish()) if isinstance(event, tuple)]
+    batch = KeyBatch({}, {}, {})
+    take = None if take_strings is None else partial(take_strings, batch.strings, batch.expiries)
+    reader = RdbReader(config, len(data), take=take)
+    for event in (*reader.feed(data), *reader.finish()):
+        if isinstance(event, tuple):
+            key, value, expires_at, _, _ = event
+            (batch.strings if type(value) is bytes else batch.others)[key] = value
+            if expires_at is not None:
+                batch.expiries[key] = expires_at
+    return batch

@@ -698,3 +698,30 @@ def take_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
     database.size += accounted
     database.expiring += expiring
     return done - text, keys
+
+
+def take_strings(dict strings not None, dict expiries not None, bytes data not None, Py_ssize_t start):
+    """Add the string keys that come next in ``data`` to the two dicts. Returns the position after them."""
+    assert 0 <= start <= len(data)
+    cdef const uint8_t *text = <const uint8_t *>PyBytes_AS_STRING(data)
+    cdef Source source = Source(text + start, text + len(data))
+    cdef const uint8_t *done = source.at
+    cdef Text name, word
+    cdef int64_t time = 0
+    cdef bint timed
+    while source.end - source.at > 9:
+        timed = source.at[0] == EXPIRE_MS
+        if timed:
+            memcpy(&time, source.at + 1, 8)
+            source.at += 9
+        source.at += 1
+        if (source.at - 1)[0] != TYPE_STRING or not read_text(&source, &name) or not read_text(&source, &word):
+            break
+        key, value = bytes_of(&name), bytes_of(&word)
+        if key is None or value is None:
+            break
+        strings[key] = value
+        if timed:
+            expiries[key] = time
+        done = source.at
+    return done - text
