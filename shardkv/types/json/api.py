@@ -13,8 +13,10 @@ __all__ = ["Document", "Path", "compile_path", "dumps", "select", "select_texts"
 
 
 def compile_path(text: bytes) -> Path:
-    """A JSONPath or legacy path. Raises ReplyError if it is invalid."""
+    """A JSONPath or legacy path. Raises ReplyError if it is invalid. Unlike in commands, ``$a`` means ``$.a``."""
     path = path_of(text)
+    if path.legacy and text.startswith(b"$"):
+        path = path_of(b"$." + text[1:])
     _ = path.query
     return path
 

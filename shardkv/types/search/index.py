@@ -78,6 +78,7 @@ class Sweeps:
     freed: int = 0  #: bytes
     seconds: float = 0.0
     last_seconds: float = 0.0
+    stopped: bool = False  #: by FT.DEBUG
 
 
 class Index:
@@ -94,6 +95,7 @@ class Index:
         self.cursors = 0
         self.uses = 0
         self.used_at = keyspace.now
+        self.expiry_paused = False  #: by FT.DEBUG
         self.dialects: set[int] = set()
         self.failures: defaultdict[bytes | None, Failures] = defaultdict(Failures)  #: by field; None: of all fields
         self._filter = None if schema.filter is None else compile_filter(schema.filter)
@@ -105,7 +107,7 @@ class Index:
         #: The keys of removed documents until they are swept: a running query may have found them already.
         self.retired: Column[bytes] = Column()
         self._dead = BitMap()
-        self._sweeping = False
+        self._sweeper: Iterator[None] | None = None
         self._emptying = 0
         self.sweeps = Sweeps()
         self.default_score = array("f", [schema.score])[0]
@@ -187,7 +189,7 @@ class Index:
                 yield [key for key in keys if key is not None and self.keyspace.visible(0, key)]
         finally:
             self._emptying -= 1
-            self._start_sweep_if_needed()
+            self.start_sweep()
 
     def language_of(self, source: Source) -> str:
         """The language that LANGUAGE_FIELD names, else that of the index."""
@@ -317,20 +319,28 @@ class Index:
         self.text.remove(doc)
         for each in self.fields.values():
             each.remove(doc)
-        self._start_sweep_if_needed()
+        self.start_sweep()
 
     # ---- freeing
 
-    def _start_sweep_if_needed(self) -> None:
-        if not (self._sweeping or self._emptying) and self._needs_sweep():
-            self._sweeping = True
-            self.keyspace.run_in_background(self._sweep_while_needed())
+    def start_sweep(self, *, forced: bool = False) -> None:
+        """Free the entries of removed documents in the background: if they are many, or else if ``forced``."""
+        if self._sweeper is None and not self._emptying and (forced or self._needs_sweep()):
+            self._sweeper = self._sweep_while_needed(forced)
+            self.keyspace.run_in_background(self._sweeper)
+
+    def finish_sweep(self) -> Iterator[None]:
+        """Work on the running sweep until it ends. Closing this generator leaves it running."""
+        for _ in self._sweeper or ():
+            yield
 
     def _needs_sweep(self) -> bool:
-        return len(self.retired) > (_SWEEP_THRESHOLD + len(self.keys) // 4 if self.keys else 0)
+        threshold = _SWEEP_THRESHOLD + len(self.keys) // 4 if self.keys else 0
+        return len(self.retired) > threshold and not self.sweeps.stopped
 
-    def _sweep_while_needed(self) -> Iterator[None]:
-        while self._needs_sweep() and not self.dropped:
+    def _sweep_while_needed(self, forced: bool) -> Iterator[None]:
+        while (forced or self._needs_sweep()) and not self.dropped:
+            forced = False
             size, started = self.memory(), self.keyspace.stopwatch()
             resumed = started
             for _ in self._sweep():
@@ -344,7 +354,7 @@ class Index:
             self.sweeps.freed += max(0, size - self.memory())
             self.sweeps.last_seconds = self.keyspace.stopwatch() - started
             self.sweeps.seconds += self.sweeps.last_seconds
-        self._sweeping = False
+        self._sweeper = None
 
     def _tables(self) -> list[Column[Any]]:
         return [self.scores, self.payloads, *self.columns.values()]

@@ -101,7 +101,7 @@ class Indexes(Service, name="ft_index0", version=23):
     def is_idle(self, name: bytes) -> bool:
         """Whether an index is temporary, and this node has not used it for its time."""
         index = self.indexes.get(name)
-        if index is None or index.schema.temporary is None:
+        if index is None or index.schema.temporary is None or index.expiry_paused:
             return False
         return self.keyspace.now - index.used_at >= index.schema.temporary * 1000
 

@@ -49,6 +49,7 @@ _FIXED: Final = {
 _LIMITS: Final = ("MAXSEARCHRESULTS", "MAXAGGREGATERESULTS")
 
 
+@command("_FT.CONFIG", READS, _ACTION, value("option"), maybe(value("value")), acl="admin", internal=True)
 @command("FT.CONFIG", READS, _ACTION, value("option"), maybe(value("value")), acl="admin")
 def config(ctx: Context, words: list[bytes]) -> Reply:
     """Reads (GET), describes (HELP) or changes (SET) a search option of this node. Deprecated: use CONFIG."""

@@ -82,7 +82,6 @@ def _plan(ctx: Context, words: list[bytes], as_lines: bool) -> Steps[Reply]:
 
     index = open_index(ctx, words[1])
     request = yield from SearchRequest(index, words, ctx.options(SearchOptions), ctx.resp3).parsed()
-    index.dialects.add(request.options.dialect)
     root = yield from Expander(index.text.analyzer, request.options).expand(request.root)
     lines = yield from in_slices(chain(explain(root, index.schema), [b""]), _LINES_PER_SLICE)
     return (yield from in_slices(map(simple, lines), _LINES_PER_SLICE)) if as_lines else b"\n".join(lines)

@@ -31,7 +31,7 @@ class ShapeIndex(FieldIndex):
         self._spherical = not field.flat
         self._rings: Column[tuple[list[list[Point]], tuple[float, ...]]] = Column()  #: and the entry in ``_boxes``
         self._boxes: dict[float, SortedList] = {}
-        self._documents = BitMap()
+        self.documents = BitMap()
         self._points = 0
 
     def prepare(self, values: list[Any]) -> Steps[Shape] | None:
@@ -58,7 +58,7 @@ class ShapeIndex(FieldIndex):
         entry = (*prepared.box, doc)
         self._rings.add(doc, (prepared.rings, entry))
         self._boxes.setdefault(_width_class(prepared.box), SortedList()).add(entry)
-        self._documents.add(doc)
+        self.documents.add(doc)
         self._points += sum(map(len, prepared.rings))
 
     def remove(self, doc: int) -> None:
@@ -66,7 +66,7 @@ class ShapeIndex(FieldIndex):
         if held := self._rings.pop(doc):
             rings, entry = held
             self._boxes[_width_class(entry)].remove(entry)
-            self._documents.discard(doc)
+            self.documents.discard(doc)
             self._points -= sum(map(len, rings))
 
     def take_apart(self) -> Iterator[None]:
@@ -88,7 +88,7 @@ class ShapeIndex(FieldIndex):
         except BadShape as error:
             raise ReplyError(f"Error querying geoshape index: {error}") from None
         holds = within if relation in ("WITHIN", "CONTAINS") else intersects
-        everything, found = self._documents.copy(), BitMap()
+        everything, found = self.documents.copy(), BitMap()
         west, south, east, north = shape.box
         for shift in (0, -360, 360) if self._spherical else (0,):
             query = None

@@ -29,6 +29,11 @@ def display(term: bytes) -> bytes:
     return _MARKS.get(term[:1], term[:1]) + term[1:]
 
 
+def from_display(text: bytes) -> bytes:
+    """The inverse of ``display`` for a derived term."""
+    return next((kind + text[1:] for kind, mark in _MARKS.items() if text.startswith(mark)), text)
+
+
 class Variants(dict[bytes, tuple[bytes, ...]]):
     """The terms of each word, for one language and one kind of field; none for a stop word. A bounded cache."""
 

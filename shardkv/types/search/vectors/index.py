@@ -9,6 +9,7 @@ from typing import Any, Final
 from pyroaring import BitMap
 
 from ....errors import ReplyError
+from ...json.api import compile_path
 from ..arguments import Steps
 from ..fields.field_index import FieldIndex, Unindexable
 from ..schema import Field
@@ -85,6 +86,21 @@ class VectorIndex(FieldIndex):
     def memory(self) -> int:
         """See FieldIndex."""
         return self._store.memory() + (self._successor.memory() if self._successor else 0)
+
+    def summary(self) -> dict[str, object]:
+        """What FT.DEBUG VECSIM_INFO shows."""
+        store = self._store
+        return {
+            "ALGORITHM": "FLAT" if store.graph is None else "HNSW",
+            "TYPE": self.spec["TYPE"],
+            "DIMENSION": self.spec["DIM"],
+            "METRIC": self.spec["DISTANCE_METRIC"],
+            "IS_MULTI_VALUE": int(self.on_json and not compile_path(self.field.path).is_single),
+            "INDEX_SIZE": len(store.live),
+            "INDEX_LABEL_COUNT": len(store.documents),
+            "MEMORY": self.memory(),
+            "LAST_SEARCH_MODE": store.last_search,
+        }
 
     def nearest(
         self, blob: bytes, k: int, allowed: BitMap | None, attributes: Mapping[bytes, bytes]

@@ -46,6 +46,7 @@ class VectorStore:
         self._first: Column[int] = Column()
         self._most_per_document = 1
         self._last_removed = range(0)
+        self.last_search = "EMPTY_MODE"  #: how the latest query was answered, in the terms of FT.DEBUG
         self._slot_size = spec.size + _BYTES_PER_SLOT + 9 * degree
         self._slice = max(1, ELEMENTS_PER_SLICE // (spec["DIM"] + 128))
 
@@ -93,11 +94,13 @@ class VectorStore:
         """The distances of the ``k`` nearest documents."""
         candidates = self.documents if allowed is None else self.documents & allowed
         k = min(k, len(candidates))
+        self.last_search = "STANDARD_KNN" if allowed is None else "HYBRID_ADHOC_BF"
         if not k:
             return {}
         width = max(k, tuning.width) * len(self.owners) // len(candidates) if tuning.width else 0
         for found, _ in self._walks(blob, width, candidates):
             if len(found) >= k:
+                self.last_search = "STANDARD_KNN" if allowed is None else "HYBRID_BATCHES"
                 return (yield from self._scan(blob, self._unlinked(candidates), k, math.inf, found))
             yield
         slots = self._slices(self.live) if allowed is None else self._slots_in(candidates)
@@ -118,6 +121,7 @@ class VectorStore:
 
     def within(self, blob: bytes, radius: float, tuning: Tuning) -> Steps[dict[int, float]]:
         """The distances of the documents that are at most ``radius`` away."""
+        self.last_search = "RANGE_QUERY"
         for found, reach in self._walks(blob, 4 * tuning.width, self.documents):
             inside = {doc: distance for doc, distance in found.items() if distance <= radius}
             if reach > radius * (1 + tuning.epsilon) and 2 * len(inside) <= len(found):
