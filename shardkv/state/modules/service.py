@@ -68,5 +68,5 @@ class Service:
         return 0
 
     def info(self) -> Mapping[str, object]:
-        """Fields for the Modules section of INFO."""
+        """Fields for the Modules section of INFO. A dict as a value is a section of its own."""
         return {}

@@ -18,6 +18,7 @@ from .vectors.spec import parse_vector
 
 MAX_FIELDS: Final = 1024
 MAX_TEXT_FIELDS: Final = 128
+_NARROW_TEXT_FIELDS: Final = 32
 _MAX_TEMPORARY: Final = 1 << 52
 
 #: Options of an index without a value: the attributes of the schema that each one sets.
@@ -104,9 +105,20 @@ def parse_fields(args: Arguments, schema: Schema, *, skip_existing: bool = False
         fields.setdefault(field.name, field)
         if len(fields) > MAX_FIELDS:
             raise ReplyError(f"Schema is limited to {MAX_FIELDS} fields")
-    if sum(field.kind == "TEXT" and not field.noindex for field in fields.values()) > MAX_TEXT_FIELDS:
+    if _count_texts(fields) > MAX_TEXT_FIELDS:
         raise ReplyError(f"Schema is limited to {MAX_TEXT_FIELDS} TEXT fields")
     return fields
+
+
+def _count_texts(fields: dict[bytes, Field]) -> int:
+    return sum(field.kind == "TEXT" and not field.noindex for field in fields.values())
+
+
+def check_widening(schema: Schema, fields: dict[bytes, Field]) -> None:
+    """As in Redis, FT.ALTER cannot go beyond 32 TEXT fields unless the index was created for more."""
+    narrow = schema.field_flags and not schema.max_text_fields
+    if narrow and _count_texts(schema.fields) <= _NARROW_TEXT_FIELDS < _count_texts(fields):
+        raise ReplyError("Cannot add more fields. Declare index with wide fields to allow adding unlimited fields")
 
 
 def _field(args: Arguments, schema: Schema) -> Field:

@@ -11,6 +11,8 @@ from shardkv.module import Context, Keyspace, Reader, ReplyError, Service, Write
 from shardkv.values.globs import glob
 
 from .arguments import shown
+from .info_sections import info_sections
+from .options import SearchOptions
 
 if TYPE_CHECKING:
     from .index import Index
@@ -140,15 +142,7 @@ class Indexes(Service, name="ft_index0", version=23):
         return sum(index.live_memory() for index in self.indexes.values())
 
     def info(self) -> dict[str, object]:
-        indexes = self.indexes.values()
-        return {
-            "search_number_of_indexes": len(indexes),
-            "search_number_of_active_indexes_indexing": sum(index.backlog.scanning for index in indexes),
-            "search_used_memory_indexes": sum(index.memory() for index in indexes),
-            "search_total_indexing_time": round(sum(index.backlog.seconds for index in indexes) * 1000, 3),
-            **{f"search_dialect_{n}": int(any(n in index.dialects for index in indexes)) for n in range(1, 5)},
-            "search_errors_indexing_failures": sum(index.failures[None].count for index in indexes),
-        }
+        return info_sections(list(self.indexes.values()), self.keyspace.options(SearchOptions))
 
 
 def _covers(selector: Selector, prefix: bytes, need: int) -> bool:

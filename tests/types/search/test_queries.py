@@ -57,7 +57,7 @@ def test_negated_words_are_stemmed_too(client: EngineClient) -> None:
 def test_aliases_are_listed_and_info_has_a_search_section(client: EngineClient) -> None:
     client("FT.ALIASADD", "other", "i")
     assert client("FT.ALIASLIST", "i") == ["other"]
-    assert "# search\r\nsearch_number_of_indexes:1\r\n" in client("INFO", "search")
+    assert "# search_indexes\r\nsearch_number_of_indexes:1\r\n" in client("INFO", "search")
 
 
 def test_a_parameter_is_never_read_as_syntax(client: EngineClient) -> None:

@@ -36,6 +36,11 @@ KNOWN = (
     Difference("a missing dictionary is empty", request="FT.DICTDUMP"),
     Difference("BM25STD applies the weight of a word", "scores: each", r".*\$weight:3} SCORER BM25STD"),
     Difference(
+        "BM25STD explains a weight of 1 too",
+        request=".*BM25STD",
+        accept=lambda want, have: str(want) == str(have).replace("Weight 1.00 * IDF", "IDF"),
+    ),
+    Difference(
         "words are stemmed under every operator",
         request=r"FT.EXPLAIN .*([-~]\(?a1|-the cat|KNN)|FT.SEARCH books hello ~kings",
         accept=lambda _, have: not str(have).startswith("-"),
@@ -68,7 +73,7 @@ KNOWN = (
     Difference("a JSON path needs no $", request="FT.SEARCH new1 "),
     Difference("HIGHLIGHT passes over other fields", "json: values", ".*AS first HIGHLIGHT"),
     # Another implementation
-    Difference("there is no FT.DEBUG", request="FT.DEBUG"),
+    Difference("FT.DEBUG shows other structures", request="FT.DEBUG"),
     Difference("Snowball 3", request="FT.EXPLAIN a universities"),
     Difference("records are counted differently", "info: fields", "EVAL.*num_records"),
     Difference("a null is returned as one", "json: values", r".*RETURN 1 total DIALECT [34]"),

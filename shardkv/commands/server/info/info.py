@@ -256,6 +256,13 @@ def _text(title: str, fields: Iterable[tuple[str, object]]) -> str:
     return f"# {title}\r\n" + field_lines(fields)
 
 
+def _module_text(title: str, fields: Iterable[tuple[str, object]]) -> str:
+    """A module's field whose value is a dict is a section of its own."""
+    fields = list(fields)
+    sections = (_text(name, value.items()) for name, value in fields if isinstance(value, dict))
+    return "\r\n".join((_text(title, [field for field in fields if not isinstance(field[1], dict)]), *sections))
+
+
 def render(ctx: Context, sections: Iterable[str]) -> str:
     """The text of INFO. ``sections`` are lower-case section or module names, ``default``, ``all`` or ``everything``.
     Unknown names are ignored."""
@@ -268,7 +275,7 @@ def render(ctx: Context, sections: Iterable[str]) -> str:
         if title.lower() in wanted and (
             section is not _hotkeys or ctx.statistics.instruments.hot_keys.latest is not None
         ):
-            texts.append(_text(title, section(ctx, facts)))
+            texts.append((_module_text if section is _modules else _text)(title, section(ctx, facts)))
     for module in ctx.modules.listing() if wanted.keys() - _ALL else ():
         name = module[b"name"].decode()
         if name.lower() in wanted:
@@ -277,5 +284,5 @@ def render(ctx: Context, sections: Iterable[str]) -> str:
                 for kind in ctx.modules.service_classes(name)
                 for field in ctx.keys.services.get(kind, name).info().items()
             ]
-            texts += [_text(name, fields)] if fields else []
+            texts += [_module_text(name, fields)] if fields else []
     return "\r\n".join(texts)

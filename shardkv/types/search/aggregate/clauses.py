@@ -98,7 +98,8 @@ class Clauses:
             raise ReplyError("Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
         step.keys = read_sort_keys(args)
         if args.accept(b"MAX"):
-            step.count = args.integer("MAX", high=_UINT32_MAX) or None
+            most = args.integer("MAX", high=_UINT32_MAX) or None
+            step.count = 0 if step.count == 0 else most  # LIMIT 0 0 asks for the count alone
 
     def _limit(self, args: Arguments) -> None:
         if len(args) < 2:
@@ -107,8 +108,10 @@ class Clauses:
         step.offset, step.count = (args.integer_or("LIMIT needs two numeric arguments") for _ in range(2))
         if step.offset and not step.count:
             raise ReplyError("The `offset` of the LIMIT must be 0 when `num` is 0")
-        if max(step.count, step.offset) > most:
-            raise ReplyError(f"{'LIMIT' if step.count > most else 'OFFSET'} exceeds maximum of {most}")
+        if step.offset > (most_skipped := self.settings.search_max_search_results):
+            raise ReplyError(f"OFFSET exceeds maximum of {most_skipped}")
+        if step.count > most:
+            raise ReplyError(f"LIMIT exceeds maximum of {most}")
 
     def _paging(self, args: Arguments) -> Paging:
         paging = Paging(1000, self.settings.search_cursor_max_idle)

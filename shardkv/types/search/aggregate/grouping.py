@@ -99,7 +99,7 @@ class Group(Collector):
             for name, value in zip(self.names, values, strict=True):
                 self._columns[name].append(value)
                 if shown := batch.columns.get(displayed(name)):
-                    self._columns.setdefault(displayed(name), []).append(shown[at])
+                    self._columns.setdefault(displayed(name), []).append(_canonical(shown[at]))
         return number
 
     def _reduce(self, groups: Sequence[int], batch: Batch) -> Iterator[None]:

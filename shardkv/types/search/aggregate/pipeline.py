@@ -14,6 +14,7 @@ from ..slicing import in_slices
 from .batches import BATCH, Batch
 from .encoding import RowEncoder, joined, labelled
 from .plan import Plan
+from .sorting import Nearest
 from .stages import Collector, Limit, connect
 from .timer import Timer
 
@@ -81,7 +82,7 @@ class Pipeline:
     def _total(self, has_rows: bool) -> int:
         """Redis reports how many documents or groups it had read when it produced the first row of the reply."""
         stages = self.plan.stages
-        if any(isinstance(stage, Collector) for stage in stages):
+        if any(isinstance(stage, Collector) and not isinstance(stage, Nearest) for stage in stages):
             return 0 if self._replies else self.last.total
         if self._replies:
             return int(has_rows)

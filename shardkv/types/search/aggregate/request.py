@@ -30,7 +30,7 @@ class Request(NamedTuple):
     scored: bytes | None
 
 
-def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOptions, sharded: bool) -> Steps[Request]:
+def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOptions) -> Steps[Request]:
     """The plan of FT.AGGREGATE."""
     index, args = open_index(ctx, words[1]), Arguments(words, 2)
     text = args.required("No query string provided")
@@ -47,7 +47,7 @@ def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOpti
     origin = Matching(index, root, options)
     origin.with_scores = b"ADDSCORES" in flags
     plan = Plan(index, options, origin, [*distance_names(root), *[SCORE] * origin.with_scores])
-    if sharded and isinstance(root, Knn) and root.alias is not None:
+    if isinstance(root, Knn) and root.alias is not None:
         plan.stages.append(Nearest(root.alias, min(root.k, 1 << 32)))
     if b"WITHCOUNT" in flags:
         _count_exactly(clauses, settings.search_max_aggregate_results)

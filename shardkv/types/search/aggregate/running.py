@@ -25,7 +25,7 @@ from .shards import FromShards, answer_shard
 def aggregate(ctx: Context, words: Sequence[bytes], profile: Profile | None = None) -> Steps[Reply]:
     """The reply to FT.AGGREGATE."""
     settings = ctx.options(SearchOptions)
-    request = yield from aggregate_request(ctx, words, settings, ctx.sharded)
+    request = yield from aggregate_request(ctx, words, settings)
     pipeline = yield from _start(ctx, request, b"_FT.AGGREGATE", words, profile)
     if request.paging is not None:
         cursors = ctx.service(Cursors)
@@ -71,7 +71,7 @@ def _start(
     if profile is not None:
         if request.paging is not None:
             raise ReplyError("FT.PROFILE does not support cursor")
-        profile.parsed()
+        profile.parsed(options)
     if ctx.sharded:
         statistics = b"" if request.scored is None else (yield from cluster_statistics(_as_search(request)))
         defaults = b"%d" % options.dialect, b"%d" % options.timeout, options.scorer.encode()
@@ -100,8 +100,9 @@ def _report(pipeline: Pipeline, profile: Profile | None) -> None:
         return
     if isinstance(origin := pipeline.plan.origin, Matching | Candidates):
         profile.matches = origin.matches
+    profile.warnings = pipeline.warnings
     for stage in pipeline.plan.stages:
-        profile.step(stage.title, stage.produced, stage.seconds - stage.upstream.seconds)
+        profile.step(stage.description, stage.produced, stage.seconds - stage.upstream.seconds)
 
 
 def answer_coordinator(ctx: Context, words: list[bytes]) -> Steps[Reply]:
@@ -116,7 +117,7 @@ def answer_coordinator(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     if words[0].upper() == b"_FT.HYBRID":
         request = yield from hybrid_request(ctx, original, settings)
     else:
-        request = yield from aggregate_request(ctx, original, settings, sharded=True)
+        request = yield from aggregate_request(ctx, original, settings)
     if words[1]:
         request.plan.options.statistics = unpacked_statistics(words[1])
     return (yield from answer_shard(request.plan, paged=request.paging is not None))

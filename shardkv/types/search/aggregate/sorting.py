@@ -121,7 +121,7 @@ class Sort(Collector):
 
 
 class Nearest(Sort):
-    """Reduces the ``k`` nearest documents of every shard to the ``k`` nearest of all."""
+    """Orders the results of a KNN query by distance; of those of several shards it keeps the ``k`` nearest."""
 
     def __init__(self, distance: Name, k: int) -> None:
         super().__init__([(distance, True)], 0, k)

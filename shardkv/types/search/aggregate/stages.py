@@ -42,6 +42,11 @@ class Stage(ABC):
     def _next(self, wanted: int) -> Steps[Batch | None]: ...
 
     @property
+    def description(self) -> str:
+        """The title, with what the stage computes."""
+        return self.title
+
+    @property
     def streams(self) -> bool:
         """Whether documents are still being read while rows come out. Only then can a timeout cut the rows short."""
         return self.upstream.streams
@@ -163,6 +168,11 @@ class Apply(Transform):
         self.expression = expression
         self.name = name
 
+    @property
+    def description(self) -> str:
+        """See Stage."""
+        return f"{self.title} - {self.expression.label}"
+
     def _transform(self, batch: Batch) -> Steps[Batch]:
         batch.columns[self.name] = yield from _evaluated(self.expression, batch)
         batch.columns.pop(displayed(self.name), None)
@@ -177,6 +187,11 @@ class Filter(Transform):
     def __init__(self, expression: Expression) -> None:
         self.expression = expression
         self.exact = False
+
+    @property
+    def description(self) -> str:
+        """See Stage."""
+        return f"{self.title} - {self.expression.label}"
 
     @property
     def total(self) -> int:

@@ -100,7 +100,7 @@ def create(ctx: Context, words: list[bytes]) -> Reply:
 @_after_pending_writes
 def alter(ctx: Context, words: list[bytes]) -> Reply:
     """Adds fields to an index."""
-    from ..schema_parser import parse_fields
+    from ..schema_parser import check_widening, parse_fields
 
     index = open_index(ctx, words[1], UNKNOWN_INDEX)
     args = Arguments(words, 2)
@@ -112,6 +112,8 @@ def alter(ctx: Context, words: list[bytes]) -> Reply:
     if not args:
         raise ReplyError("No fields provided")
     fields = parse_fields(args, index.schema, skip_existing=_is_lenient(ctx))
+    if not _is_lenient(ctx):
+        check_widening(index.schema, fields)
     if len(fields) > len(index.schema.fields):
         index.schema.fields = fields
         index.follow_schema(rescan=not skip_scan)

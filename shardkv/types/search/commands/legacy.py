@@ -71,6 +71,9 @@ def _holds(condition: bytes, source: Source) -> bool:
     from ..expressions.parser import MissingValue, parse_expression
 
     expression = parse_expression(condition)
+    for name in expression.properties:
+        if name not in source.schema.fields and source.lookup(name) is None:
+            raise ReplyError(f"Property `{shown(name)}` not loaded nor in pipeline")
     try:
         return bool(expression.evaluate(list(map(source.lookup, expression.properties))))
     except MissingValue:

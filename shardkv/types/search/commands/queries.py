@@ -113,6 +113,7 @@ def _profile(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     args = Arguments(words, 2)
     run = {b"SEARCH": search, b"AGGREGATE": aggregate, b"HYBRID": hybrid}.get(args.word().upper())
     if run is None:
+        open_index(ctx, words[1])  # an unknown index is reported first
         raise ReplyError("No `SEARCH` or `AGGREGATE` provided")
     report = Profile(ctx.service(Indexes).keyspace, args.accept(b"LIMITED"))
     if not args.accept(b"QUERY"):

@@ -13,7 +13,7 @@ from ..arguments import shown
 from .columns import ColumnEvaluator, over_columns
 from .functions import FUNCTIONS, NUMERIC
 from .operators import BINARY, Evaluator, Row, logical, negation
-from .values import NULL, Value, as_number
+from .values import NULL, Value, as_number, as_text
 
 MAX_DEPTH: Final = 100
 MAX_TOKENS: Final = 10_000
@@ -48,6 +48,7 @@ class Expression(NamedTuple):
     properties: tuple[bytes, ...]
     tokens: int
     over_columns: ColumnEvaluator | None
+    label: str  #: its outermost part, for FT.PROFILE
 
 
 def parse_expression(text: bytes) -> Expression:
@@ -56,12 +57,13 @@ def parse_expression(text: bytes) -> Expression:
     root = parser.expression(0)
     if parser.kind != "end":
         raise parser.syntax_error()
-    return Expression(root.evaluate, tuple(parser.properties), parser.tokens, root.over_columns)
+    return Expression(root.evaluate, tuple(parser.properties), parser.tokens, root.over_columns, root.label)
 
 
 class _Node(NamedTuple):
     evaluate: Evaluator
     over_columns: ColumnEvaluator | None
+    label: str
     height: int = 0
 
 
@@ -73,11 +75,14 @@ def _check_depth(depth: int) -> int:
 
 def _above(name: str, evaluate: Evaluator, *operands: _Node) -> _Node:
     height = _check_depth(1 + max((operand.height for operand in operands), default=0))
-    return _Node(evaluate, over_columns(name, [operand.over_columns for operand in operands]), height)
+    kind = "Function" if name[0].isalpha() else "Operator" if name in "+-*/%^" else "Predicate"
+    label = "Inverted" if name == "!" else f"{kind} {name}"
+    return _Node(evaluate, over_columns(name, [operand.over_columns for operand in operands]), label, height)
 
 
 def _constant(value: Value) -> _Node:
-    return _Node(lambda row: value, (lambda columns: repeat(value)) if type(value) is float else None)
+    label = f"Literal {shown(as_text(value))}"
+    return _Node(lambda row: value, (lambda columns: repeat(value)) if type(value) is float else None, label)
 
 
 class _Parser:
@@ -167,10 +172,12 @@ class _Parser:
                 raise MissingValue(message)
             return value
 
-        return _Node(evaluate, itemgetter(at))
+        return _Node(evaluate, itemgetter(at), f"Property {shown(name)}")
 
     def _symbol(self, word: bytes) -> _Node:
         if not self._accept(b"("):
+            if self.kind not in ("sign", "end"):
+                raise self.syntax_error()
             if word != b"NULL":
                 raise ReplyError(f"Unknown symbol '{shown(word)}'")
             return _constant(NULL)

@@ -63,17 +63,19 @@ class FieldIndex(ABC):
 
 
 def scalars(values: list[Any]) -> list[Any]:
-    """The matches of a JSONPath with arrays replaced by their elements, and without nulls."""
-    elements = (element for value in values for element in (value if isinstance(value, list) else (value,)))
+    """The matches of a JSONPath, or the elements of the array that is its only match; without nulls."""
+    elements = values[0] if len(values) == 1 and isinstance(values[0], list) else values
     return [element for element in elements if element is not None]
 
 
 def strings(values: list[Any], kind: str) -> list[bytes]:
-    """The strings among the matches of a JSONPath. Raises Unindexable for other types; TAG fields take booleans."""
+    """The strings among the matches of a JSONPath. Raises Unindexable for other types; a TAG may be one boolean."""
     found = []
     for value in scalars(values):
         if isinstance(value, str):
             found.append(value.encode("utf-8", "surrogatepass"))
+        elif values != [value] and kind != "GEO":
+            raise Unindexable("TEXT/TAG fields can only contain strings or nulls")
         elif isinstance(value, bool) and kind == "TAG":
             found.append(b"true" if value else b"false")
         else:

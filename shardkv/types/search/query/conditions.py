@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 from math import inf, isfinite
-from typing import Final
+from typing import Final, NamedTuple
 
 from shardkv.errors import ReplyError
 
 from ..arguments import Steps, shown, to_integer, to_number
 from ..fields.places import METERS_PER_UNIT
 from . import nodes
-from .lexer import Tokens, unescape
+from .lexer import Token, Tokens, unescape
 from .nodes import Node
 from .options import MAX_SLOP
 
 PATTERNS: Final = ("PREFIX", "SUFFIX", "INFIX", "WILDCARD")
-COMPARISONS: Final = ("==", "!=", "<", "<=", ">", ">=")
 WORDS: Final = ("WORD", "NUMBER")
 _RELATIONS: Final = (b"WITHIN", b"CONTAINS", b"INTERSECTS", b"DISJOINT")
 _BOOLEANS: Final = {b"true": True, b"1": True, b"false": False, b"0": False}
@@ -64,8 +63,10 @@ def _tag(tokens: Tokens) -> Steps[Node]:
         return pattern(tokens)
     words: list[Node] = []
     while not words or tokens.next.kind in (*WORDS, "QUOTED", "PARAM"):
-        quoted = tokens.next.kind == "QUOTED"
-        words.append(nodes.Term(tokens.word(*WORDS, "QUOTED"), verbatim=quoted))
+        kind, written, _ = tokens.next
+        words.append(
+            nodes.Term(tokens.word(*WORDS, "QUOTED"), verbatim=kind == "QUOTED", written=written * (kind == "WORD"))
+        )
         if tokens.pause_is_due():
             yield
     return words[0] if len(words) == 1 else nodes.Intersection(children=words)
@@ -79,20 +80,37 @@ def bound(text: bytes, side: str, refused: float | None = None) -> tuple[float, 
     return number, text.startswith(b"(")
 
 
-def _number(tokens: Tokens, side: str) -> tuple[float, bool]:
-    excluded = tokens.accept("(")
+def _sign(tokens: Tokens) -> int:
+    """Consume the sign before a parameter, or in dialect 1 before a number."""
     signed = tokens.next.kind in ("+", "-") and (tokens.after_next.kind == "PARAM" or not tokens.modern)
-    negated = signed and tokens.take().kind == "-"
-    number, is_open = bound(tokens.value("NUMBER"), side)
-    return -number if negated else number, excluded or is_open
+    return -1 if signed and tokens.take().kind == "-" else 1
+
+
+class _Operand(NamedTuple):
+    """A number between brackets. Only what follows it shows whether it is a limit or a coordinate."""
+
+    excluded: bool
+    sign: int
+    token: Token
+    text: bytes
+
+    @classmethod
+    def read(cls, tokens: Tokens) -> _Operand:
+        return cls(tokens.accept("("), _sign(tokens), tokens.next, tokens.value("NUMBER"))
+
+    def as_limit(self, side: str, refused: float | None = None) -> tuple[float, bool]:
+        as_given = self.token.kind == "PARAM" and self.sign > 0
+        number, is_open = bound(self.text, side, refused if as_given else None)
+        return self.sign * number, self.excluded or is_open
+
+    def as_number(self) -> float:
+        return self.sign * _to_real(self.token.text, self.text)
 
 
 def comparison(tokens: Tokens, field: bytes) -> Node:
     """``>= 5`` after a field."""
     sign = tokens.take().kind
-    if tokens.next.kind == "(":
-        raise tokens.error()
-    number, _ = _number(tokens, "upper" if "<" in sign else "lower")
+    number = _sign(tokens) * _real(tokens)
     found = nodes.Range(
         field, -inf if "<" in sign else number, sign == ">", inf if ">" in sign else number, sign == "<"
     )
@@ -107,17 +125,20 @@ def bracketed(tokens: Tokens, field: bytes) -> Node:
 
 
 def _numeric(tokens: Tokens, field: bytes) -> Node:
-    first = _number(tokens, "lower")
-    if tokens.modern and tokens.next.kind == "]" and not first[1]:
-        return nodes.Range(field, *first, *first)
-    second = _number(tokens, "upper")
+    first = _Operand.read(tokens)
+    if tokens.modern and tokens.next.kind == "]" and not (only := first.as_limit("lower"))[1]:
+        return nodes.Range(field, *only, *only)
+    second = _Operand.read(tokens)
     if tokens.next.kind == "]":
-        return nodes.Range(field, *first, *second)
-    return circle(field, first[0], second[0], _real(tokens), tokens.value(*WORDS, "QUOTED"))
+        return nodes.Range(field, *first.as_limit("lower", inf), *second.as_limit("upper", -inf))
+    return circle(field, first.as_number(), second.as_number(), _real(tokens), tokens.value(*WORDS, "QUOTED"))
 
 
 def _real(tokens: Tokens) -> float:
-    name, text = tokens.next.text, tokens.value("NUMBER")
+    return _to_real(tokens.next.text, tokens.value("NUMBER"))
+
+
+def _to_real(name: bytes, text: bytes) -> float:
     number = to_number(text)
     if number is None:
         raise ReplyError(f"Invalid numeric value ({shown(text)}) for parameter `{shown(name)}`")
@@ -150,25 +171,30 @@ def _named(tokens: Tokens, field: bytes) -> Node:
 def knn(tokens: Tokens) -> nodes.Knn:
     """``[KNN k @field $blob name value ... AS alias]`` with its attributes."""
     tokens.take("[")
-    word, count = tokens.take("WORD"), tokens.next
-    k = to_integer(text := tokens.value("NUMBER"))
-    if k is None or k < 0:
-        if count.kind == "NUMBER":
-            raise tokens.error(count)
-        raise ReplyError(f"Invalid numeric value ({shown(text)}) for parameter `{shown(count.text)}`")
+    word, count = tokens.take("WORD"), tokens.take("NUMBER", "PARAM")
     field, name = unescape(tokens.take("FIELD").text), tokens.take("PARAM").text
     if word.text.upper() != b"KNN":
         raise tokens.error(word, "Expecting Vector Similarity command")
-    node = nodes.Knn(field, name, b"", {}, k=k)
+    node = nodes.Knn(field, name, b"", {})
     while not tokens.accept("]"):
         _set_vector_attribute(node, tokens.take("WORD").text, tokens.value(*WORDS))
     if tokens.accept("=>"):
         attributes(tokens, node)
     tokens.take("END")
-    node.blob = tokens.parameter(name)
+    node.blob, node.k = tokens.parameter(name), _count(tokens, count)
     if node.alias is None:
         node.alias = b"__%b_score" % field
     return node
+
+
+def _count(tokens: Tokens, token: Token) -> int:
+    text = tokens.parameter(token.text) if token.kind == "PARAM" else token.text
+    count = to_integer(text)
+    if count is not None and count >= 0:
+        return count
+    if token.kind == "NUMBER":
+        raise tokens.error(token)
+    raise ReplyError(f"Invalid numeric value ({shown(text)}) for parameter `{shown(token.text)}`")
 
 
 def attributes(tokens: Tokens, node: Node) -> None:
@@ -177,7 +203,7 @@ def attributes(tokens: Tokens, node: Node) -> None:
     while tokens.next.kind != "}":
         name = tokens.take("PARAM").text
         tokens.take(":")
-        _set_attribute(node, name, tokens.value(*WORDS))
+        _set_attribute(node, name, tokens.value(*WORDS, "QUOTED"))
         if not tokens.accept(";"):
             break
     tokens.take("}")
@@ -203,6 +229,8 @@ def _set_attribute(node: Node, name: bytes, value: bytes) -> None:
 
 def _set_vector_attribute(node: nodes.Vector, name: bytes, value: bytes) -> None:
     if name.upper() in (b"AS", b"YIELD_DISTANCE_AS"):
+        if not value:
+            raise ReplyError(f"Invalid value () for `{shown(name)}`")
         if node.alias is not None:
             raise ReplyError(
                 f"Distance field was specified twice for vector query: {shown(node.alias)} and {shown(value)}"

@@ -18,6 +18,7 @@ from ..text import loops
 from ..text.words import MAX_WORD_BYTES
 from . import nodes
 from .hits import POSITIONS_COST, Hits, batch_size, batches, positions_of
+from .lexer import unescape
 from .nodes import Node
 from .options import MAX_SLOP, QueryOptions
 
@@ -183,7 +184,8 @@ class Evaluator:
             raise ReplyError(
                 f"The patterns of the query match more than {FULL_EXPANSIONS} times search-max-prefix-expansions terms"
             )
-        hits = yield from _union(children, b"%b - %b" % (node.kind.encode(), node.text))
+        text = unescape(node.text) if node.kind == "WILDCARD" else node.text
+        hits = yield from _union(children, b"%b - %b" % (node.kind.encode(), text))
         hits.best_only = True
         return hits
 
@@ -193,7 +195,7 @@ class Evaluator:
         found: list[Hits] = []
         for terms in vocabulary.matching(node.kind, node.text, node.distance):
             for term in terms:
-                if (hits := (yield from look_up(term))).ids:
+                if (term or self._options.dialect > 1) and (hits := (yield from look_up(term))).ids:
                     if len(found) == self._options.settings.search_max_prefix_expansions:
                         self._warnings[:] = {*self._warnings, _TRUNCATED}
                         return found

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from ..text.analysis import display
 from . import nodes
+from .lexer import unescape
 from .nodes import Node
 
 if TYPE_CHECKING:
@@ -41,7 +42,9 @@ def explain(node: Node, schema: Schema) -> list[bytes]:
 def _leaf(node: Node) -> bytes:
     match node:
         case nodes.Term():
-            return (display(node.text) or b'""') + b"(expanded)" * node.expanded
+            return (node.written or display(node.text) or b'""') + b"(expanded)" * node.expanded
+        case nodes.Pattern(kind="WILDCARD"):
+            return b"WILDCARD{%b}" % unescape(node.text)
         case nodes.Pattern():
             return b"%b{%b}" % (node.kind.encode(), _STARS.get(node.kind, b"%b") % node.text)
         case nodes.Range():

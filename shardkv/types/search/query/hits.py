@@ -44,6 +44,11 @@ class Hits:
         """Names a word or tag across shards."""
         return b"%b %d %b%b" % (self.kind.encode(), len(self.field), self.field, self.term)
 
+    @property
+    def conditions(self) -> int:
+        """The number of parts that a document must all match."""
+        return len(self.children) if self.kind == "INTERSECT" else 1
+
     def walk(self) -> Iterator[Hits]:
         """The nodes that can contribute to a score: all but those under a negation."""
         waiting = [self]

@@ -42,7 +42,7 @@ def _pattern(modern: bool) -> re.Pattern[bytes]:
         b"PARAM": rb"\$" + _WORD,
         b"QUOTED": _QUOTED if modern else rb"(?!)",
         b"SIGN": rb"""=>|[-|(){}\[\]:;~*%"]""" + (rb"|\+(?=\$)" if modern else b""),
-        b"COMPARISON": rb"[=!]=|[<>]=?" if modern else rb"(?!)",
+        b"COMPARISON": rb"[=!<>]=?" if modern else rb"(?!)",
     }
     return re.compile(b"|".join(b"(?P<%b>%b)" % kind for kind in kinds.items()), re.DOTALL)
 
@@ -57,6 +57,10 @@ _MARGINS: Final = {
     "PARAM": (1, 0),
     "QUOTED": (1, 1),
 }
+
+COMPARISONS: Final = ("==", "!=", "<", "<=", ">", ">=")
+#: After other tokens these signs only separate words.
+_BEFORE_COMPARISON: Final = ("FIELD", *COMPARISONS)
 
 
 class Token(NamedTuple):
@@ -86,7 +90,7 @@ class Tokens:
 
     def _read(self, previous: Token) -> Token:
         match = next(self._matches, None)
-        while match is not None and match.lastgroup == "COMPARISON" and previous.kind != "FIELD":
+        while match is not None and match.lastgroup == "COMPARISON" and previous.kind not in _BEFORE_COMPARISON:
             self.count(1, match.start())
             match = next(self._matches, None)
         if match is None:

@@ -72,8 +72,9 @@ class Term(Node):
     """A word or a tag."""
 
     text: bytes
-    verbatim: bool = False  #: it stood in quotes
+    verbatim: bool = False  #: it stood in quotes, or is a number
     expanded: bool = False  #: a stem, synonym group or sound of a word of the query
+    written: bytes = b""  #: a tag with its escapes, for FT.EXPLAIN
 
 
 @dataclass(slots=True, eq=False, repr=False)

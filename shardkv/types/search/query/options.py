@@ -24,6 +24,8 @@ class QueryOptions:
     def __init__(self, settings: SearchOptions) -> None:
         self.settings = settings
         self.dialect: int = settings.search_default_dialect
+        self._dialect_is_given = False
+        self.timeout_is_warning = False  #: whatever ``search-on-timeout`` says
         self.timeout: int = settings.search_timeout
         self.scorer: str = settings.search_default_scorer
         self.tanh_factor: int = settings.search_bm25std_tanh_factor
@@ -79,6 +81,7 @@ class QueryOptions:
                 if not args:
                     raise ReplyError("Need an argument for DIALECT")
                 self.dialect = args.integer_or("DIALECT requires a non negative integer >=1 and <= 4", 1, 4)
+                self._dialect_is_given = True
             case b"PARAMS":
                 self._set_params(args.counted("PARAMS"))
             case b"TIMEOUT":
@@ -117,6 +120,8 @@ class QueryOptions:
         """Refuse FORMAT EXPAND where it cannot be served. It implies at least dialect 3."""
         if not self.expand:
             return
+        if self._dialect_is_given and self.dialect < MULTI_VALUE_DIALECT:
+            raise ReplyError(f"EXPAND format requires dialect {MULTI_VALUE_DIALECT} or greater")
         if not resp3:
             raise ReplyError("EXPAND format is only supported with RESP3")
         if not schema.on_json:

@@ -8,13 +8,14 @@ from typing import TYPE_CHECKING, Final
 
 from shardkv.errors import ReplyError
 
-from ..arguments import Steps, shown
+from ..arguments import Steps, shown, to_number
 from ..slicing import in_slices
 from ..text.words import fold, split
 from . import conditions, nodes
-from .conditions import COMPARISONS, PATTERNS, WORDS
-from .lexer import TOKENS_PER_SLICE, Tokens, unescape
+from .conditions import PATTERNS, WORDS
+from .lexer import COMPARISONS, TOKENS_PER_SLICE, Tokens, unescape
 from .nodes import Node
+from .restrictions import check_fields
 
 if TYPE_CHECKING:
     from ..schema import Schema
@@ -31,6 +32,7 @@ def parse_query(text: bytes, schema: Schema, options: QueryOptions) -> Steps[Nod
     stopwords = schema.stopword_set() if options.stopwords else frozenset()
     root = yield from (_Modern if tokens.modern else _Dialect1)(tokens, stopwords).query()
     yield from _check(root, schema)
+    yield from check_fields(root, schema, options)
     return root
 
 
@@ -136,9 +138,11 @@ class _Parser(ABC):
         return (yield from self.words())
 
     def word(self) -> Node:
-        literal = self.tokens.next.kind == "WORD"
+        kind = self.tokens.next.kind
         text = fold(self.tokens.word(*WORDS))
-        return nodes.Nothing() if literal and text in self.stopwords else nodes.Term(text)
+        if kind == "WORD":
+            return nodes.Nothing() if text in self.stopwords else nodes.Term(text)
+        return nodes.Term(text, verbatim=self.tokens.modern and to_number(text) is not None)
 
     def _fuzzy(self) -> Node:
         distance = 0

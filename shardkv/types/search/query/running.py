@@ -51,7 +51,7 @@ class Deadline:
             raise ReplyError(f"{shown(self._index.schema.name)}: the index was dropped while the query was running")
         if self._index.keyspace.stopwatch() <= self._end:
             return False
-        if self._options.settings.search_on_timeout == "fail":
+        if self._options.settings.search_on_timeout == "fail" and not self._options.timeout_is_warning:
             raise ReplyError(TIMED_OUT)
         if TIMED_OUT not in self._warnings:
             self._warnings.insert(0, TIMED_OUT)

@@ -118,11 +118,11 @@ class Bm25(TreeScorer):
     def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
         if not self._idf(leaf):
             return "Irrelevant token -> score is 0"
-        weight = "" if leaf.weight == 1 else f"Weight {leaf.weight:.2f} * "
         [length] = self.index.text.norms(array("I", [doc]), LENGTH)
         return (
-            f"{shown(display(leaf.term)) or '*'}: ({score:.2f} = {weight}IDF {self._idf(leaf):.2f} "
-            f"* (F {frequency:.2f} * (k1 1.2 + 1)) / (F {frequency:.2f} + k1 1.2 * (1 - b {self.b} + b {self.b} "
+            f"{shown(display(leaf.term)) or '*'}: ({score:.2f} = Weight {leaf.weight:.2f} "
+            f"* IDF {self._idf(leaf):.2f} * (F {frequency:.2f} * (k1 1.2 + 1)) "
+            f"/ (F {frequency:.2f} + k1 1.2 * (1 - b {self.b} + b {self.b} "
             f"* Doc Len {length:.0f} / Average Doc Len {self.average_length:.2f})))"
         )
 

@@ -156,8 +156,10 @@ class TreeScorer(Scorer):
         return self.document_frequency(hits) or self.statistics.documents
 
     def _parts(self, group: Hits) -> Sequence[Hits]:
-        rarest_first = group.kind == "INTERSECT" and not group.ordered
-        return sorted(group.children, key=self._estimate) if rarest_first else group.children
+        """The children in the order of Redis: of an intersection the rarest first, preferring intersections."""
+        if group.kind != "INTERSECT" or group.ordered:
+            return group.children
+        return sorted(group.children, key=lambda part: self._estimate(part) / part.conditions)
 
     def slops(self, ids: array[int]) -> Steps[list[int]]:
         """How far the top-level parts of the query are apart in each document; at least 1."""

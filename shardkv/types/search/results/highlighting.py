@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from ..schema import Schema
 
 #: Matches with more words than this between them belong to different fragments.
-_MAX_GAP: Final = 8
+_MAX_GAP: Final = 7
 #: LEN counts words, but the context is cut by bytes.
 _BYTES_PER_WORD: Final = 6
 _LETTERS: Final = bytes(set(range(256)) - set(SEPARATORS))
@@ -46,6 +46,8 @@ def occurrences(
 ) -> Iterator[Occurrence]:
     """The words that are indexed under one of the terms in ``weights``."""
     position = 0
+    if not text and b"" in weights:
+        yield Occurrence(0, 0, 1, b"", weights[b""])
     for start, end, word in spans(text, language):
         terms = variants[word]
         position += bool(terms)

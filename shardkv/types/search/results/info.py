@@ -71,7 +71,7 @@ def info_reply(index: Index, parts: list[dict[str, Any]], resp3: bool) -> Reply:
     schema = index.schema
     counts, work = ({name: sum(part[s][name] for part in parts) for name in parts[0][s]} for s in ("counts", "work"))
     failures = {name: Failures() for name in (None, *schema.fields)}
-    for name, count, error, key in (entry for part in parts for entry in part["failures"]):
+    for name, count, error, key in (entry for part in parts for entry in part["failures"] if entry[1]):
         failures[name] = Failures(failures.get(name, Failures()).count + count, error, key)
     reply = {
         "index_name": simple(schema.name),

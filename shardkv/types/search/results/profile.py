@@ -8,12 +8,13 @@ from shardkv.resp.replies import Reply, Simple
 
 from ..arguments import shown, with_simple_strings
 from ..options import SearchOptions
+from ..query.hits import Hits
 from ..text.analysis import display
 
 if TYPE_CHECKING:
     from shardkv.module import Keyspace
 
-    from ..query.hits import Hits
+    from ..query.options import QueryOptions
     from ..query.running import Matches
 
 
@@ -24,13 +25,17 @@ class Profile:
         self.limited = limited
         self.matches: Matches | None = None
         self.shards: list[dict[str, Any]] = []  #: in a cluster, the report of each shard
+        self.warnings: list[str] = []  #: besides those of the matches
+        self._in_keys = False
         self._stopwatch = keyspace.stopwatch
         self._with_times = keyspace.options(SearchOptions).search__print_profile_clock
         self._started = self._parsed = self._last = self._stopwatch()
         self._steps: list[dict[str, Any]] = []
 
-    def parsed(self) -> None:
-        """The request has been parsed."""
+    def parsed(self, options: QueryOptions) -> None:
+        """The request has been parsed. From here on a timeout is reported in the profile, not as an error."""
+        options.timeout_is_warning = True
+        self._in_keys = options.in_keys is not None
         self._parsed = self._last = self._stopwatch()
 
     def step(self, name: str, count: int, seconds: float | None = None) -> None:
@@ -41,14 +46,19 @@ class Profile:
 
     def report(self) -> dict[str, Any]:
         """The profile of this node, as plain data."""
+        warnings = [*self.warnings, *(self.matches.warnings if self.matches else ()), "None"]
         report: dict[str, Any] = {
             **self._time("Total profile time", self._stopwatch() - self._started),
             **self._time("Parsing time", self._parsed - self._started),
             **self._time("Pipeline creation time", 0.0),  # part of parsing here
-            "Warning": self.matches.warnings[0] if self.matches and self.matches.warnings else "None",
+            **self._time("Total GIL time", 0.0),  # no lock is taken here
+            "Warning": warnings[0],
         }
         if self.matches is not None:
-            report["Iterators profile"] = self._iterator(self.matches.root)
+            root, ids = self.matches.root, self.matches.ids
+            if self._in_keys:
+                root = Hits("INTERSECT", ids, [Hits("ID-LIST", ids), root], seconds=root.seconds)
+            report["Iterators profile"] = self._iterator(root)
         return report | {"Result processors profile": self._steps}
 
     def reply(self, results: Reply, resp3: bool) -> Reply:
@@ -61,6 +71,8 @@ class Profile:
         return {name: round(seconds * 1000.0, 3)} if self._with_times else {}
 
     def _iterator(self, hits: Hits) -> dict[str, Any]:
+        if hits.kind == "TEXT" and not hits.ids:
+            hits = Hits("EMPTY", hits.ids, seconds=hits.seconds)
         report: dict[str, Any] = {"Type": hits.kind}
         if hits.term:
             report["Query type" if hits.children else "Term"] = shown(display(hits.term))
@@ -69,6 +81,9 @@ class Profile:
             report["Size"] = hits.document_frequency or len(hits.ids)
         elif hits.kind == "UNION" and self.limited and hits.term != b"UNION":
             report["Child iterators"] = f"The number of iterators in the union is {len(hits.children)}"
+        elif hits.kind == "INTERSECT" and not hits.ordered:
+            rarest_first = sorted(hits.children, key=lambda part: len(part.ids) / part.conditions)
+            report["Child iterators"] = list(map(self._iterator, rarest_first))
         elif hits.kind in ("UNION", "INTERSECT"):
             report["Child iterators"] = list(map(self._iterator, hits.children))
         elif hits.children:

@@ -82,6 +82,8 @@ class SearchRequest:
                 self._filters.append(_geo_filter(args))
             case b"HIGHLIGHT" | b"SUMMARIZE":
                 self.markup.take(option, args)
+            case b"ADDSCORES":
+                raise ReplyError("ADDSCORES is not supported on FT.SEARCH")
             case b"WITHCOUNT" | b"WITHOUTCOUNT":
                 pass  # the exact count costs nothing
             case _:

@@ -71,12 +71,12 @@ def _search(
         request = prepared.request
     else:
         request = SearchRequest(index, words, ctx.options(SearchOptions), ctx.resp3)
-        if is_short(words):
+        if is_short(words) and profile is None:
             prepared = prepare(finished(request.parsed()), words)
         else:
             yield from request.parsed()
     if profile is not None:
-        profile.parsed()
+        profile.parsed(request.options)
     writer = ReplyWriter(request)
     if ctx.sharded:
         total, rows, warnings = _merged(request, (yield from _ask_shards(request, words, profile)))
@@ -168,6 +168,8 @@ def answer_coordinator(ctx: Context, mode: bytes, statistics: bytes, arguments: 
     profile = Profile(index.keyspace, mode == b"LIMITED") if mode in (b"PROFILE", b"LIMITED") else None
     request = SearchRequest(index, [b"FT.SEARCH", *arguments], ctx.options(SearchOptions), resp3=True)
     root = (yield from request.parsed()).root
+    if profile is not None:
+        profile.parsed(request.options)
     if mode == b"STATISTICS":
         scored = next(iter(root.children), Nothing()) if isinstance(root, Knn) else root
         return packb((yield from run_query(index, scored, request.options)).statistics())
