@@ -71,7 +71,7 @@ def compare(plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
                 key = "text" if "get" in script else "number"
                 for command in ("EVALSHA", "FCALL"):
                     tell(f"scripts: {command} of {name}, depth {depth}")
-                    workload = Workload(name, (command, _sha(script), "1", key), weight=10)
+                    workload = Workload(name, (command, _sha(script), "1", key), weight=2 if name == "one GET" else 10)
                     measure = partial(run, workload=workload, depth=depth, plan=plan)
                     samples = in_turns(ours, theirs, plan.rounds, measure, 1 / MOST[name])
                     costs.append(Cost(name, depth, *samples, command))

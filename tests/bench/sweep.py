@@ -129,6 +129,7 @@ def _prepare(client: Client) -> None:
     def must(*words: Word) -> None:
         client.must(*words)
 
+    must("EVAL", "return 0", 0)  # the first script loads Lua
     must("SET", "s", "x" * 100)
     must("SET", "n", 5)
     must("SET", "megabyte", "y" * 1_000_000)

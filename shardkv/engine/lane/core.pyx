@@ -184,7 +184,6 @@ cdef class Known:
         self.name = command.name
         self.stats = stats
         self.queueable = command.queueable
-        self.fine = stats.durations.prepare()
         self.fewest = command.fewest if command.fewest < NEVER else NEVER
         self.most = command.most if command.most < NEVER else NEVER
         self.writes = command.is_write
@@ -879,6 +878,8 @@ cdef class Lane(Keyspace):
             each = microseconds / calls
             place = <long>(each * STEPS_PER_MICROSECOND)
             if 0 <= place < STEPS:
+                if known.fine is None:
+                    known.fine = known.stats.durations.prepare()
                 (<list>known.fine)[place] += calls
             else:
                 known.stats.durations.add(each, calls)

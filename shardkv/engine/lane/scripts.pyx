@@ -15,10 +15,13 @@ from libc.string cimport memcmp
 
 from ...keyspace.hash_slots cimport slot_of
 from ...resp.replies import OK
+from ...scripting.cache import Script
+from ...scripting.functions import Function
 from ...scripting.shebang import ScriptFlags
 from ...state.call import Call
 from ...state.replication.propagation import EVERYBODY
 from ...state.scripting.running import Running, RunningFunction
+from ...state.session import Session
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, slot_get, slot_offset, slot_set
 from .core cimport Known, Lane
 from .inside cimport ANY_SLOT, Inside
@@ -55,8 +58,13 @@ cdef object NOT_SIMPLE = object(), ALL_SINKS = EVERYBODY
 cdef object SCRIPT_RUN = Running, FUNCTION_RUN = RunningFunction
 
 cdef Py_ssize_t DB = slot_offset(Call, b"db"), EFFECTS = slot_offset(Call, b"effects")
-cdef Py_ssize_t SCRIPT_RESP3 = slot_offset(Call, b"script_resp3")
+cdef Py_ssize_t SCRIPT_RESP3 = slot_offset(Call, b"script_resp3"), SESSION = slot_offset(Call, b"session")
+cdef Py_ssize_t SCRIPT_DEBUG = slot_offset(Session, b"script_debug"), KEPT = slot_offset(Script, b"kept")
 cdef Py_ssize_t[14] RUNNING_FIELDS = [slot_offset(Running, name.encode()) for name in Running.__slots__]
+
+
+cdef inline object field(object owner, Py_ssize_t offset):
+    return <object>slot_get(<PyObject *>owner, offset)
 
 
 # ---- below a protected call
@@ -156,6 +164,8 @@ cdef class Launcher:
     cdef Source source
     cdef bint read_only
     cdef object plain, scripts, calls, config, readiness, stopwatch, sandbox, api
+    cdef Py_ssize_t name_at, flags_at, handle_at  #: fields of a Script or Function
+    cdef object store, mark_used
     cdef dict cached
     cdef Inside inside
 
@@ -164,6 +174,9 @@ cdef class Launcher:
         engine = lane.engine
         self.scripts, self.config, self.readiness = engine.scripts, engine.config, engine.readiness
         self.calls, self.stopwatch = self.scripts._calls, engine.time.stopwatch
+        kind = Function if source == BY_NAME else Script
+        self.name_at, self.flags_at, self.handle_at = [slot_offset(kind, name) for name in (b"name", b"flags", b"handle")]
+        self.store, self.mark_used = self.scripts.store, self.scripts.cache._evaluated.move_to_end
         self.cached = self.scripts.cache._by_sha if source == BY_SHA else self.scripts.cache._by_body
 
     def run(self, ctx, list words):
@@ -173,21 +186,23 @@ cdef class Launcher:
         script = self.find(words[1])
         if script is None or (self.inside is None and not self.connect()) or not self.parse(words, &launch):
             return self.plain(ctx, words)
-        session, declared = ctx.session, script.flags
+        session, declared = field(ctx, SESSION), field(script, self.flags_at)
         cdef int flags = declared
-        launch.handle = script.handle or self.sandbox.give_handle(script)
+        launch.handle = field(script, self.handle_at) or self.sandbox.give_handle(script)
         if (
             not launch.handle
             or not self.readiness.calm
             or self.readiness.following
-            or session.script_debug
+            or field(session, SCRIPT_DEBUG)
             or (flags & NO_CLUSTER and self.lane.clustered)
             or (self.read_only and not flags & (COMPATIBLE | NO_WRITES))
             or self.sandbox.limit != self.config.lua_memory_limit
         ):
             return self.plain(ctx, words)
-        name = (<bytes>script.name).decode() if self.source == BY_NAME else script.name
-        db = <object>slot_get(<PyObject *>ctx, DB)
+        name = field(script, self.name_at)
+        if self.source == BY_NAME:
+            name = (<bytes>name).decode()
+        db = field(ctx, DB)
         slot_set(<PyObject *>ctx, EFFECTS, [])
         slot_set(<PyObject *>ctx, SCRIPT_RESP3, False)
         self.begin(name, words, session, declared, &launch)
@@ -200,17 +215,17 @@ cdef class Launcher:
             if not self.lane.calm:
                 self.scripts.overtime.end()
             self.lane.propagation.audience = ALL_SINKS
-            if slot_get(<PyObject *>ctx, DB) != <PyObject *>db:
+            if field(ctx, DB) is not db:
                 ctx.db = session.db = db
         return self.scripts.encoded_reply(ctx, reply) if type(reply) is tuple else reply
 
     cdef object find(self, name):
         if self.source == BY_NAME:
-            functions = <dict>self.scripts.store.registry.functions
+            functions = <dict>self.store.registry.functions
             return functions.get(name) or functions.get(name.lower())
         script = self.cached.get(name)
-        if script is not None and not script.kept:
-            self.scripts.cache._evaluated.move_to_end(script)
+        if script is not None and not field(script, KEPT):
+            self.mark_used(script)
         return script
 
     cdef bint connect(self) except -1:
