@@ -15,8 +15,8 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
-from ..keyspace.slots import SLOT_COUNT, key_slot
-from ..keyspace.table import embedded_size
+from ..keyspace.slots import key_slot
+from ..keyspace.table import embedded_size, slots_with_objects
 from ..module import Value
 from ..state.modules.faults import FAULTS, log_fault
 from ..values.corruption import DamagedValue
@@ -73,7 +73,7 @@ class IdlePacking:
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        self._rested: dict[Database, list[int]] = {}  #: when a slot was last used as it was put to rest
+        self._rested: dict[Database, dict[int, int]] = {}  #: when a slot was last used as it was put to rest
         self._seen = _NEVER  #: commands when the walk began
         self._swept = engine.time.now // 1000  #: when busy slots were last put to rest, in seconds
         self._walk: Iterator[None] | None = None
@@ -100,10 +100,10 @@ class IdlePacking:
             self._swept = clock
         looked = 0
         for database in list(self._engine.keys.databases.opened):
-            rested = self._rested.setdefault(database, [_NEVER] * SLOT_COUNT)
-            for slot in list(database.live):
+            rested = self._rested.setdefault(database, {})
+            for slot in slots_with_objects(database.values, database.live):
                 used = database.access[slot]
-                if used == rested[slot]:
+                if used == rested.get(slot):
                     continue
                 if used <= clock - IDLE:
                     rested[slot] = used
@@ -117,10 +117,8 @@ class IdlePacking:
                         if looked >= PORTION:
                             looked = 0
                             yield
-                    looked += 1
-                    if looked >= PORTION:
-                        looked = 0
-                        yield
+                    if not keys:
+                        yield  # a large slot may have many such buckets
 
 
 def _object_keys(database: Database, slot: int) -> Iterator[list[bytes]]:

@@ -50,7 +50,7 @@ class ExpireCycle:
                 expired += len(due)
                 if not table.expiring:
                     volatile[slot] = 0
-                elif visited % SLOTS_PER_CHECK == 0:
+                elif visited < SLOTS_PER_CHECK or visited % SLOTS_PER_CHECK == 0:
                     self._sample_ttl((table.some_expiry() or 0) - now)
                 visited += 1
                 if len(due) >= KEYS_PER_CHECK and not spent():

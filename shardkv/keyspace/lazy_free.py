@@ -116,7 +116,11 @@ def _database(tables: list[KeyTable]) -> Iterator[int]:
     """Tables with all their keys; a large value is freed part by part."""
     freed = 0
     while tables:
-        for count, values in tables.pop().take_apart():
+        table = tables.pop()
+        if not table.objects and freed + len(table) < PORTION:
+            freed += len(table)
+            continue
+        for count, values in table.take_apart():
             while values:
                 for _ in _parts(values.pop()) or ():
                     yield 0

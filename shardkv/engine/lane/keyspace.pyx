@@ -34,6 +34,9 @@ cdef Py_ssize_t ACCOUNTING = slot_offset(Database, b"accounting")
 cdef Py_ssize_t USAGE = slot_offset(Database, b"usage")
 cdef Py_ssize_t SIZE = slot_offset(Database, b"size")
 cdef Py_ssize_t FILLED = slot_offset(Database, b"filled")
+cdef Py_ssize_t PLACE = slot_offset(Database, b"place")
+cdef Py_ssize_t LIVE = slot_offset(Database, b"live")
+cdef Py_ssize_t OCCUPIED = slot_offset(Database, b"occupied")
 cdef Py_ssize_t USED = slot_offset(MemoryAccounting, b"used")
 cdef Py_ssize_t LIMIT = slot_offset(MemoryAccounting, b"limit")
 cdef Py_ssize_t EARLY_LIMIT = slot_offset(MemoryAccounting, b"early_limit")
@@ -217,14 +220,14 @@ cdef class Keyspace(Output):
     cdef int grown(self, Request *request) except -1:
         """The first key is new."""
         cdef Py_ssize_t count = (<KeyTable>request.table).count
-        if count > 1:
-            slot_add(self.db, SIZE, 1)
-            if count > self.filled:
-                self.filled = count
-                slot_set(self.db, FILLED, count)
-        else:
-            (<object>self.db).grown(request.slot, count)
-            self.filled = slot_int(self.db, FILLED)
+        slot_add(self.db, SIZE, 1)
+        if count > self.filled:
+            self.filled = count
+            slot_set(self.db, FILLED, count)
+        if count == 1:  # as SlotTables.grown
+            (<object>slot_get(self.db, PLACE))[request.slot] = len(<list>slot_get(self.db, LIVE))
+            (<list>slot_get(self.db, LIVE)).append(request.slot)
+            PyByteArray_AS_STRING(slot_get(self.db, OCCUPIED))[request.slot] = 1
         return 0
 
     cdef int remove(self, Request *request) except -1:

@@ -55,7 +55,7 @@ cdef class KeyTable:
     cdef uint64_t seed
     cdef Bucket only
     cdef Py_ssize_t count
-    cdef readonly Py_ssize_t expiring
+    cdef readonly uint32_t expiring, objects
     cdef uint32_t bucket_count, next_due
     cdef object to_pack
 

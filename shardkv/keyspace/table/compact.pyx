@@ -45,6 +45,10 @@ def embedded_size(value, /):
     return 0 if data is None else len(data)
 
 
+def slots_with_objects(tables, list slots, /):
+    return [slot for slot in slots if (<KeyTable?>tables[slot]).objects]
+
+
 def seed_hash(uint64_t seed):
     global next_seed
     next_seed = seed
@@ -125,8 +129,10 @@ cdef int drop_bucket(KeyTable table, list objects) except -1:
     table.expiring -= bucket.expiring
     prefetch_bucket(&bucket, 0)
     for place in range(bucket.capacity):
-        if objects is not None and bucket.cells[place] & CELL_OBJECT:
-            objects.append(<object>object_of(entry_of(bucket.cells[place])))
+        if bucket.cells[place] & CELL_OBJECT:
+            table.objects -= 1
+            if objects is not None:
+                objects.append(<object>object_of(entry_of(bucket.cells[place])))
         if bucket.cells[place]:
             free_entry(entry_of(bucket.cells[place]))
     free_bucket(&bucket)
@@ -313,7 +319,7 @@ cdef class KeyTable:
 
     def check(self):
         cdef uint32_t index, place, count, expiring
-        cdef Py_ssize_t total = 0, total_expiring = 0
+        cdef Py_ssize_t total = 0, total_expiring = 0, objects = 0
         cdef Bucket *bucket
         cdef Entry *entry
         for index in range(self.bucket_count):
@@ -326,8 +332,9 @@ cdef class KeyTable:
                     assert bucket.cells[place] == cell_for(bucket.cells[place] >> TAG_SHIFT, entry)
                     assert not entry.expires or expiry_of(entry)[0] >= bucket.soonest
                     count += 1
+                    objects += entry.kind == AS_OBJECT
                     expiring += entry.expires
             assert count == bucket.count < bucket.capacity and expiring == bucket.expiring
             total += count
             total_expiring += expiring
-        assert total == self.count and total_expiring == self.expiring
+        assert total == self.count and total_expiring == self.expiring and objects == self.objects

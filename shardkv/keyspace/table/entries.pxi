@@ -61,6 +61,9 @@ cdef Entry *write_entry(
     entry.kind, entry.value_size = kind, size
     if kind == AS_OBJECT:
         Py_XINCREF(object_of(entry))
+        table.objects += 1
+    if released != NULL:
+        table.objects -= 1
     if expires:
         expiry_of(entry)[0] = expiry[0]
         bucket.soonest = min(bucket.soonest, expiry[0])
@@ -112,7 +115,7 @@ cdef int set_expiry(KeyTable table, Key key, int64_t *expiry) except -2:
     cdef Py_ssize_t before = table.expiring
     if entry != NULL and (entry.expires or expiry != NULL):
         write_entry(table, key, entry.kind, value_of(entry), entry.value_size, expiry, True)
-    return table.expiring - before
+    return <Py_ssize_t>table.expiring - before
 
 
 cdef int delete_entry(KeyTable table, Key key) except -1:
@@ -125,6 +128,7 @@ cdef int delete_entry(KeyTable table, Key key) except -1:
     remove_cell(bucket, cell)
     table.count -= 1
     table.expiring -= entry.expires
+    table.objects -= entry.kind == AS_OBJECT
     shrink(table, bucket)
     free_entry(entry)
     return True

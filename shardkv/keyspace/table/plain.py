@@ -44,6 +44,11 @@ def embedded_size(value: Value) -> int:
     return 0
 
 
+def slots_with_objects(tables: list[KeyTable], slots: list[int]) -> list[int]:
+    """Those of the slots whose tables have ``objects``."""
+    return [slot for slot in slots if tables[slot].objects]
+
+
 def seed_hash(seed: int) -> None:
     """Seed the hash function of tables created from now on, against hash flooding. Dicts are seeded by Python."""
 
@@ -94,6 +99,11 @@ class KeyTable:
         if self._stamps:
             self._stamps.pop(key, None)
         return self._values.pop(key, None)
+
+    @property
+    def objects(self) -> int:
+        """The number of values that are not embedded."""
+        return len(self._values)
 
     def embed(self, key: bytes) -> None:
         """Embed a collection that has an ``embedded_size``, unless it is referenced elsewhere."""
