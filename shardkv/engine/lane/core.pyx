@@ -1,12 +1,13 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""The lane: requests of plain sessions on a calm node, from their bytes to the bytes of their replies.
+"""The lane: runs requests that no gate could refuse, from their bytes to the bytes of their replies.
 
-It cuts requests without making objects of their words, fetches the entries of all keys of a window into the cache
-together, and answers by a *path* (``strings`` and its kin) what it can prove. For any other request it calls the plain
-command's own function, with everything around it done here. Whatever asks for more care (a gate that may object, half a
-request, a protocol error) is Python's from there on: the host is told, in the order in which clients became ready.
+It parses a *window* of requests without creating objects for their words, prefetches their keys together, and answers
+each by its command's *path* (``strings.pyx`` and its siblings) or else by calling the plain command. Input that needs
+more care (gates, a large incomplete request, a protocol error) is left to the host, in the order of arrival.
 
-The plain commands are the truth. A path answers and changes what they would, held by ``tests/laws``.
+The plain commands are the reference; ``tests/laws`` checks that every path replies and changes exactly the same.
+
+This file has the request loop. The lane's other jobs are included from ``core_parts``, to compile as one unit.
 """
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -62,7 +63,7 @@ cdef enum:
     NEVER = 1 << 30  #: more words than any request has
     LARGE_STRING = 64 * 1024
     PIECES_MOST = 96  #: pieces in ``session.out`` from which Python runs the rest of a pipeline of large replies
-    OUTPUT_MOST = 256 * 1024  #: replies of one client in a round; what comes then is portioned by Python
+    OUTPUT_MOST = 256 * 1024  #: bytes of one client's replies per round; Python runs the rest in batches
 
 # ---- fields of objects with __slots__
 
@@ -123,11 +124,11 @@ cdef object ZERO = 0, ONE = 1, ERROR = ReplyError
 cdef long STEPS = FINE  #: of the histogram of short durations
 cdef double STEPS_PER_MICROSECOND = FINE_SCALE
 cdef double EXACT = EXACT_SECONDS
-#: Seconds from which a call has a place of its own among the durations, and is not counted with its neighbours.
+#: A call of at least this many seconds is timed by itself instead of with its neighbours.
 cdef double ALONE = 10e-6
 
 cdef bint is_large(PyObject *reply) noexcept:
-    """Whether there is a string in a reply that is sent as it is held: to copy a very long one takes long."""
+    """Whether a reply contains a string that is too long to copy."""
     cdef Py_ssize_t i
     if isinstance(<object>reply, bytes):
         return PyBytes_GET_SIZE(reply) > LARGE_STRING
@@ -196,7 +197,7 @@ cdef class Known:
 
 
 class Nothing:
-    """Stands for a command that the lane cannot tell by its name."""
+    """A placeholder for commands that are not in the lane's name table."""
 
     name = "NULL"
     run = None
@@ -231,11 +232,11 @@ cdef bint is_imported(Lane lane, Known known, Request *request) except -1:
 
 
 cdef class Lane(Keyspace):
-    """The lane of one engine. ``host`` is told when Python has to go on:
+    """The lane of one engine. It calls these methods of ``host``:
 
-    - ``leave(owner, data)``: this client's bytes from here on are its concern;
-    - ``answered(owner)``: replies wait in ``session.out``;
-    - ``raised(owner, error)``: a command of ours has failed.
+    - ``leave(owner, data)``: run the rest of this client's input;
+    - ``answered(owner)``: there are replies in ``session.out``;
+    - ``raised(owner, error)``: a command raised an unexpected exception.
     """
 
     def __cinit__(self):
@@ -294,7 +295,7 @@ cdef class Lane(Keyspace):
         return self.add_path(name, path)
 
     def configure(self):
-        """Obey the engine's state as it is now."""
+        """Copy the engine's current state and options."""
         engine = self.engine
         self.calm = engine.readiness.calm
         self.readable_slots = engine.sharding.replica_reads.slots_for if engine.sharding.replica_reads.open else None
@@ -320,8 +321,8 @@ cdef class Lane(Keyspace):
     # ---- a round
 
     cdef int run(self, Turn *turns, int count) except -1:
-        """Carry out what clients have sent, in their order. Replies stand in ``out`` from ``first`` to ``last`` of each
-        turn that is neither ``spilled`` nor ``over``."""
+        """Run the clients' input in order. The replies of each turn that is neither ``spilled`` nor ``over`` are in
+        ``out[first:last]``."""
         cdef Request[WINDOW] requests
         cdef PyObject *keys[WINDOW]
         cdef Lookup[WINDOW] lookups
@@ -420,7 +421,7 @@ cdef class Lane(Keyspace):
                             self.leave(turn, request.start)
                     except Exception as error:
                         self.stale = True
-                        self.size = mark  # half a reply is none
+                        self.size = mark  # discard a partial reply
                         self.spill(turn)
                         turn.over = True
                         if turn.owner == Py_None:
@@ -444,8 +445,8 @@ cdef class Lane(Keyspace):
         return 0
 
     cdef bint cut(self, Turn *turn, Request *request, int room) noexcept:
-        """Cut the next request and find its command; whether it is whole and canonical. A line that writes is not, for it is
-        propagated in the form that it should have had."""
+        """Parse the next request and find its command; False if it is incomplete or not canonical. Inline writes are
+        refused too, because they must be propagated as arrays."""
         cdef Known known
         cdef bint line = turn.at[0] != c"*"
         if not cut(turn, request, room):
@@ -467,7 +468,7 @@ cdef class Lane(Keyspace):
         return self.queueing(<PyObject *>session)
 
     cdef bint enter(self, Turn *turn) except -1:
-        """Have the session's database at hand; False if the gates have to look at what comes."""
+        """Open the session's database; False if its requests must pass the gates."""
         cdef PyObject *session
         if not self.stale:
             return True
@@ -518,7 +519,7 @@ cdef class Lane(Keyspace):
         return self.call(turn, request)
 
     cdef int follow(self, Turn *turn, Request *request) except -1:
-        """One that a primary has carried out. Nobody reads the reply, but an error is a matter between the two."""
+        """Apply a request of a primary. The reply is discarded, but an error is reported."""
         cdef Known known = <Known>request.known
         cdef size_t before = self.size
         if known.writes and self.take(request):
@@ -535,7 +536,7 @@ cdef class Lane(Keyspace):
         return 0
 
     cdef int take(self, Request *request) except -1:
-        """Have a request answered by its path, if that can; nothing is counted yet."""
+        """Try a request's path, without counting the call."""
         cdef Known known = <Known>request.known
         if known.path == NULL or not known.fewest <= request.count <= known.most:
             return LEFT
@@ -557,7 +558,7 @@ cdef class Lane(Keyspace):
         return DONE
 
     cdef int book(self, Turn *turn, Request *request, size_t before) except -1:
-        """A path has answered a request."""
+        """Count a request that its path has answered."""
         cdef Known known = <Known>request.known
         self.stamped = False
         turn.answered += 1
@@ -605,7 +606,7 @@ cdef class Lane(Keyspace):
         return self.invoke(turn, known, words)
 
     cdef int perform(self, Turn *turn, list words) except -1:
-        """Let a request meet the gates."""
+        """Run a request through the gates."""
         self.hand_over(turn)
         self.spill(turn)
         self.stale = self.busy = True
@@ -623,7 +624,7 @@ cdef class Lane(Keyspace):
         return self.engine.commands.routes.refusal(<object>self.session, known.command, words) is None
 
     cdef int invoke(self, Turn *turn, Known known, list words) except -1:
-        """Call the plain command's function with all that belongs to it (``Engine.call`` tells the same in Python)."""
+        """Call the plain command, with timing, propagation and reply. This mirrors ``Engine.call``."""
         cdef PyObject *session = turn.session
         cdef PyObject *context = <PyObject *>self.context
         cdef PyObject *db
@@ -644,7 +645,7 @@ cdef class Lane(Keyspace):
         slot_set(context, CONTEXT.db, <object>db)
         slot_set(context, CONTEXT.dirty, ZERO)
         slot_set(context, CONTEXT.effects, None)
-        slot_set(context, CONTEXT.inside, ONE if self.replaying else ZERO)  # nothing that a log says waits
+        slot_set(context, CONTEXT.inside, ONE if self.replaying else ZERO)  # commands of an AOF never block
         slot_set(context, CONTEXT.command, known.command)
         slot_set(context, CONTEXT.words, words)
         slot_set(context, CONTEXT.client, <object>session)
@@ -699,7 +700,7 @@ cdef class Lane(Keyspace):
             self.close_run()
             self.waiting.serve()
         if PyList_GET_SIZE(slot_get(session, SESSION.out)) > told:
-            # The command has told the client something itself: what was answered before stands in front of that.
+            # The command has queued output itself; the earlier replies must precede it.
             out = <object>slot_get(session, SESSION.out)
             out.insert(told, PyBytes_FromStringAndSize(self.out + turn.first, self.size - turn.first))
             before = self.size = turn.first
@@ -728,7 +729,7 @@ cdef class Lane(Keyspace):
         return 0 if self.calls else restart_clocks(self)
 
     cdef int respond(self, object reply) except -1:
-        """Write what a command answers with."""
+        """Encode a reply."""
         cdef PyObject *item
         cdef Py_ssize_t i, count
         if type(reply) is bytes:
@@ -755,7 +756,7 @@ cdef class Lane(Keyspace):
     # ---- handing over
 
     cdef int sync(self, Turn *turn) except -1:
-        """Have the session say what it has asked for so far."""
+        """Update the session's counters and last command."""
         if turn.answered:
             slot_add(turn.session, SESSION.commands, turn.answered)
             turn.answered = 0
@@ -767,8 +768,8 @@ cdef class Lane(Keyspace):
         return 0
 
     cdef int hand_over(self, Turn *turn) except -1:
-        """Before Python goes on for a session: what was asked for and changed so far is known, and propagated, so that
-        WAIT waits for it and nothing overtakes it."""
+        """Update counters and propagate pending writes before Python continues, so that WAIT covers them and no later
+        write overtakes them."""
         self.sync(turn)
         slot_set(turn.session, SESSION.last_seen, self.engine_now)
         if self.counted:
@@ -781,7 +782,7 @@ cdef class Lane(Keyspace):
         return 0
 
     cdef int spill(self, Turn *turn) except -1:
-        """Let all replies of a client wait in its session, for others stand behind them."""
+        """Move a client's replies to its session, where later ones will follow."""
         turn.spilled = True
         if self.size > turn.first:
             (<list>slot_get(turn.session, SESSION.out)).append(
@@ -791,7 +792,7 @@ cdef class Lane(Keyspace):
         return 0
 
     cdef int leave(self, Turn *turn, const char *start) except -1:
-        """From here on a client's bytes are Python's."""
+        """Leave the client's input from ``start`` on to Python."""
         self.hand_over(turn)
         self.spill(turn)
         self.close_run()
@@ -808,8 +809,8 @@ cdef class Lane(Keyspace):
         return restart_clocks(self)
 
     def give_way(self):
-        """A command takes long: who has been answered in this round gets that now, and whoever has sent something and
-        waits for its turn is Python's, to be served meanwhile."""
+        """During a busy script: release the replies of this round's earlier clients, and leave the later clients' input
+        to Python."""
         cdef Turn *turns = self.turns
         cdef Turn *turn
         cdef int i
@@ -849,7 +850,7 @@ cdef class Lane(Keyspace):
         return seconds_now() if self.stopwatch is None else self.stopwatch()
 
     cdef int end_run(self) except -1:
-        """Count the calls of one command that came one behind the other."""
+        """Count a run of consecutive calls of one command."""
         cdef double now, microseconds
         if not self.calls:
             return 0
@@ -862,7 +863,7 @@ cdef class Lane(Keyspace):
         return 0
 
     cdef int count_calls(self, Known known, long calls, double microseconds) except -1:
-        """Note how often a command was called, and how long all of that took."""
+        """Record a number of calls and their total duration."""
         cdef double each
         cdef long place
         if self.replaying:
@@ -886,12 +887,12 @@ cdef class Lane(Keyspace):
         return 0
 
     cdef int close_run(self) except -1:
-        """The same, and book it."""
+        """End the run and update the engine's statistics."""
         self.end_run()
         return self.book_calls() if self.counted else 0
 
     cdef int book_calls(self) except -1:
-        """Let the engine know what was counted."""
+        """Add the recorded calls to the engine's statistics."""
         cdef Known known
         cdef PyObject *stats
         cdef int i
@@ -936,9 +937,8 @@ cdef class Lane(Keyspace):
         return self.rest if turn.rest == NULL else turn.rest[:turn.end - turn.rest]
 
     def obey(self, session, bytes data, Py_ssize_t begin, disagree):
-        """Carry out the writes that a primary has sent, from ``begin`` on: how far that was, and where the request ends
-        that is for Python. 0: only a part of it has come; -1: it is long, or in no usual form. ``disagree(words,
-        error)`` hears of what fails."""
+        """Apply a primary's writes from offset ``begin``. Returns the offset reached, and the end of the next request,
+        which is for Python: 0 if it is incomplete, -1 if it is long or unusual. Errors go to ``disagree(words, error)``."""
         cdef const char *text = PyBytes_AS_STRING(<PyObject *>data)
         cdef Turn turn
         turn.session = <PyObject *>session
