@@ -100,18 +100,12 @@ cdef class Lane(Keyspace):
     cdef int take(self, Request *request) except -1
     cdef int book(self, Turn *turn, Request *request, size_t before) except -1
     cdef list words_of(self, Request *request)
-    cdef int call(self, Turn *turn, Request *request) except -1
     cdef bint served_here(self, Request *request, Known known, list words) except -1
     cdef int perform(self, Turn *turn, list words) except -1
     cdef int invoke(self, Turn *turn, Known known, list words) except -1
     cdef int respond(self, object reply) except -1
     cdef int sync(self, Turn *turn) except -1
-    cdef int hand_over(self, Turn *turn) except -1
-    cdef int spill(self, Turn *turn) except -1
-    cdef int leave(self, Turn *turn, const char *start) except -1
-    cdef int finish(self, Turn *turn) except -1
     cdef double time(self) except -1
-    cdef int end_run(self) except -1
     cdef int count_calls(self, Known known, long calls, double microseconds) except -1
     cdef int close_run(self) except -1
     cdef int book_calls(self) except -1

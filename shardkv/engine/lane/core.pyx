@@ -65,60 +65,7 @@ cdef enum:
     PIECES_MOST = 96  #: pieces in ``session.out`` from which Python runs the rest of a pipeline of large replies
     OUTPUT_MOST = 256 * 1024  #: bytes of one client's replies per round; Python runs the rest in batches
 
-# ---- fields of objects with __slots__
-
-cdef struct SessionSlots:
-    Py_ssize_t db, plain, reader, resp3, waiting, out, last_seen, last_command, commands, written, ends
-    Py_ssize_t plain_but_for_queue, queue, queue_broken, watch_broken, queue_bytes
-cdef struct ContextSlots:
-    Py_ssize_t session, db, dirty, effects, inside, command, words, client
-cdef struct MessagesSlots:
-    Py_ssize_t held
-cdef struct StatsSlots:
-    Py_ssize_t hits, misses, commands
-cdef struct CommandStatsSlots:
-    Py_ssize_t calls, microseconds, failed
-
-cdef SessionSlots SESSION
-cdef ContextSlots CONTEXT
-cdef MessagesSlots MESSAGES
-cdef StatsSlots STATS
-cdef CommandStatsSlots CALLS
-
-SESSION.db = slot_offset(Session, b"db")
-SESSION.plain = slot_offset(Session, b"plain")
-SESSION.reader = slot_offset(Session, b"reader")
-SESSION.resp3 = slot_offset(Session, b"resp3")
-SESSION.waiting = slot_offset(Session, b"waiting")
-SESSION.out = slot_offset(Session, b"out")
-SESSION.last_seen = slot_offset(Session, b"last_seen")
-SESSION.last_command = slot_offset(Session, b"last_command")
-SESSION.commands = slot_offset(Session, b"commands")
-SESSION.ends = slot_offset(Session, b"close_after_reply")
-SESSION.written = slot_offset(Session, b"written")
-SESSION.plain_but_for_queue = slot_offset(Session, b"plain_but_for_queue")
-SESSION.queue = slot_offset(Session, b"queue")
-SESSION.queue_broken = slot_offset(Session, b"queue_broken")
-SESSION.watch_broken = slot_offset(Session, b"watch_broken")
-SESSION.queue_bytes = slot_offset(Session, b"queue_bytes")
-CONTEXT.session = slot_offset(Context, b"session")
-CONTEXT.db = slot_offset(Context, b"db")
-CONTEXT.dirty = slot_offset(Context, b"dirty")
-CONTEXT.effects = slot_offset(Context, b"effects")
-CONTEXT.inside = slot_offset(Context, b"inside")
-CONTEXT.command = slot_offset(Context, b"command")
-CONTEXT.words = slot_offset(Context, b"words")
-CONTEXT.client = slot_offset(Context, b"client")
-MESSAGES.held = slot_offset(Messages, b"held")
-STATS.hits = slot_offset(Stats, b"hits")
-STATS.misses = slot_offset(Stats, b"misses")
-STATS.commands = slot_offset(Stats, b"commands")
-CALLS.calls = slot_offset(CommandStats, b"calls")
-CALLS.microseconds = slot_offset(CommandStats, b"microseconds")
-CALLS.failed = slot_offset(CommandStats, b"failed")
-
-cdef Py_ssize_t IN_SCRIPT = slot_offset(Context, b"in_script")
-cdef Py_ssize_t READY = slot_offset(Waiting, b"ready")
+include "core_parts/fields.pxi"
 
 cdef object ZERO = 0, ONE = 1, ERROR = ReplyError
 cdef long STEPS = FINE  #: of the histogram of short durations
@@ -126,18 +73,6 @@ cdef double STEPS_PER_MICROSECOND = FINE_SCALE
 cdef double EXACT = EXACT_SECONDS
 #: A call of at least this many seconds is timed by itself instead of with its neighbours.
 cdef double ALONE = 10e-6
-
-cdef bint is_large(PyObject *reply) noexcept:
-    """Whether a reply contains a string that is too long to copy."""
-    cdef Py_ssize_t i
-    if isinstance(<object>reply, bytes):
-        return PyBytes_GET_SIZE(reply) > LARGE_STRING
-    if PyList_CheckExact(reply):
-        for i in range(PyList_GET_SIZE(reply)):
-            if PyBytes_CheckExact(PyList_GET_ITEM(reply, i)) and is_large(PyList_GET_ITEM(reply, i)):
-                return True
-    return False
-
 
 #: A path whose exception the caller checks for, which is cheaper than ``try``.
 ctypedef int (*UncheckedPath)(Lane lane, Request *request) noexcept
@@ -176,53 +111,10 @@ cdef inline bint creates_for_outdated_replica(Lane lane, Known known, Request *r
 cdef object MODIFICATION = Modification
 
 
-cdef class Known:
-    """A command as the lane knows it."""
-
-    def __init__(self, command, stats):
-        self.command = command
-        self.run = command.run
-        self.name = command.name
-        self.stats = stats
-        self.queueable = command.queueable
-        self.fewest = command.fewest if command.fewest < NEVER else NEVER
-        self.most = command.most if command.most < NEVER else NEVER
-        self.writes = command.is_write
-        self.scripted = command.runs_script
-        self.keyless = not command.keys
-        self.keyed = command.simple_range and command.first == 1
-        self.single = self.keyed and command.last == 1
-        self.reads = self.keyed and command.flags & (Flags.READONLY | Flags.MAY_REPLICATE) == Flags.READONLY
-        self.path = NULL
-
-
-class Nothing:
-    """A placeholder for commands that are not in the lane's name table."""
-
-    name = "NULL"
-    run = None
-    fewest = most = 1 << 62
-    first = last = 0
-    keys = ()
-    is_write = runs_script = simple_range = queueable = False
-
-
-cdef Known UNKNOWN = Known(Nothing, CommandStats())
-
-
-cdef inline object subcommand_of(Known known, list words):
-    """The subcommand that a request names, if its container cannot have been unloaded; else None."""
-    if known is UNKNOWN or len(words) < 2 or known.command.module:
-        return None
-    return known.command.subcommands.get(words[1].lower())
-
-
-cdef inline int restart_clocks(Lane lane) except -1:
-    """Read the clocks again after time has passed that the next command must not be charged with. No run is open."""
-    lane.began = lane.stamp = lane.time()
-    lane.stamped = True
-    lane.engine_now = lane.engine.time.now
-    return 0
+include "core_parts/known.pxi"
+include "core_parts/counting.pxi"
+include "core_parts/handover.pxi"
+include "core_parts/plain_commands.pxi"
 
 
 cdef bint is_imported(Lane lane, Known known, Request *request) except -1:
@@ -400,7 +292,7 @@ cdef class Lane(Keyspace):
                         continue
                     if index != current:
                         if current >= 0:
-                            self.finish(&turns[current])
+                            finish_turn(self, &turns[current])
                         current = self.current = index
                         turn.first = self.size
                         self.stale = True
@@ -408,7 +300,7 @@ cdef class Lane(Keyspace):
                     try:
                         entered = self.enter(turn)
                         if not (entered or self.queueing(turn.session)) or has_much_output(self, turn):
-                            self.leave(turn, request.start)
+                            leave(self, turn, request.start)
                         elif request.known != NULL:
                             if entered:
                                 self.execute(turn, request)
@@ -418,11 +310,11 @@ cdef class Lane(Keyspace):
                             turn.rest = request.start  # it waits for the rest of the request
                         else:
                             self.partial = turn.cut_short
-                            self.leave(turn, request.start)
+                            leave(self, turn, request.start)
                     except Exception as error:
                         self.stale = True
                         self.size = mark  # discard a partial reply
-                        self.spill(turn)
+                        spill(self, turn)
                         turn.over = True
                         if turn.owner == Py_None:
                             raise
@@ -431,9 +323,9 @@ cdef class Lane(Keyspace):
                 for i in range(objects):
                     Py_XDECREF(keys[i])
         if current >= 0:
-            self.finish(&turns[current])
+            finish_turn(self, &turns[current])
         self.turns = NULL
-        self.close_run()
+        close_run(self)
         if self.log_size:
             self.flush_log()
         if self.logged:
@@ -513,10 +405,10 @@ cdef class Lane(Keyspace):
         if self.reads_only:
             if (<Known>request.known).reads and self.take(request):
                 return self.book(turn, request, before)
-            return self.perform(turn, self.words_of(request))
+            return perform(self, turn, words_of(self, request))
         if self.take(request):
             return self.book(turn, request, before)
-        return self.call(turn, request)
+        return call_plain(self, turn, request)
 
     cdef int follow(self, Turn *turn, Request *request) except -1:
         """Apply a request of a primary. The reply is discarded, but an error is reported."""
@@ -527,9 +419,9 @@ cdef class Lane(Keyspace):
             return self.book(turn, request, before)
         if not known.writes or not known.keyed or known.scripted or not known.fewest <= request.count <= known.most:
             self.refused = request.end
-            return self.leave(turn, request.start)
-        words = self.words_of(request)
-        self.invoke(turn, known, words)
+            return leave(self, turn, request.start)
+        words = words_of(self, request)
+        invoke(self, turn, known, words)
         if self.failure is not None:
             error, self.failure = self.failure, None
             self.disagree(words, error)
@@ -567,351 +459,47 @@ cdef class Lane(Keyspace):
         if known is self.last:
             self.calls += 1
         else:
-            self.end_run()
+            end_run(self)
             self.last = known
             self.calls = 1
         if self.size - before >= self.large_reply:
-            self.observer.answered(<object>turn.session, self.words_of(request), None, self.size - before)
+            self.observer.answered(<object>turn.session, words_of(self, request), None, self.size - before)
         return 0
 
-    # ---- the plain command
-
-    cdef list words_of(self, Request *request):
-        cdef list words = []
-        cdef int i
-        for i in range(request.count):
-            if i == 1 and request.key != NULL:
-                words.append(<object>request.key)
-            else:
-                words.append(PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size))
-        return words
-
-    cdef int call(self, Turn *turn, Request *request) except -1:
-        """Let the plain command answer."""
-        cdef Known known
-        cdef list words = self.words_of(request)
-        cdef size_t before = self.size
-        known = <Known>request.known
-        if known.fewest == NEVER or request.count > known.most:  # COMMAND is a container, too
-            command = subcommand_of(known, words) or self.look_up(words)
-            known = None if command is None else self.known_of(command)
-            # A command with an unusual name (rename-command) comes this way too, without the key that its path needs.
-            has_path = known is not None and known.path != NULL and not known.keyed
-            if has_path and known.fewest <= request.count <= known.most:
-                request.known = <PyObject *>known  # the path of a subcommand looks up its key itself
-                if run_path(self, known, request):
-                    return self.book(turn, request, before)
-        if known is None or not known.fewest <= request.count <= known.most or not self.served_here(request, known, words):
-            return self.perform(turn, words)
-        return self.invoke(turn, known, words)
-
-    cdef int perform(self, Turn *turn, list words) except -1:
-        """Run a request through the gates."""
-        self.hand_over(turn)
-        self.spill(turn)
-        self.stale = self.busy = True
-        self.close_run()
-        self.engine.perform(<object>turn.session, words)
-        return restart_clocks(self)
-
-    cdef bint served_here(self, Request *request, Known known, list words) except -1:
-        if not self.routing or (known.keyless and known.name not in OF_ALL_SHARDS):
-            return True
-        if known.scripted and request.count > 3 and words[2] == b"1":
-            return self.served[slot_of(request.word[3].text, request.word[3].size)] != 0
-        if known.single and request.key != NULL:
-            return self.served[request.slot] != 0
-        return self.engine.commands.routes.refusal(<object>self.session, known.command, words) is None
-
-    cdef int invoke(self, Turn *turn, Known known, list words) except -1:
-        """Call the plain command, with timing, propagation and reply. This mirrors ``Engine.call``."""
-        cdef PyObject *session = turn.session
-        cdef PyObject *context = <PyObject *>self.context
-        cdef PyObject *db
-        cdef PyObject *changes
-        cdef double started, ended, seconds
-        cdef size_t before = self.size
-        cdef Py_ssize_t told
-        cdef bint failed = False, silent
-        if known is not self.last or known.keyless:
-            self.close_run()
-        if known.scripted and not (turn.answered or turn.wrote or self.queued or self.log_size):
-            slot_set(session, SESSION.last_seen, self.engine_now)  # statistics are booked when a script could see them
-        else:
-            self.hand_over(turn)
-        self.stale = True
-        db = slot_get(session, SESSION.db)
-        slot_set(context, CONTEXT.session, <object>session)
-        slot_set(context, CONTEXT.db, <object>db)
-        slot_set(context, CONTEXT.dirty, ZERO)
-        slot_set(context, CONTEXT.effects, None)
-        slot_set(context, CONTEXT.inside, ONE if self.replaying else ZERO)  # commands of an AOF never block
-        slot_set(context, CONTEXT.command, known.command)
-        slot_set(context, CONTEXT.words, words)
-        slot_set(context, CONTEXT.client, <object>session)
-        slot_set(session, SESSION.last_command, known.name)
-        slot_add(session, SESSION.commands, 1)
-        if known.scripted:
-            slot_set(context, IN_SCRIPT, True)
-        told = PyList_GET_SIZE(slot_get(session, SESSION.out))
-        started = self.time()
-        try:
-            reply = known.run(self.context, words)
-        except ReplyError as error:
-            reply = error
-            failed = True
-        finally:
-            if known.scripted:
-                slot_set(context, IN_SCRIPT, False)
-        ended = self.time()
-        seconds = ended - started
-        if failed or PyObject_TypeCheck(reply, <PyTypeObject *>ERROR):
-            if self.obeying:
-                self.failure = reply
-            if not self.replaying:
-                slot_add(<PyObject *>known.stats, CALLS.failed, 1)
-                if type(reply) is not ScriptError or not reply.counted:
-                    self.stats.error(reply.code)
-        self.stamped = True
-        if seconds >= ALONE or known is not self.last or not self.calls:
-            self.stamp = started  # where the run before this call ends
-            self.close_run()
-            self.began = started
-            self.last = known
-        self.stamp = ended
-        if reply is NO_REPLY and (<object>session).blocked is not None:
-            (<object>session).blocked.spent = seconds  # the call is counted when the wait ends
-        else:
-            self.calls += 1
-        if seconds >= ALONE:
-            self.close_run()
-            if seconds >= self.slow and (<object>session).blocked is None and not self.replaying:
-                self.observer.took(<object>session, known.command, words, seconds)
-        changes = slot_get(context, CONTEXT.dirty)
-        if changes != <PyObject *>ZERO or (PyList_GET_SIZE(<PyObject *>self.sinks) and self.propagation.pending):
-            if PyList_GET_SIZE(<PyObject *>self.sinks):
-                self.busy = True
-                self.propagation.send_effects(self.context, words)
-            else:
-                slot_add(slot_get(context, CONTEXT.db), DIRTY, PyLong_AsLongLong(changes))
-        if seconds >= EXACT:
-            self.engine.time.catch_up()
-        if PyDict_GET_SIZE(slot_get(<PyObject *>self.waiting, READY)):
-            self.close_run()
-            self.waiting.serve()
-        if PyList_GET_SIZE(slot_get(session, SESSION.out)) > told:
-            # The command has queued output itself; the earlier replies must precede it.
-            out = <object>slot_get(session, SESSION.out)
-            out.insert(told, PyBytes_FromStringAndSize(self.out + turn.first, self.size - turn.first))
-            before = self.size = turn.first
-            turn.spilled = True
-        # CLIENT REPLY, alone or in a transaction, applies to this reply already.
-        silent = slot_get(session, SESSION.plain) != Py_True and ((<object>session).reply_off or (<object>session).reply_skip)
-        if reply is not NO_REPLY and not self.obeying and not silent:
-            self.resp3 = slot_get(session, SESSION.resp3) == Py_True  # HELLO answers in the protocol it has chosen
-            if is_large(<PyObject *>reply):
-                self.spill(turn)
-                out = <object>slot_get(session, SESSION.out)
-                told = PyList_GET_SIZE(<PyObject *>out)
-                respond(out, reply, self.resp3)
-                before = sum(map(len, out[told:]))
-            else:
-                self.respond(reply)
-                before = self.size - before
-            if before >= self.large_reply:
-                self.observer.answered(<object>session, words, reply, before, self.ended)
-        if slot_get(<PyObject *>self.messages, MESSAGES.held) != Py_None:
-            self.spill(turn)
-            self.messages.replied()
-        if silent and (<object>session).reply_skip:
-            (<object>session).reply_skip -= 1
-            (<object>session).refresh()
-        return 0 if self.calls else restart_clocks(self)
-
-    cdef int respond(self, object reply) except -1:
-        """Encode a reply."""
-        cdef PyObject *item
-        cdef Py_ssize_t i, count
-        if type(reply) is bytes:
-            return say_bulk(self, PyBytes_AS_STRING(<PyObject *>reply), PyBytes_GET_SIZE(<PyObject *>reply))
-        if type(reply) is int:
-            return say_integer(self, reply)
-        if reply is None:
-            return say_nil(self)
-        if reply is OK:
-            return say(self, b"+OK\r\n", 5)
-        if type(reply) is list:
-            count = PyList_GET_SIZE(<PyObject *>reply)
-            say_number(self, c"*", count)
-            for i in range(count):
-                item = PyList_GET_ITEM(<PyObject *>reply, i)
-                if PyBytes_CheckExact(item):
-                    say_bulk(self, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
-                else:
-                    self.respond(<object>item)
-            return DONE
-        text = encode(reply, self.resp3)
-        return say(self, PyBytes_AS_STRING(<PyObject *>text), PyBytes_GET_SIZE(<PyObject *>text))
-
-    # ---- handing over
-
-    cdef int sync(self, Turn *turn) except -1:
-        """Update the session's counters and last command."""
-        if turn.answered:
-            slot_add(turn.session, SESSION.commands, turn.answered)
-            turn.answered = 0
-            slot_set(turn.session, SESSION.last_command, self.last.name)
-        if self.queued:
-            slot_add(turn.session, SESSION.queue_bytes, self.queued)
-            self.queued = 0
-            self.engine.clients.limits.bound_input(<object>turn.session)
-        return 0
-
-    cdef int hand_over(self, Turn *turn) except -1:
-        """Update counters and propagate pending writes before Python continues, so that WAIT covers them and no later
-        write overtakes them."""
-        self.sync(turn)
-        slot_set(turn.session, SESSION.last_seen, self.engine_now)
-        if self.counted:
-            self.book_calls()
-        if self.log_size:
-            self.flush_log()
-        if turn.wrote:
-            turn.wrote = False
-            slot_set(turn.session, SESSION.written, self.engine.replication.history.offset)
-        return 0
-
-    cdef int spill(self, Turn *turn) except -1:
-        """Move a client's replies to its session, where later ones will follow."""
-        turn.spilled = True
-        if self.size > turn.first:
-            (<list>slot_get(turn.session, SESSION.out)).append(
-                PyBytes_FromStringAndSize(self.out + turn.first, self.size - turn.first)
-            )
-            self.size = turn.first
-        return 0
-
-    cdef int leave(self, Turn *turn, const char *start) except -1:
-        """Leave the client's input from ``start`` on to Python."""
-        self.hand_over(turn)
-        self.spill(turn)
-        self.close_run()
-        turn.over = True
-        self.stale = self.busy = True
-        if self.obeying:
-            self.left = start
-            return restart_clocks(self)
-        rest = PyBytes_FromStringAndSize(start, turn.end - start)
-        if turn.owner == Py_None:
-            self.rest = rest
-        else:
-            self.host.leave(<object>turn.owner, rest)
-        return restart_clocks(self)
-
-    def give_way(self):
-        """During a busy script: release the replies of this round's earlier clients, and leave the later clients' input
-        to Python."""
-        cdef Turn *turns = self.turns
-        cdef Turn *turn
-        cdef int i
-        if turns == NULL:
-            return
-        self.turns = NULL  # once is enough
-        self.busy = True
-        for i in range(self.turn_count):
-            turn = &turns[i]
-            if i < self.current and turn.last > turn.first:
-                (<object>slot_get(turn.session, SESSION.out)).append(
-                    PyBytes_FromStringAndSize(self.out + turn.first, turn.last - turn.first)
-                )
-                turn.last = turn.first
-                self.host.answered(<object>turn.owner)
-            if i < self.current and turn.rest != NULL:  # the rest of this request may be read meanwhile
-                rest, turn.rest = turn.rest[:turn.end - turn.rest], NULL
-                self.host.leave(<object>turn.owner, rest)
-            elif i > self.current and not turn.over:
-                turn.over = True
-                self.host.leave(<object>turn.owner, PyBytes_FromStringAndSize(turn.begin, turn.end - turn.begin))
-
-    cdef int finish(self, Turn *turn) except -1:
-        """A client's turn has ended."""
-        self.sync(turn)
-        slot_set(turn.session, SESSION.last_seen, self.engine_now)
-        if turn.spilled or slot_get(turn.session, SESSION.ends) == Py_True:
-            self.spill(turn)
-            if not turn.over and turn.owner != Py_None:
-                self.host.answered(<object>turn.owner)
-        turn.last = self.size
-        return 0
-
-    # ---- counting
+    # ---- functions of ``core_parts`` that other modules call
 
     cdef inline double time(self) except -1:
-        return seconds_now() if self.stopwatch is None else self.stopwatch()
-
-    cdef int end_run(self) except -1:
-        """Count a run of consecutive calls of one command."""
-        cdef double now, microseconds
-        if not self.calls:
-            return 0
-        now = self.stamp if self.stamped else self.time()
-        microseconds = (now - self.began) * 1e6
-        self.began = self.stamp = now
-        self.stamped = True
-        self.count_calls(self.last, self.calls, microseconds)
-        self.calls = 0
-        return 0
+        return read_clock(self)
 
     cdef int count_calls(self, Known known, long calls, double microseconds) except -1:
-        """Record a number of calls and their total duration."""
-        cdef double each
-        cdef long place
-        if self.replaying:
-            return 0
-        if not known.calls:
-            if self.counted == COUNTED:
-                self.book_calls()
-            self.unbooked[self.counted] = <PyObject *>known
-            self.counted += 1
-        known.calls += calls
-        known.microseconds += microseconds
-        if self.tracks:
-            each = microseconds / calls
-            place = <long>(each * STEPS_PER_MICROSECOND)
-            if 0 <= place < STEPS:
-                if known.fine is None:
-                    known.fine = known.stats.durations.prepare()
-                (<list>known.fine)[place] += calls
-            else:
-                known.stats.durations.add(each, calls)
-        return 0
+        return count_calls(self, known, calls, microseconds)
 
     cdef int close_run(self) except -1:
-        """End the run and update the engine's statistics."""
-        self.end_run()
-        return self.book_calls() if self.counted else 0
+        return close_run(self)
 
     cdef int book_calls(self) except -1:
-        """Add the recorded calls to the engine's statistics."""
-        cdef Known known
-        cdef PyObject *stats
-        cdef int i
-        for i in range(self.counted):
-            known = <Known>self.unbooked[i]
-            stats = <PyObject *>known.stats
-            slot_add(stats, CALLS.calls, known.calls)
-            slot_set(stats, CALLS.microseconds, <double>(<object>slot_get(stats, CALLS.microseconds)) + known.microseconds)
-            slot_add(<PyObject *>self.stats, STATS.commands, known.calls)
-            known.calls = 0
-            known.microseconds = 0
-        self.counted = 0
-        if self.hits:
-            slot_add(<PyObject *>self.stats, STATS.hits, self.hits)
-            self.hits = 0
-        if self.misses:
-            slot_add(<PyObject *>self.stats, STATS.misses, self.misses)
-            self.misses = 0
-        return 0
+        return book_calls(self)
+
+    cdef int sync(self, Turn *turn) except -1:
+        return sync_session(self, turn)
+
+    def give_way(self):
+        return give_way(self)
+
+    cdef list words_of(self, Request *request):
+        return words_of(self, request)
+
+    cdef int perform(self, Turn *turn, list words) except -1:
+        return perform(self, turn, words)
+
+    cdef bint served_here(self, Request *request, Known known, list words) except -1:
+        return served_here(self, request, known, words)
+
+    cdef int invoke(self, Turn *turn, Known known, list words) except -1:
+        return invoke(self, turn, known, words)
+
+    cdef int respond(self, object reply) except -1:
+        return write_reply(self, reply)
 
     # ---- without a socket
 
@@ -933,7 +521,7 @@ cdef class Lane(Keyspace):
             self.turns = NULL
         if self.size:
             turn.first = 0
-            self.spill(&turn)
+            spill(self, &turn)
         return self.rest if turn.rest == NULL else turn.rest[:turn.end - turn.rest]
 
     def obey(self, session, bytes data, Py_ssize_t begin, disagree):

@@ -1,0 +1,80 @@
+# Functions that count and time calls; part of core.pyx.
+
+cdef inline double read_clock(Lane lane) except -1:
+    return seconds_now() if lane.stopwatch is None else lane.stopwatch()
+
+
+cdef int end_run(Lane lane) except -1:
+    """Count a run of consecutive calls of one command."""
+    cdef double now, microseconds
+    if not lane.calls:
+        return 0
+    now = lane.stamp if lane.stamped else read_clock(lane)
+    microseconds = (now - lane.began) * 1e6
+    lane.began = lane.stamp = now
+    lane.stamped = True
+    count_calls(lane, lane.last, lane.calls, microseconds)
+    lane.calls = 0
+    return 0
+
+
+cdef int count_calls(Lane lane, Known known, long calls, double microseconds) except -1:
+    """Record a number of calls and their total duration."""
+    cdef double each
+    cdef long place
+    if lane.replaying:
+        return 0
+    if not known.calls:
+        if lane.counted == COUNTED:
+            book_calls(lane)
+        lane.unbooked[lane.counted] = <PyObject *>known
+        lane.counted += 1
+    known.calls += calls
+    known.microseconds += microseconds
+    if lane.tracks:
+        each = microseconds / calls
+        place = <long>(each * STEPS_PER_MICROSECOND)
+        if 0 <= place < STEPS:
+            if known.fine is None:
+                known.fine = known.stats.durations.prepare()
+            (<list>known.fine)[place] += calls
+        else:
+            known.stats.durations.add(each, calls)
+    return 0
+
+
+cdef int close_run(Lane lane) except -1:
+    """End the run and update the engine's statistics."""
+    end_run(lane)
+    return book_calls(lane) if lane.counted else 0
+
+
+cdef int book_calls(Lane lane) except -1:
+    """Add the recorded calls to the engine's statistics."""
+    cdef Known known
+    cdef PyObject *stats
+    cdef int i
+    for i in range(lane.counted):
+        known = <Known>lane.unbooked[i]
+        stats = <PyObject *>known.stats
+        slot_add(stats, CALLS.calls, known.calls)
+        slot_set(stats, CALLS.microseconds, <double>(<object>slot_get(stats, CALLS.microseconds)) + known.microseconds)
+        slot_add(<PyObject *>lane.stats, STATS.commands, known.calls)
+        known.calls = 0
+        known.microseconds = 0
+    lane.counted = 0
+    if lane.hits:
+        slot_add(<PyObject *>lane.stats, STATS.hits, lane.hits)
+        lane.hits = 0
+    if lane.misses:
+        slot_add(<PyObject *>lane.stats, STATS.misses, lane.misses)
+        lane.misses = 0
+    return 0
+
+
+cdef inline int restart_clocks(Lane lane) except -1:
+    """Read the clocks again after time has passed that the next command must not be charged with. No run is open."""
+    lane.began = lane.stamp = read_clock(lane)
+    lane.stamped = True
+    lane.engine_now = lane.engine.time.now
+    return 0

@@ -1,0 +1,95 @@
+# Functions that pass a client's state, replies and input to Python; part of core.pyx.
+
+cdef int sync_session(Lane lane, Turn *turn) except -1:
+    """Update the session's counters and last command."""
+    if turn.answered:
+        slot_add(turn.session, SESSION.commands, turn.answered)
+        turn.answered = 0
+        slot_set(turn.session, SESSION.last_command, lane.last.name)
+    if lane.queued:
+        slot_add(turn.session, SESSION.queue_bytes, lane.queued)
+        lane.queued = 0
+        lane.engine.clients.limits.bound_input(<object>turn.session)
+    return 0
+
+
+cdef int hand_over(Lane lane, Turn *turn) except -1:
+    """Update counters and propagate pending writes before Python continues, so that WAIT covers them and no later
+    write overtakes them."""
+    sync_session(lane, turn)
+    slot_set(turn.session, SESSION.last_seen, lane.engine_now)
+    if lane.counted:
+        book_calls(lane)
+    if lane.log_size:
+        lane.flush_log()
+    if turn.wrote:
+        turn.wrote = False
+        slot_set(turn.session, SESSION.written, lane.engine.replication.history.offset)
+    return 0
+
+
+cdef int spill(Lane lane, Turn *turn) except -1:
+    """Move a client's replies to its session, where later ones will follow."""
+    turn.spilled = True
+    if lane.size > turn.first:
+        (<list>slot_get(turn.session, SESSION.out)).append(
+            PyBytes_FromStringAndSize(lane.out + turn.first, lane.size - turn.first)
+        )
+        lane.size = turn.first
+    return 0
+
+
+cdef int leave(Lane lane, Turn *turn, const char *start) except -1:
+    """Leave the client's input from ``start`` on to Python."""
+    hand_over(lane, turn)
+    spill(lane, turn)
+    close_run(lane)
+    turn.over = True
+    lane.stale = lane.busy = True
+    if lane.obeying:
+        lane.left = start
+        return restart_clocks(lane)
+    rest = PyBytes_FromStringAndSize(start, turn.end - start)
+    if turn.owner == Py_None:
+        lane.rest = rest
+    else:
+        lane.host.leave(<object>turn.owner, rest)
+    return restart_clocks(lane)
+
+
+cdef object give_way(Lane lane):
+    """During a busy script: release the replies of this round's earlier clients, and leave the later clients' input
+    to Python."""
+    cdef Turn *turns = lane.turns
+    cdef Turn *turn
+    cdef int i
+    if turns == NULL:
+        return
+    lane.turns = NULL  # once is enough
+    lane.busy = True
+    for i in range(lane.turn_count):
+        turn = &turns[i]
+        if i < lane.current and turn.last > turn.first:
+            (<object>slot_get(turn.session, SESSION.out)).append(
+                PyBytes_FromStringAndSize(lane.out + turn.first, turn.last - turn.first)
+            )
+            turn.last = turn.first
+            lane.host.answered(<object>turn.owner)
+        if i < lane.current and turn.rest != NULL:  # the rest of this request may be read meanwhile
+            rest, turn.rest = turn.rest[:turn.end - turn.rest], NULL
+            lane.host.leave(<object>turn.owner, rest)
+        elif i > lane.current and not turn.over:
+            turn.over = True
+            lane.host.leave(<object>turn.owner, PyBytes_FromStringAndSize(turn.begin, turn.end - turn.begin))
+
+
+cdef int finish_turn(Lane lane, Turn *turn) except -1:
+    """A client's turn has ended."""
+    sync_session(lane, turn)
+    slot_set(turn.session, SESSION.last_seen, lane.engine_now)
+    if turn.spilled or slot_get(turn.session, SESSION.ends) == Py_True:
+        spill(lane, turn)
+        if not turn.over and turn.owner != Py_None:
+            lane.host.answered(<object>turn.owner)
+    turn.last = lane.size
+    return 0

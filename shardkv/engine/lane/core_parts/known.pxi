@@ -1,0 +1,41 @@
+# The lane's description of a command; part of core.pyx.
+
+cdef class Known:
+    """A command as the lane knows it."""
+
+    def __init__(self, command, stats):
+        self.command = command
+        self.run = command.run
+        self.name = command.name
+        self.stats = stats
+        self.queueable = command.queueable
+        self.fewest = command.fewest if command.fewest < NEVER else NEVER
+        self.most = command.most if command.most < NEVER else NEVER
+        self.writes = command.is_write
+        self.scripted = command.runs_script
+        self.keyless = not command.keys
+        self.keyed = command.simple_range and command.first == 1
+        self.single = self.keyed and command.last == 1
+        self.reads = self.keyed and command.flags & (Flags.READONLY | Flags.MAY_REPLICATE) == Flags.READONLY
+        self.path = NULL
+
+
+class Nothing:
+    """A placeholder for commands that are not in the lane's name table."""
+
+    name = "NULL"
+    run = None
+    fewest = most = 1 << 62
+    first = last = 0
+    keys = ()
+    is_write = runs_script = simple_range = queueable = False
+
+
+cdef Known UNKNOWN = Known(Nothing, CommandStats())
+
+
+cdef inline object subcommand_of(Known known, list words):
+    """The subcommand that a request names, if its container cannot have been unloaded; else None."""
+    if known is UNKNOWN or len(words) < 2 or known.command.module:
+        return None
+    return known.command.subcommands.get(words[1].lower())
