@@ -1,12 +1,10 @@
-"""What is given up when memory is full: which keys the policies of ``maxmemory-policy`` choose.
+"""Chooses the keys to evict according to ``maxmemory-policy``.
 
-LRU, LFU and TTL are approximated as in Redis: ``maxmemory-samples`` keys are looked at for each that goes. Two things
-differ, both to the better of the hit rate and the cost: many keys are chosen at once, the worst of all that were looked
-at, and what is kept in mind for the next time is judged anew then, so that a key that was used meanwhile is not given
-up for what it was.
+LRU, LFU and TTL are approximated as in Redis, by sampling ``maxmemory-samples`` keys per eviction. Two differences
+improve both hit rate and cost: keys are chosen in batches from a combined sample, and pooled candidates are scored
+again before use, so that a key accessed meanwhile is not evicted.
 
-Where every key may go and its use is known, they are met in a walk through all (``lru_walk``); else they are drawn
-(``sampling``).
+allkeys policies with access data scan the keys in turn (``lru_walk``); the others sample at random (``sampling``).
 """
 
 from __future__ import annotations
@@ -26,10 +24,10 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Policy:
-    """How is chosen. ``order`` is lru, lfu, ttl, random, or empty for noeviction."""
+    """An eviction policy. ``order`` is lru, lfu, ttl, random, or empty for noeviction."""
 
     order: str
-    volatile: bool  #: only keys that expire may go
+    volatile: bool  #: evict only keys with a TTL
     writes_only: bool = False  #: LRM: the order is lru, but reading a key does not count as a use
 
     @classmethod
@@ -45,12 +43,14 @@ class Eviction(Protocol):
     """Chooses keys by one policy."""
 
     def choose(self, databases: Sequence[Database], samples: int, count: int) -> list[Batch]:
-        """About ``count`` keys to give up. One may be there twice, or be gone already. None, if there are none, or by
-        chance."""
+        """About ``count`` keys to evict, possibly with duplicates or deleted keys.
+
+        The result can be empty by chance.
+        """
 
 
 def eviction(policy: Policy, rng: Random) -> Eviction:
-    """What chooses by this policy."""
+    """The key chooser for this policy."""
     if policy.order in ("lru", "lfu") and not policy.volatile:
         return Walk(rng)
     return Drawing(policy.order, rng, volatile=policy.volatile)

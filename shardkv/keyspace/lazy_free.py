@@ -1,8 +1,8 @@
-"""What was taken out of the keyspace and is too large to be freed at once: it is taken apart in steps.
+"""Frees large deleted values incrementally.
 
-A value of millions of elements costs a second to free, during which nobody would be served. So whoever deletes,
-overwrites or flushes hands over what is gone, at the price of a look at its length, and a background step gives the
-memory back in portions. Nobody may use afterwards what was handed over.
+Freeing millions of elements at once would block clients for a second. So deletes, overwrites and flushes pass the old
+value here, which costs only a length check, and a background step frees it in batches. The value must not be used
+afterwards.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from typing import Any, Final
 
 from .table import KeyTable
 
-#: A collection with no more elements is freed on the spot.
+#: Collections up to this length are freed immediately.
 SMALL: Final = 1024
-#: So is a string with no more bytes: the system takes a tenth of a millisecond for each megabyte that it gets back.
+#: So are strings up to this size. Releasing memory takes about 0.1 ms per megabyte.
 LONG: Final = 1 << 23
-#: Bytes of a longer one that are given back in one go.
+#: Bytes of a longer string released per step.
 PIECE: Final = 1 << 22
-#: Keys of a flushed database that are freed between two looks at the clock.
+#: Keys of a flushed database freed between clock checks.
 PORTION: Final = 64
 
 
@@ -40,13 +40,13 @@ class Freeing:
         return bool(self._jobs)
 
     def give(self, value: Any) -> None:
-        """Take over a value. A small one is left to whoever holds it last."""
+        """Queue a value for freeing. A small one is left to reference counting."""
         parts = _parts(value)
         if parts is not None:
             self.give_parts(parts)
 
     def give_parts(self, parts: Iterable[object]) -> None:
-        """Take over what is freed as one thing as these parts are asked for."""
+        """Queue an iterator that frees one object as it is consumed."""
         self.pending += 1
         self._jobs.append(_whole(parts))
 
@@ -79,7 +79,7 @@ class Freeing:
 
 
 def _parts(value: Any) -> Iterator[object] | None:
-    """What frees a value part by part, or None for a small one."""
+    """An iterator that frees a value incrementally; None for a small value."""
     if type(value) is bytes:
         return _pieces([value]) if len(value) > LONG else None
     take_apart: Callable[[], Iterator[object]] | None = getattr(value, "take_apart", None)
@@ -87,10 +87,10 @@ def _parts(value: Any) -> Iterator[object] | None:
 
 
 def _pieces(held: list[bytes]) -> Iterator[None]:
-    """Gives the memory of the only string in ``held`` back from its end.
+    """Frees the single string in ``held`` by truncating it repeatedly.
 
-    A BytesIO that is the only one to hold its bytes cuts them where they are. Others hold them while they are being
-    sent to a client: then whoever is last frees them whole.
+    A BytesIO truncates its bytes in place if it has the only reference. A string that is still being sent to a client
+    is instead freed whole with its last reference.
     """
     text = held.pop()
     if getrefcount(text) > 2:  # here, and as an argument
@@ -101,12 +101,12 @@ def _pieces(held: list[bytes]) -> Iterator[None]:
     while left > PIECE:
         left -= PIECE
         buffer.truncate(left)
-        buffer.getvalue()  # gives up what is behind the end
+        buffer.getvalue()  # releases the truncated part
         yield
 
 
 def _whole(parts: Iterable[object]) -> Iterator[int]:
-    """One value: it counts when the last part is gone."""
+    """Free one value, and count it when its last part is freed."""
     for _ in parts:
         yield 0
     yield 1

@@ -1,12 +1,11 @@
-"""The accounting of the keyspace: how much memory all keys take, kept up to date with every change.
+"""Tracks the total memory of all keys incrementally.
 
-It is kept only while somebody needs the number (``maxmemory``). ``Database.accounting`` is None otherwise, and no
-change costs more than a look at that. When the keeping begins, what is there already is counted slot by slot in steps;
-a change in a slot that has not been counted yet is none of the accounting' business.
+Accounting runs only while it is needed (``maxmemory``). Otherwise ``Database.accounting`` is None, and a write only
+checks that. When it starts, existing keys are counted slot by slot in steps; changes are ignored until their slot is
+counted.
 
-A string's weight follows from its length. That of a collection stands in its ``account``: it grows with what is
-written, shrinks with what is removed, and is weighed anew whenever so much has been written that the sum could be off
-by more than an eighth, or when the collection was packed or unpacked.
+A string's size follows from its length. A collection's size is recorded in its ``account`` and adjusted by an estimate
+on each write. It is measured again when the error could exceed an eighth, or after packing or unpacking.
 """
 
 from __future__ import annotations
@@ -21,17 +20,17 @@ from .size_estimate import ENTRY, EXPIRY, STRINGS, collection_weight, string_wei
 from .slot_tables import SlotTables
 from .slots import SLOT_COUNT
 
-#: Collections with no more elements are weighed element by element, of others so many are looked at.
+#: Collections up to this length are measured exactly; larger ones from a sample of this size.
 EXACT: Final = 256
-#: What an element is taken to add beside its bytes until the collection is weighed.
+#: Assumed overhead per element until the next measurement.
 _ELEMENT: Final = 48
-#: What a command may have written without saying so (pending entries of a stream).
+#: Allowance for data that a command adds beyond its arguments (a stream's pending entries).
 _UNSAID: Final = 64
-#: A sum that could be off by more than one part in so many is not good enough.
+#: Measure again when the error could exceed 1/_PARTS.
 _PARTS: Final = 8
-#: Slots that are counted between two looks at the clock.
+#: Slots counted between clock checks.
 _SLOTS_A_LOOK: Final = 32
-#: A database with no more keys is counted in one go: to look for them among all slots takes longer.
+#: A database with at most this many keys is counted at once, which is faster than visiting every slot.
 _FEW_KEYS: Final = 256
 
 
@@ -47,7 +46,7 @@ class MemoryAccounting:
         self._databases = databases
         self.alarm = alarm
         self.limit: float = inf
-        self.early_limit: float = inf  #: a little less, where room is made before many keys come at once
+        self.early_limit: float = inf  #: slightly lower, for evicting ahead of a batch of writes
         self.used = 0
         self._buffers: dict[tuple[SlotTables, bytes], int] = {}  #: strings that are changed in place
         self._uncounted: dict[
@@ -63,13 +62,13 @@ class MemoryAccounting:
         return not self._uncounted
 
     def recount(self) -> None:
-        """Forget the sum; ``count`` begins anew."""
+        """Reset the total; ``count`` starts over."""
         self.used = 0
         self._buffers.clear()
         self._uncounted = {database: 0 for database in self._databases if database.size}
 
     def count(self, spent: Callable[[], bool]) -> bool:
-        """Count slots until all are or ``spent()``. True if there are more."""
+        """Count slots until done or ``spent()``. True if there are more."""
         uncounted = self._uncounted
         while uncounted:
             database, slot = next(iter(uncounted.items()))
@@ -106,7 +105,7 @@ class MemoryAccounting:
     # ---- keys
 
     def put(self, database: SlotTables, slot: int, key: bytes, old: Any, value: Any) -> None:
-        """``value`` has taken the place of ``old`` (None: of nothing)."""
+        """Record that ``value`` replaced ``old`` (None for a new key)."""
         if self._uncounted and not self.has_counted(database, slot):
             return
         if old is None:
@@ -126,7 +125,7 @@ class MemoryAccounting:
             self.used -= ENTRY + len(key) + self._close(database, key, value)
 
     def timed(self, database: SlotTables, slot: int, count: int) -> None:
-        """So many expiry times have come (or gone: less than none)."""
+        """Record a change in the number of expiry times."""
         if count and (not self._uncounted or self.has_counted(database, slot)):
             self.used += EXPIRY * count
 
@@ -141,7 +140,7 @@ class MemoryAccounting:
         return weight
 
     def _close(self, database: SlotTables, key: bytes, value: Any) -> int:
-        """What the accounting hold of a value that goes."""
+        """The recorded size of a value that is being removed."""
         if type(value) not in STRINGS:
             account: Account | None = getattr(value, "account", None)
             return 0 if account is None else account.weight
@@ -152,7 +151,7 @@ class MemoryAccounting:
     # ---- values that change in place
 
     def changed(self, database: SlotTables, slot: int, key: bytes, written: int) -> None:
-        """The value at a key may have changed by a request of so many bytes."""
+        """Record that a request of the given size may have changed a value."""
         if self._uncounted and not self.has_counted(database, slot):
             return
         value = database.values[slot].view(key)
@@ -169,7 +168,7 @@ class MemoryAccounting:
     def _settle(self, value: Any, written: int) -> None:
         account: Account | None = getattr(value, "account", None)
         if account is None:
-            return  # it is on its way in, and is accounted then
+            return  # it is about to be stored, and is counted then
         if value.weighed_each_write:
             self.reweigh(value)
             return
@@ -186,7 +185,7 @@ class MemoryAccounting:
             self.reweigh(value)
 
     def reweigh(self, value: Any) -> None:
-        """Weigh a collection anew."""
+        """Measure a collection again."""
         account: Account | None = getattr(value, "account", None)
         if account is not None:
             weight = _weigh(value)
@@ -197,7 +196,7 @@ class MemoryAccounting:
             account.loose = 0
 
     def looked_at(self, database: SlotTables, slot: int, value: Any, *, writes: bool) -> None:
-        """A collection has been found for a command: the last one may have unpacked it, or written into it unsaid."""
+        """Check a collection on lookup: the previous command may have unpacked it or changed it without reporting."""
         if self._uncounted and not self.has_counted(database, slot):
             return
         account: Account | None = getattr(value, "account", None)

@@ -1,6 +1,6 @@
-"""The choice of keys to give up by drawing some: where only keys that expire may go, and where chance alone decides.
+"""Chooses keys to evict by random sampling, for the volatile and random policies.
 
-A few keys are drawn (``maxmemory-samples`` for each that goes), and a pool keeps the best candidates of earlier draws.
+``maxmemory-samples`` keys are sampled per eviction, and a pool keeps the best candidates of earlier samples.
 """
 
 from __future__ import annotations
@@ -18,29 +18,29 @@ from .table import LARGE_SLOT, KeyTable
 if TYPE_CHECKING:
     from random import Random
 
-#: Candidates that are kept in mind.
+#: Size of the candidate pool.
 POOL: Final = 16
-#: About so many keys are taken from one slot in one draw.
+#: Approximate number of keys taken from one slot per draw.
 PORTION: Final = 16
-#: Neighbouring slots are drawn together, which is quicker, but in so many places.
+#: Runs of neighbouring slots are faster to sample. This many runs are used.
 WINDOWS: Final = 8
-#: Slots without keys that are met in a draw, until it ends.
+#: A draw ends after this many empty slots.
 _REFUSALS: Final = 64
-#: Where the slots are uneven it is looked which hold keys, once for so many draws.
+#: With uneven slots, the list of non-empty ones is refreshed after this many draws.
 _DRAWS: Final = 64
-#: More slots than this are not asked for one draw.
+#: Maximum slots tried per draw.
 _TRIES: Final = 1024
 
 #: Keys of a database.
 Batch: TypeAlias = tuple[Database, list[bytes]]
 
-#: More places than are ever ranked together.
+#: Enough bits to index all keys that are ranked together.
 _PLACE_BITS: Final = 24
 _PLACES: Final = (1 << _PLACE_BITS) - 1
 
 
 class Drawing:
-    """Chooses keys by one order: lru, lfu, ttl or random. ``volatile``: only keys that expire may go."""
+    """Chooses keys by one order: lru, lfu, ttl or random. ``volatile``: only keys with a TTL."""
 
     __slots__ = ("_known", "_order", "_pool", "_random", "_rng", "_size", "_turn", "_volatile")
 
@@ -53,11 +53,10 @@ class Drawing:
         self._pool: dict[Database, list[bytes]] = {}
         #: by database what ``_known_slots`` has found, and how many draws it is good for
         self._known: dict[Database, tuple[tuple[list[int], list[int]], int]] = {}
-        self._turn = 0  #: the database whose turn it is to give up a random key
+        self._turn = 0  #: the next database for random eviction
 
     def choose(self, databases: Sequence[Database], samples: int, count: int) -> list[Batch]:
-        """Up to ``count`` keys to give up by database, the worst first. A key may be there twice, or be gone
-        already."""
+        """Up to ``count`` keys to evict by database, worst first, possibly with duplicates or deleted keys."""
         eligible = [database for database in databases if self._eligible(database)]
         if not eligible:
             return []
@@ -66,7 +65,7 @@ class Drawing:
         return self._worst_keys(eligible, samples, count)
 
     def _eligible(self, database: Database) -> int:
-        """How many keys may go."""
+        """The number of evictable keys."""
         return database.expiring if self._volatile else database.size
 
     def _random_keys(self, databases: Sequence[Database], count: int) -> Batch:
@@ -87,8 +86,8 @@ class Drawing:
             share = samples * count * self._eligible(database) // total
             self._judge(database, max(share, PORTION), keys, worths)
             ends.append(len(keys))
-        count = max(1, min(count, len(keys) // samples))  # a choice among few is a poor one
-        # As integers with the places in their low bits they are ranked several times as fast as by a key function.
+        count = max(1, min(count, len(keys) // samples))  # a small sample gives a poor choice
+        # Sorting integers with the index in their low bits is several times faster than a key function.
         ranking = sorted([worth << _PLACE_BITS | place for place, worth in enumerate(worths)])
         self._pool = {}
         chosen: dict[Database, list[bytes]] = {}
@@ -98,12 +97,15 @@ class Drawing:
         return list(chosen.items())
 
     def _judge(self, database: Database, count: int, keys: list[bytes], worths: list[int]) -> None:
-        """Draw about so many keys of a database; they and those of its pool are added to ``keys``, and to ``worths``
-        how much each is worth as things are now (not where chance decides)."""
+        """Sample a database.
+
+        The sample and its pool are added to ``keys``, and their current scores to ``worths`` (except for the random
+        policies).
+        """
         database.make_dense()
         mean = self._eligible(database) / max(1, len(database.live))
         if mean <= PORTION and database.filled <= LARGE_SLOT and not self._volatile:
-            # All keys of some slots and their neighbours: which keys those are is chance enough.
+            # Take all keys of some runs of slots; hashing makes them random enough.
             width = int(count / mean / WINDOWS) + 1
             for _ in range(WINDOWS):
                 start = database.live[int(self._random() * len(database.live))] - int(self._random() * width)
@@ -128,7 +130,7 @@ class Drawing:
     # ---- drawing
 
     def _draw(self, database: Database, count: int) -> dict[int, list[bytes]]:
-        """About so many random keys that may go by slot, a few from each of several slots; fewer if there are few."""
+        """Up to about the given number of random evictable keys by slot, a few from each."""
         drawn: dict[int, list[bytes]] = {}
         found = 0
         for slot, most in self._slots(database):
@@ -140,8 +142,10 @@ class Drawing:
         return drawn
 
     def _slots(self, database: Database) -> Iterator[tuple[int, int]]:
-        """Random slots that hold keys which may go, a large one as often as it holds many; and how many of its keys are
-        to be drawn: of a large one as many as a small one has, if there are small ones."""
+        """Random slots with evictable keys, and how many keys to take from each.
+
+        A large slot is chosen in proportion to its size, and then yields as many keys as a small one, if there are any.
+        """
         random, tables, eligible = self._random, database.values, self._eligible(database)
         slots, large = self._known_slots(database)
         in_large = list(accumulate(self._size(tables[slot]) for slot in large))
@@ -162,12 +166,12 @@ class Drawing:
                 return
 
     def _known_slots(self, database: Database) -> tuple[list[int], list[int]]:
-        """The slots that hold keys which may go, or did a while ago, but for the large ones; and those."""
+        """Cached lists of the small and the large slots that have evictable keys."""
         known, draws = self._known.get(database, (([], []), 0))
         if draws == 0:
             sizes = {slot: size for slot, size in enumerate(map(self._size, database.values)) if size}
             large = [slot for slot, size in sizes.items() if size > LARGE_SLOT]
             known, draws = ([slot for slot, size in sizes.items() if size <= LARGE_SLOT], large), _DRAWS
-        # What few slots hold is soon gone.
+        # With few slots the cache goes stale quickly.
         self._known[database] = known, min(draws - 1, (len(known[0]) + len(known[1])) // 2)
         return known

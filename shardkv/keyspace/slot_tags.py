@@ -1,4 +1,4 @@
-"""From a hash slot to a key in it: the shortest hash tag of digits and letters, and of those the first."""
+"""Finds a hash tag for a slot: the first of the shortest alphanumeric ones."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def _short_tags() -> dict[int, bytes]:
 
 @cache
 def _beginnings() -> dict[int, tuple[int, bytes]]:
-    """The first two of three bytes by the slot that they and a NUL have, with their place in the order."""
+    """Two-byte prefixes with their rank, keyed by the slot of the prefix followed by a NUL."""
     found: dict[int, tuple[int, bytes]] = {}
     for place, letters in enumerate(product(_ALPHABET, repeat=2)):
         found.setdefault(_slot(bytes((*letters, 0))), (place, bytes(letters)))

@@ -15,7 +15,7 @@ from typing import Final
 from .memory_account import Accounted
 
 MAX_INDEX: Final = 2**64 - 2
-#: The most elements of a chunk.
+#: Maximum elements per chunk.
 CHUNK: Final = 512
 
 #: Estimated bytes, without the values' own.
@@ -166,7 +166,7 @@ class ArrayValue(Accounted):
         self.delete(0, MAX_INDEX)
         self.cursor = self.set_from(0, kept[::-1])
 
-    # ---- what every value answers
+    # ---- the value interface
 
     def copy(self) -> ArrayValue:
         """An independent copy."""

@@ -1,6 +1,7 @@
-"""Strings as arrays of bits: bit 0 is the highest of the first byte, and behind the end there are only zeros.
+"""Strings as arrays of bits: bit 0 is the highest of the first byte, and bits past the end are zero.
 
-Long strings are walked in chunks, each turned into one integer, for that is where Python counts and combines bits in C.
+Long strings are processed in chunks, each turned into one integer, because Python counts and combines an integer's bits
+in C.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ class Overflow(Enum):
 
 
 def bit_text(value: StringValue) -> Text:
-    """The bytes of a string for reading; only an integer is made anew."""
+    """The bytes of a string for reading; only an integer needs converting."""
     return b"%d" % value if type(value) is int else value  # type: ignore[return-value]  # type() does not narrow as isinstance does
 
 
@@ -43,7 +44,7 @@ def grown(value: StringValue, length: int) -> bytearray:
 
 
 def get_bit(text: Text, offset: int) -> int:
-    """One bit, 0 behind the end."""
+    """One bit, 0 past the end."""
     place = offset >> 3
     return text[place] >> (7 - (offset & 7)) & 1 if place < len(text) else 0
 
@@ -72,9 +73,9 @@ def count_bits(text: Text, first: int, last: int) -> int:
 
 
 def find_bit(text: Text, bit: int, first: int, last: int) -> int | None:
-    """The place of the first ``bit`` from bit ``first`` to bit ``last``, both inside the string, or None."""
+    """The position of the first ``bit`` from bit ``first`` to bit ``last``, both inside the string, or None."""
     start, end = first >> 3, last >> 3
-    passed = 0 if bit else 0xFF  #: a byte without what is sought
+    passed = 0 if bit else 0xFF  #: a byte without the wanted bit
     skip = bytes((passed,))
     head = 0xFF >> (first & 7)  #: bits of the first byte that count
     tail = 0xFF00 >> ((last & 7) + 1) & 0xFF
@@ -134,7 +135,7 @@ def combine(operation: str, texts: Sequence[Text]) -> bytearray:
     length = max(map(len, texts))
     made = bytearray()
     for at in range(0, length, CHUNK):
-        # Little-endian, for then a shorter string needs no padding.
+        # Little-endian, so that a shorter string needs no padding.
         numbers = [int.from_bytes(text[at : at + CHUNK], "little") for text in texts]
         made += function(numbers).to_bytes(min(CHUNK, length - at), "little")
     return made
@@ -182,12 +183,14 @@ def fitted(number: int, width: int, overflow: Overflow, *, signed: bool) -> int 
 
 
 def as_unsigned(number: int) -> int:
-    """A 64-bit number as C reads it without its sign: what an unsigned field is given."""
+    """Reinterpret a 64-bit number as unsigned, as C does for an unsigned field."""
     return number & _UINT64
 
 
 def saturating(number: int, width: int) -> int:
-    """A signed 64-bit number to be set with SAT. Redis asks how far it is from the highest of the field, and for the
-    lowest numbers that distance is negative in C: they count as too high."""
+    """Adjust a signed 64-bit number for SET with SAT.
+
+    In Redis its distance from the field's maximum overflows for the lowest numbers, so they saturate upwards.
+    """
     high = (1 << (width - 1)) - 1
     return high if width < 64 and high - number >= 1 << 63 else number

@@ -1,9 +1,9 @@
-"""A mapping of bytes that can be walked in steps with a cursor that survives growth.
+"""A mapping with bytes keys and a scan cursor that stays valid when it is resized.
 
-A Python dict cannot be entered in its middle, so a large one is kept as many small ones: linear hashing by the low bits
-of a hash that is the same in every process (CRC-32), so that a cursor means the same on another node. Each bucket
-stands for all hashes that end in its ``level`` low bits, and buckets split one at a time: no insert ever rehashes
-everything.
+Iteration over a Python dict cannot resume from a position, so a large one is kept as many small ones: linear hashing by
+the low bits of a hash that is the same in every process (CRC-32), so that a cursor means the same on another node. Each
+bucket stands for all hashes that end in its ``level`` low bits, and buckets split one at a time: no insert ever
+rehashes everything.
 
 A cursor is a hash; buckets are visited in the order of their bit-reversed suffixes, in which a split only divides an
 interval. So an element that is present from start to end of a walk is returned at least once, however the mapping grows
@@ -23,10 +23,10 @@ if TYPE_CHECKING:
 
 V = TypeVar("V")
 
-_TARGET: Final = 64  #: mean size of a bucket: small enough to walk in one step, large enough to cost no memory
-_SPARSE: Final = 16  #: below this mean size keys are counted off
+_TARGET: Final = 64  #: mean bucket size: small enough for one scan step, large enough for low overhead
+_SPARSE: Final = 16  #: below this mean size, random keys are found by iteration
 _HASHES: Final = 1 << 32
-#: Of a bucket's expected size: hardly ever is one larger.
+#: A practical upper bound of a bucket's size, relative to its expected size.
 _ROOM: Final = 1.4
 
 
@@ -111,7 +111,7 @@ class Buckets(Generic[V]):
         return key
 
     def take_apart(self) -> Iterator[dict[bytes, V]]:
-        """Give up the buckets one by one, for whoever frees a large mapping in steps. Nothing may use it any more."""
+        """Release the buckets one by one, for incremental freeing. The mapping must not be used afterwards."""
         while self._dicts:
             yield self._dicts.pop()
 
@@ -154,7 +154,7 @@ class Buckets(Generic[V]):
             self._split = 0
 
     def _shrink(self) -> None:
-        """Merge the last bucket into the one it was split from, so that choosing stays cheap while all is deleted."""
+        """Merge the last bucket into the one it was split from, so that random picks stay cheap after deletions."""
         if len(self._dicts) <= 2:
             return
         if not self._split:
@@ -197,7 +197,7 @@ class Buckets(Generic[V]):
             if place < len(bucket):
                 return bucket, next(islice(bucket, place, None))
             if self._count < len(dicts) * _SPARSE:
-                # Next to nothing is left in the least number of buckets.
+                # The table is at its minimum size and nearly empty.
                 key = next(islice(self, int(random() * self._count), None))
                 return self._bucket(key), key
 
@@ -213,10 +213,11 @@ class Buckets(Generic[V]):
 
 
 def portion(held: dict[bytes, V], cursor: int, count: int) -> tuple[int, dict[bytes, V]]:
-    """What is in a plain dict where ``Buckets`` of the same keys, with ``count`` or ``_TARGET`` of them each, would
-    have the bucket at ``cursor`` (0 to start); and the next cursor, 0 when the walk is over.
+    """Scan a plain dict as if it were ``Buckets`` of ``count`` or ``_TARGET`` keys each.
 
-    So a walk goes on rightly though the dict became ``Buckets`` meanwhile, or the other way round.
+    Returns the bucket at ``cursor`` (0 to start) and the next cursor (0 at the end).
+
+    This keeps a cursor valid when the dict is converted to or from ``Buckets``.
     """
     bits = ((len(held) - 1) // max(count, _TARGET)).bit_length()
     if not bits:

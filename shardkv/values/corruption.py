@@ -1,4 +1,4 @@
-"""Packed bytes that are not what they should be."""
+"""Errors for corrupt encoded values."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ from ..errors import ReplyError
 
 
 class Malformed(Exception):
-    """What a decoder says of bytes that are there and wrong."""
+    """A decoder found invalid data."""
 
 
 class DamagedValue(ReplyError):
-    """A value was kept as it was read, and now that somebody asks for its elements it turns out to be no whole one.
+    """A lazily decoded value turned out to be corrupt on first access.
 
-    Whoever wrote it is at fault: files with errors of the medium are refused by their check sum.
+    This points to a faulty writer, since the checksum catches storage errors.
     """
 
     def __init__(self, reason: str) -> None:

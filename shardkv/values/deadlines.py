@@ -1,4 +1,4 @@
-"""Names with a time each, and which comes next: fields of a hash that expire, hashes of a database that have such."""
+"""A priority queue of named deadlines, for expiring hash fields and the hashes that have them."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from heapq import heapify, heappop, heappush
 from typing import Final
 
-#: Entries that are freed in one go.
+#: Entries freed per step.
 _PORTION: Final = 512
 
 
 class Deadlines:
     """A time, in Unix milliseconds, for each of some names.
 
-    The order is a heap whose entries are not taken out when a time changes: one that no longer agrees with the dict is
-    skipped when it comes up, and the heap is made anew when most are of that kind.
+    The heap uses lazy deletion: an entry that no longer matches the dict is skipped, and the heap is rebuilt when most
+    entries are stale.
     """
 
     __slots__ = ("_at", "_heap")
@@ -44,7 +44,7 @@ class Deadlines:
             heappush(self._heap, (at, name))
 
     def drop(self, name: bytes) -> bool:
-        """Forget a name's time; whether it had one."""
+        """Remove a name's deadline; whether it had one."""
         return self._at.pop(name, None) is not None
 
     @property
@@ -59,7 +59,7 @@ class Deadlines:
         return None
 
     def due(self, now: int, limit: int) -> list[bytes]:
-        """Up to ``limit`` names whose time is before ``now``, earliest first. Their times are forgotten."""
+        """Up to ``limit`` names whose time is before ``now``, earliest first. They are removed."""
         found: list[bytes] = []
         while len(found) < limit:
             at = self.next
@@ -71,7 +71,7 @@ class Deadlines:
         return found
 
     def take_apart(self) -> Iterator[None]:
-        """Free all of it part by part, each time a part is asked for. Nothing may use it any more."""
+        """Free everything incrementally, one batch per iteration. It must not be used afterwards."""
         while self._heap or self._at:
             del self._heap[-_PORTION:]
             for _ in range(min(_PORTION, len(self._at))):

@@ -1,8 +1,7 @@
 """Geography on a sphere: distances, shapes, and the points of a sorted set that lie inside a shape.
 
-Distances are metres, coordinates degrees. A search looks into the cell of the geohash that holds the middle of the
-shape and into the eight around it; in which order, and with cells of which size, is Redis's, for it shows in the order
-of what is found.
+Distances are in metres, coordinates in degrees. A search covers the geohash cell at the shape's centre and its eight
+neighbours. Cell size and order match Redis's, because they determine the order of results.
 """
 
 from __future__ import annotations
@@ -57,7 +56,7 @@ class Circle:
         return self.radius, self.radius
 
     def gauge(self) -> Gauge:
-        """What tells how far a point is from the center, or None if it is outside."""
+        """A function that returns a point's distance from the center, or None if it is outside."""
         radius = self.radius
         east, north = self.center[0] * _RADIAN, self.center[1] * _RADIAN
         shrink = cos(north)
@@ -99,7 +98,7 @@ class Rectangle:
         return self.width / 2, self.height / 2
 
     def gauge(self) -> Gauge:
-        """What tells how far a point is from the center, or None if it is outside."""
+        """A function that returns a point's distance from the center, or None if it is outside."""
         center, (longitude, latitude) = self.center, self.center
         width, height = self.half_size
 
@@ -142,7 +141,7 @@ def distance(one: Point, other: Point) -> float:
 
 
 def _steps_for(reach: float, latitude: float) -> int:
-    """How many steps make cells that are not much larger than the shape, but so large that nine of them cover it."""
+    """The finest geohash precision at which nine cells cover the shape."""
     if reach == 0:
         return STEPS
     step = 1
@@ -170,7 +169,7 @@ def _bounds(shape: Shape) -> tuple[float, float, float, float]:
 
 
 def cells_of(shape: Shape) -> list[Cell]:
-    """The cells to look into, in order."""
+    """The cells to search, in order."""
     west, south, east, north = _bounds(shape)
     longitude, latitude = shape.center
     step = _steps_for(shape.reach, latitude)
@@ -200,7 +199,7 @@ def cells_of(shape: Shape) -> list[Cell]:
 
 
 def search(members: ZSetValue, shape: Shape, limit: int | None = None) -> list[Found]:
-    """The members inside a shape, as they are met; with a ``limit`` no more than that."""
+    """The members inside a shape in scan order, at most ``limit``."""
     found: list[Found] = []
     measure = shape.gauge()
     for low, high in ranges_of(shape):
@@ -224,7 +223,7 @@ if not TYPE_CHECKING:
 
 
 def ranges_of(shape: Shape) -> list[tuple[float, float]]:
-    """The least score of each cell to look into, and the first behind it."""
+    """The half-open score range of each cell to search."""
     if score_ranges is not None:
         return score_ranges(*shape.center, shape.reach, *shape.half_size)
     return [(float(low), float(high)) for low, high in (cell.scores for cell in cells_of(shape))]

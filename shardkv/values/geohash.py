@@ -22,7 +22,7 @@ Point: TypeAlias = tuple[float, float]  #: longitude, latitude
 #: What can be encoded: the square that the web's Mercator projection shows.
 LONGITUDES: Final[Range] = (-180.0, 180.0)
 LATITUDES: Final[Range] = (-85.05112878, 85.05112878)
-#: What the usual 11 letters of a geohash stand for.
+#: The latitude range of standard 11-character geohashes.
 _WORLD_LATITUDES: Final[Range] = (-90.0, 90.0)
 
 #: Steps of a score.
@@ -53,7 +53,7 @@ class Cell:
     step: int
 
     def neighbour(self, east: int, north: int) -> Cell:
-        """The cell beside this one; each of the arguments is -1, 0 or 1. Over the edge it goes on at the other side."""
+        """The cell beside this one; each of the arguments is -1, 0 or 1. It wraps around at the edges."""
         shift = 64 - self.step * 2
         longitude = _moved(self.bits & _LONGITUDE_BITS, east, _LATITUDE_BITS >> shift, _LONGITUDE_BITS >> shift)
         latitude = _moved(self.bits & _LATITUDE_BITS, north, _LONGITUDE_BITS >> shift, _LATITUDE_BITS >> shift)
@@ -71,7 +71,7 @@ class Cell:
 
     @property
     def scores(self) -> tuple[int, int]:
-        """The least score of a point in this cell, and the first behind all of them."""
+        """The half-open range of scores in this cell."""
         shift = 2 * (STEPS - self.step)
         return self.bits << shift, (self.bits + 1) << shift
 
@@ -102,7 +102,7 @@ def encode(longitude: float, latitude: float, step: int = STEPS, latitudes: Rang
 
 
 def score_of(longitude: float, latitude: float) -> int:
-    """What stands for a point in a sorted set."""
+    """A point's score in a sorted set."""
     return encode(longitude, latitude).bits
 
 
@@ -123,7 +123,7 @@ def decode(score: float) -> Point:
             (_WEST + east / _COUNT * _WIDTH + (_WEST + (east + 1) / _COUNT * _WIDTH)) / 2,
             (_SOUTH + north / _COUNT * _HEIGHT + (_SOUTH + (north + 1) / _COUNT * _HEIGHT)) / 2,
         )
-    # A score that is no hash may give coordinates outside their ranges; they are forced into them.
+    # A score that is not a geohash may give out-of-range coordinates, which are clamped.
     area = Cell(_unsigned(score), STEPS).area
     return _middle(area.longitudes, LONGITUDES), _middle(area.latitudes, LATITUDES)
 
@@ -133,7 +133,7 @@ def _middle(part: Range, whole: Range) -> float:
 
 
 def _unsigned(score: float) -> int:
-    """The score as a 64-bit unsigned integer, as a processor converts those that are no hash."""
+    """Cast a score to a 64-bit unsigned integer as the CPU does, even if it is out of range."""
     if 0 <= score < 2.0**64:
         return int(score)
     if -(2.0**63) <= score < 0:
@@ -142,7 +142,7 @@ def _unsigned(score: float) -> int:
 
 
 def letters(score: float) -> bytes:
-    """The geohash of 11 letters that other programs use; the last is always ``0``, for a score has only 52 bits."""
+    """The standard 11-character geohash. The last character is always ``0``, because a score has only 52 bits."""
     longitude, latitude = decode(score)
     bits = encode(longitude, latitude, STEPS, _WORLD_LATITUDES).bits
     return bytes(_LETTERS[bits >> shift & 31] for shift in range(47, -1, -5)) + b"0"

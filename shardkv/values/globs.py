@@ -1,10 +1,10 @@
 """Glob patterns over bytes, as Redis matches keys and channels: ``*``, ``?``, ``[a-z]``, ``[^a]`` and the backslash.
 
-What Redis does with odd patterns is kept: an unclosed ``[`` ends with the pattern, a range may stand either way round,
-bytes of a range are compared as *signed* ones, a backslash at the very end is a plain backslash, and stars alone do not
-match the empty text.
+Redis's edge cases are kept: an unclosed ``[`` ends with the pattern, a range may be reversed, bytes of a range are
+compared as *signed* ones, a backslash at the very end is a plain backslash, and stars alone do not match the empty
+text.
 
-A pattern becomes a chain of atomic groups: what stands between two stars matches as far left as it can and is never
+A pattern becomes a chain of atomic groups: the part between two stars matches as far left as it can and is never
 reconsidered. That is enough (a match further right cannot help what follows), and no pattern costs more than its length
 times the length of the text.
 """
@@ -17,7 +17,7 @@ from functools import lru_cache
 from typing import Final, TypeAlias
 
 Matcher: TypeAlias = Callable[[bytes], bool]
-#: The bytes that one place of a pattern accepts; None: any.
+#: The bytes that one position of a pattern accepts; None: any.
 Place: TypeAlias = "frozenset[int] | None"
 
 #: Longer patterns are matched step by step: their compilation would cost more than it saves.
@@ -34,7 +34,7 @@ def glob(pattern: bytes, *, nocase: bool = False) -> Matcher:
 
 
 def is_glob(pattern: bytes) -> bool:
-    """Whether a pattern is more than the one text that it spells."""
+    """Whether a pattern contains special characters."""
     return _SPECIAL.search(pattern) is not None
 
 
@@ -52,7 +52,7 @@ def _compiled(pattern: bytes, nocase: bool) -> Matcher:
 
 
 def _parse(pattern: bytes, nocase: bool) -> list[list[Place]]:
-    """The runs of places between the stars, which may be empty: ``a*`` has the run of ``a`` and one of nothing."""
+    """Split a pattern at its stars into runs, which may be empty: ``a*`` gives ``a`` and an empty run."""
     runs: list[list[Place]] = [[]]
     at, end = 0, len(pattern)
     while at < end:
@@ -75,7 +75,7 @@ def _parse(pattern: bytes, nocase: bool) -> list[list[Place]]:
 
 
 def _class(pattern: bytes, at: int, nocase: bool) -> tuple[frozenset[int], int]:
-    """What a class accepts, and where the pattern goes on. ``at`` is behind the bracket."""
+    """The bytes that a class accepts, and the position after it. ``at`` is just after the opening bracket."""
     end = len(pattern)
     negated = pattern[at : at + 1] == b"^"
     if negated:
@@ -172,7 +172,7 @@ def _stepwise(runs: list[list[Place]]) -> Matcher:
 
 
 def _fits(run: list[Place], text: bytes, at: int) -> bool:
-    """Whether a run matches at a place; never behind the text's end."""
+    """Whether a run matches at a position, within the text."""
     if at + len(run) > len(text):
         return False
     return all(place is None or text[at + index] in place for index, place in enumerate(run))

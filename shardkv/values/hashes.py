@@ -1,9 +1,8 @@
-"""The hash: fields with values, and for some fields a time at which they vanish.
+"""The hash value: fields with values and optional expiry times.
 
-Held in one of four forms. *Packed* is one bytes object (``packing``): how a hash is born when it is tiny, and what
-``rest`` returns it to while nobody uses it; *kept* is the listpack that it was read from. *Live* is a dict, and past
-some size ``Buckets``, which can be walked in steps. What OBJECT ENCODING says is a fact of its own: ``listpack`` until
-a limit is crossed, then ``hashtable`` for good, whatever the form.
+A hash has one of four forms. *Packed* is one bytes object (``packing``), used for new tiny hashes and, through
+``rest``, for idle ones. *Kept* is the undecoded listpack that it was loaded from. *Live* is a dict or, when large,
+``Buckets``. OBJECT ENCODING is tracked separately: ``listpack`` until a limit is exceeded, then always ``hashtable``.
 """
 
 from __future__ import annotations
@@ -32,11 +31,11 @@ _PER_FIELD: Final = 48  #: bytes of an entry in a bucket's dict, free places inc
 
 
 class HashLimits(Protocol):
-    """Up to where a hash is a ``listpack``; the configuration has these."""
+    """The configured size limits of the ``listpack`` encoding."""
 
     @property
     def hash_max_listpack_entries(self) -> int:
-        """The most fields."""
+        """The maximum number of fields."""
 
     @property
     def hash_max_listpack_value(self) -> int:
@@ -44,18 +43,18 @@ class HashLimits(Protocol):
 
 
 def _unpack(data: Packed) -> dict[bytes, bytes]:
-    """A new dict of what is packed or kept. Raises DamagedValue."""
+    """Decode a packed or kept hash into a new dict. Raises DamagedValue."""
     if type(data) is bytes:
         return unpack_map(data)
     words = elements_of(data)  # type: ignore[arg-type]  # a Listpack then
     fields = dict(zip(words[::2], words[1::2], strict=True)) if len(words) % 2 == 0 else {}
     if 2 * len(fields) != len(words):
-        raise DamagedValue("a field without a value, or one that is there twice")
+        raise DamagedValue("a field without a value, or a duplicate field")
     return fields
 
 
 class HashValue(Accounted):
-    """A hash. Whoever changes it gives the limits of the moment."""
+    """A hash. Methods that change it take the current limits."""
 
     __slots__ = ("_data", "_table", "times")
 
@@ -71,12 +70,12 @@ class HashValue(Accounted):
         """A new hash from field, value, field, value ..."""
         made = cls()
         made.update(pairs, limits)
-        made.rest()  # packed at once, what is made leaves no memory behind that is full of holes
+        made.rest()  # pack at once, to avoid fragmenting memory
         return made
 
     @classmethod
     def resting(cls, pairs: list[bytes], limits: HashLimits) -> HashValue:
-        """A new hash from field, value, field, value ..., packed at once. Raises Malformed if they are none."""
+        """A new hash from field, value, field, value ..., packed at once. Raises Malformed if they are invalid."""
         words = iter(pairs)
         try:
             fields = dict(zip(words, words, strict=True))
@@ -92,7 +91,7 @@ class HashValue(Accounted):
 
     @classmethod
     def kept(cls, blob: bytes, limits: HashLimits) -> HashValue | None:
-        """A new hash that is read from this listpack when somebody asks for a field. None if it cannot be one."""
+        """A hash that decodes this listpack on first access; None if the listpack is unsuitable."""
         pack = keep(blob, 2 * limits.hash_max_listpack_entries)
         if pack is None or pack.elements % 2:
             return None
@@ -102,22 +101,22 @@ class HashValue(Accounted):
         made.times = None
         return made
 
-    # ---- asking
+    # ---- reading
 
     @property
     def listpack(self) -> Listpack | None:
-        """The listpack that it was read from, while it is kept."""
+        """The listpack that it was loaded from, if not yet decoded."""
         data = self._data
         return data if type(data) is Listpack else None
 
     def unfold(self) -> None:
-        """Read what is kept at once. Raises DamagedValue if it is no hash."""
+        """Decode a kept listpack now. Raises DamagedValue."""
         if self.listpack is not None:
             self._data = pack_map(self.as_dict())
 
     @property
     def encoding(self) -> str:
-        """As OBJECT ENCODING says."""
+        """The name for OBJECT ENCODING."""
         if self._table:
             return "hashtable"
         return "listpack" if self.times is None else "listpackex"
@@ -174,13 +173,13 @@ class HashValue(Accounted):
         return sample(self.fields, rng, count)
 
     def scan(self, cursor: int, count: int) -> tuple[int, dict[bytes, bytes]]:
-        """One step of a walk: the next cursor (0: the end) and about ``count`` pairs, which are to be read only."""
+        """One scan step: the next cursor (0: the end) and about ``count`` read-only pairs."""
         return walk(self.fields, cursor, count)
 
     # ---- changing
 
     def update(self, pairs: Sequence[bytes], limits: HashLimits, *, keep_times: bool = False) -> int:
-        """Set field, value, field, value ...; how many fields are new. They lose their times unless ``keep_times``."""
+        """Set field, value, field, value ...; how many fields are new. They lose their TTLs unless ``keep_times``."""
         data = self._data
         if type(data) is Buckets and self.times is None and self._table and len(pairs) == 2:
             return int(data.put(pairs[0], pairs[1]))
@@ -199,7 +198,7 @@ class HashValue(Accounted):
         after = len(data)
         if not self._table:
             most, longest = limits.hash_max_listpack_entries, limits.hash_max_listpack_value
-            # Many words at once make a table even if they name few fields.
+            # A long argument list converts to a hashtable even if it repeats fields.
             self._table = after > most or len(pairs) > 2 * most or size > longest
         if after > LARGE and type(data) is dict:
             self._data = Buckets(data)
@@ -209,7 +208,7 @@ class HashValue(Accounted):
         return after - before
 
     def delete(self, field: bytes) -> bool:
-        """Take a field out; whether it was there."""
+        """Remove a field; whether it existed."""
         if self.fields.pop(field, None) is None:
             return False
         if self.times is not None:
@@ -222,14 +221,14 @@ class HashValue(Accounted):
         return isinstance(self._data, bytes)
 
     def rest(self) -> bool:
-        """Go into the packed form, if that is how a hash like this is held at rest; whether it did."""
+        """Pack the hash if it is eligible; whether it was packed."""
         data = self._data
         if self._table or type(data) is not dict or not data:
             return False
         self._data = pack_map(data)
         return True
 
-    # ---- times of fields
+    # ---- field expiration
 
     def expiry(self, field: bytes) -> int | None:
         """When a field expires, or None."""
@@ -241,21 +240,21 @@ class HashValue(Accounted):
         return None if self.times is None else self.times.next
 
     def make_room_for_times(self) -> Deadlines:
-        """The times, if there are none yet: the hash is held as one of which fields may expire from now on."""
+        """Get or create the table of field expiry times."""
         if self.times is None:
             self.times = Deadlines()
         return self.times
 
     def expire_at(self, field: bytes, at: int) -> None:
-        """Give a field that exists a time."""
+        """Set the expiry time of an existing field."""
         self.make_room_for_times().set(field, at)
 
     def persist(self, field: bytes) -> bool:
-        """Take a field's time away; whether it had one."""
+        """Remove a field's expiry time; whether it had one."""
         return self.times is not None and self.times.drop(field)
 
     def expire_fields(self, now: int, limit: int) -> list[bytes]:
-        """Take out up to ``limit`` fields whose time is before ``now``; their names, earliest first."""
+        """Remove up to ``limit`` fields that expired before ``now``, and return their names, earliest first."""
         if self.times is None:
             return []
         due = self.times.due(now, limit)
@@ -266,7 +265,7 @@ class HashValue(Accounted):
         return due
 
     def expire_among(self, now: int, fields: Iterable[bytes]) -> list[bytes]:
-        """Take out those of ``fields`` whose time is before ``now``; their names."""
+        """Remove those of ``fields`` that expired before ``now``, and return their names."""
         gone: list[bytes] = []
         for field in fields:
             at = self.expiry(field)
@@ -276,7 +275,7 @@ class HashValue(Accounted):
         return gone
 
     def among(self, now: int, fields: Iterable[bytes]) -> HashValue:
-        """A hash of its own with those of ``fields`` that are there and whose time is not before ``now``."""
+        """A new hash with those of ``fields`` that exist and have not expired at ``now``."""
         made = HashValue({})
         for field in fields:
             text, at = self.get(field), self.expiry(field)
@@ -302,7 +301,7 @@ class HashValue(Accounted):
         return made
 
     def take_apart(self) -> Iterator[object]:
-        """Free the hash part by part, each time a part is asked for. Nothing may use it any more."""
+        """Free the hash incrementally, one batch per iteration. It must not be used afterwards."""
         if isinstance(self._data, Buckets):
             yield from self._data.take_apart()
         if self.times is not None:
@@ -313,7 +312,7 @@ class HashValue(Accounted):
         return iter(self.as_dict().items())
 
     def memory(self, samples: int | None = 8) -> int:
-        """About how many bytes this holds; when live estimated from so many fields (None: all)."""
+        """The approximate size in bytes. A live hash is estimated from a sample of fields (None: all)."""
         data = self._data
         times = 0 if self.times is None else self.times.memory()
         if isinstance(data, bytes):

@@ -1,9 +1,8 @@
-"""HyperLogLog: the strings that PFADD makes, byte by byte as Redis makes them.
+"""HyperLogLog strings, byte-identical to Redis's.
 
-A header of 16 bytes (``HYLL``, the encoding, three zero bytes, the cardinality that was counted last as 64 bits of
-which the highest says that it is stale), then 16384 registers, sparse or dense. Every register holds the longest run of
-zeros seen among the hashes that belong to it; Ertl's estimator turns the registers into a cardinality with a standard
-error of 0.81 %.
+A header of 16 bytes (``HYLL``, the encoding, three zero bytes, and the cached cardinality as 64 bits, whose highest bit
+marks it stale), then 16384 registers, sparse or dense. Every register holds the longest run of zeros seen among the
+hashes that belong to it; Ertl's estimator turns the registers into a cardinality with a standard error of 0.81 %.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ _SEED: Final = 0xADC83B19
 _RANK_BITS: Final = 64 - INDEX_BITS
 _ALPHA: Final = 0.721347520444481703680
 
-#: Registers that are all zero, one a byte.
+#: Registers that are all zero, one byte each.
 NO_REGISTERS: Final = bytes(REGISTERS)
 
 
@@ -53,7 +52,7 @@ def is_sketch(text: Text) -> bool:
 
 
 def new_sketch() -> bytearray:
-    """A HyperLogLog that has seen nothing."""
+    """An empty HyperLogLog."""
     return bytearray(_MAGIC + bytes((_SPARSE,)) + bytes(_HEADER - 5) + all_zeros())
 
 
@@ -63,7 +62,7 @@ def is_sparse(text: Text) -> bool:
 
 
 def pattern(element: bytes) -> tuple[int, int]:
-    """The register that an element belongs to, and the rank it has there: 1 and the zeros at the end of its hash."""
+    """An element's register and rank: one plus the trailing zeros of its hash."""
     mixed = murmur64(element, _SEED)
     rank = mixed >> INDEX_BITS | 1 << _RANK_BITS
     return mixed & (REGISTERS - 1), (rank & -rank).bit_length()
@@ -75,7 +74,7 @@ if not TYPE_CHECKING:
 
 
 def add(data: bytearray, elements: Iterable[bytes], sparse_max: int) -> int:
-    """Let a HyperLogLog see elements; how many of them changed a register. Raises CorruptSketch.
+    """Add elements; how many of them changed a register. Raises CorruptSketch.
 
     One that would have more than ``sparse_max`` bytes becomes dense.
     """
@@ -86,7 +85,7 @@ def add(data: bytearray, elements: Iterable[bytes], sparse_max: int) -> int:
 
 
 def _raise(data: bytearray, wanted: Iterable[tuple[int, int]], sparse_max: int) -> int:
-    """Let registers have at least these ranks; how many changed. Raises CorruptSketch, and then changes nothing."""
+    """Raise registers to at least these ranks; how many changed. Raises CorruptSketch, and then changes nothing."""
     if not is_sparse(data):
         return _raise_dense(data, wanted)
     before = bytes(data)
@@ -123,7 +122,7 @@ def become_dense(data: bytearray) -> None:
 
 
 def registers_of(text: Text) -> bytes:
-    """The registers, one a byte. Raises CorruptSketch."""
+    """The registers, one byte each. Raises CorruptSketch."""
     if is_sparse(text):
         return expand(text, _HEADER)
     return unpack_dense(bytes(text[_HEADER:]))
@@ -135,7 +134,7 @@ def decoded(text: Text) -> str:
 
 
 def merge(data: bytearray, registers: bytes, sparse_max: int) -> None:
-    """Let every register be at least as given, one a byte. Raises CorruptSketch."""
+    """Raise each register to at least the given value (one byte each). Raises CorruptSketch."""
     if is_sparse(data):
         wanted = ((index, rank) for index, rank in enumerate(registers) if rank)
         _raise(data, wanted, sparse_max)
@@ -148,22 +147,22 @@ def merge(data: bytearray, registers: bytes, sparse_max: int) -> None:
 
 
 def cached_cardinality(text: Text) -> int | None:
-    """The cardinality that was counted last, or None if registers have changed since."""
+    """The cached cardinality, or None if it is stale."""
     return None if text[_STALE] & 0x80 else int.from_bytes(text[_CARD:_HEADER], "little")
 
 
 def keep_cardinality(data: bytearray, count: int) -> None:
-    """Remember the cardinality."""
+    """Cache the cardinality."""
     data[_CARD:_HEADER] = count.to_bytes(8, "little")
 
 
 def forget_cardinality(data: bytearray) -> None:
-    """The registers have changed."""
+    """Mark the cached cardinality as stale."""
     data[_STALE] |= 0x80
 
 
 def cardinality(registers: bytes) -> int:
-    """The estimate of how many different elements were seen, from the registers, one a byte.
+    """Estimate the number of distinct elements from the registers (one byte each).
 
     After Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches" (arXiv:1702.01284), in the order
     of operations in which Redis computes it, so that the digits are the same.
@@ -175,7 +174,7 @@ def cardinality(registers: bytes) -> int:
         total = (total + counts[rank]) * 0.5
     total += size * _sigma(counts[0] / size)
     if not total:
-        return INT64_MAX  # every register is full, which no elements can bring about
+        return INT64_MAX  # all registers are saturated, which real input cannot cause
     estimate = _ALPHA * size * size / total
     whole = floor(estimate)
     return whole + (estimate - whole >= 0.5)

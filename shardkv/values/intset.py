@@ -65,7 +65,7 @@ def added(numbers: IntSet, number: int) -> IntSet | None:
 
 
 def removed(numbers: IntSet, number: int) -> bool:
-    """Take a member out; whether it was one."""
+    """Remove a member; whether it existed."""
     place = bisect_left(numbers, number)
     if place == len(numbers) or numbers[place] != number:
         return False

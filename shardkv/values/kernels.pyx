@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Inner loops of values, compiled. Each does what the plain function beside its import does, to the last bit."""
+"""Inner loops of values, compiled. Each matches its Python version exactly."""
 
 from cpython.array cimport array
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_CheckExact, PyByteArray_GET_SIZE
@@ -79,7 +79,7 @@ cdef inline uint64 spread(uint64 bits) noexcept nogil:
 
 
 cdef void locate(double score, double *longitude, double *latitude) noexcept nogil:
-    """The middle of the cell whose hash is the score, which must be one."""
+    """The centre of a score's cell. The score must be a valid geohash."""
     cdef uint64 bits = <uint64>score
     cdef double east = <double>squash(bits >> 1), north = <double>squash(bits)
     longitude[0] = (WEST + east / COUNT * WIDTH + (WEST + (east + 1) / COUNT * WIDTH)) / 2
@@ -124,8 +124,10 @@ def inside(circle, array scores, ids):
 
 
 def gather_circle(list found, list entries, double longitude, double latitude, double radius, limit, kind):
-    """Add those entries to what was ``found`` that lie within a circle, each as a ``kind`` of tuple, up to
-    a ``limit`` (None for none). False, and nothing was done, if a score is no hash."""
+    """Append the entries within a circle to ``found`` as ``kind`` tuples, up to ``limit`` (None: all).
+
+    Returns False, with no change, if a score is not a geohash.
+    """
     cdef double east = longitude * RADIAN, north = latitude * RADIAN
     cdef double shrink = cos(north), farthest = radius / EARTH_RADIUS * SLACK
     cdef double score, x, y, away
@@ -185,7 +187,7 @@ cdef inline Area area_of(uint64 bits, int step) noexcept nogil:
 
 
 def score_ranges(double longitude, double latitude, double reach, double wide, double tall):
-    """The scores of the cells in which a shape lies, in order: the least of each and the first behind it."""
+    """The half-open score ranges of the cells that cover a shape, in order."""
     cdef double west, south, east, north, parallel, far = reach
     cdef int step = 1, shift, i
     cdef uint64 bits, cell, before = 0

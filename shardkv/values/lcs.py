@@ -15,7 +15,7 @@ try:
 except ImportError:
     common_subsequence = None  # type: ignore[assignment]  # nothing is compiled
 
-#: For no more pairs of places than this the whole table is made, where that is compiled: it is quicker.
+#: Up to this many cells, the compiled full-table algorithm is faster.
 _TABLE_MAX: Final = 1 << 18
 
 
@@ -35,7 +35,7 @@ class CommonRange:
 
 
 def _places(text: bytes) -> dict[int, int]:
-    """For every byte in ``text`` the integer with a bit at each of its places."""
+    """For each byte value in ``text``, a bit mask of its positions."""
     width = (len(text) + 7) // 8
     marks = {byte: bytearray(width) for byte in set(text)}
     for index, byte in enumerate(text):
@@ -57,8 +57,8 @@ def lcs_length(a: bytes, b: bytes) -> int:
 def lcs(a: bytes, b: bytes) -> tuple[bytes, list[CommonRange]]:
     """A longest common subsequence and where it lies, last range first.
 
-    Of several the one that Redis finds: it walks back from both ends and, where the bytes differ, leaves the last byte
-    of ``b`` unless only leaving that of ``a`` keeps the length.
+    Ties are broken as in Redis: backtrack from both ends and, where the bytes differ, drop the last byte of ``b``
+    unless only dropping that of ``a`` keeps the length.
     """
     if common_subsequence is not None and (len(a) + 1) * (len(b) + 1) <= _TABLE_MAX:
         return common_subsequence(a, b, CommonRange)

@@ -1,8 +1,8 @@
 """Listpacks: many short elements in one string.
 
-A header (bytes of the whole, number of elements), the elements, 0xFF. Behind each element stands its size once more,
-for those who walk backwards. Integers in their canonical form are held as such. Only small integers and short strings
-are met often, so these have a way of their own.
+The layout is a header (total bytes, element count), the elements, and 0xFF. Each element ends with its size (the
+back-length), for reverse iteration. Canonical integers are stored as numbers. Small integers and short strings have
+fast paths.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from .corruption import DamagedValue, Malformed
 
 HEADER: Final = 6
 END: Final = b"\xff"
-#: An element count of this means: count them.
+#: This element count means that the real count is unknown.
 UNCOUNTED: Final = 0xFFFF
 
 _HEAD: Final = Struct("<IH")
@@ -25,20 +25,20 @@ _UINT32: Final = Struct("<I").pack
 _INT64_END: Final = 1 << 63
 _INT64_DIGITS: Final = 20
 _from_bytes: Final = int.from_bytes
-#: From these sizes on an element has three, four and five bytes behind it.
+#: From these sizes on, the back-length takes three, four and five bytes.
 _TWO: Final = (1 << 14) - 1
 _THREE: Final = (1 << 21) - 1
 _FOUR: Final = (1 << 28) - 1
-#: How long elements of exactly these sizes are: servers do not agree on what stands behind them.
+#: Total lengths of elements of exactly these sizes, whose back-length servers encode differently.
 _DISPUTED: Final = frozenset((_TWO + 3, _THREE + 4, _FOUR + 5))
 _DISPUTED_MIN: Final = min(_DISPUTED)
-#: A listpack that a value keeps is smaller than the shortest element of which servers do not agree how it is written.
+#: A kept listpack must be too small to contain such an element.
 _KEPT_MAX: Final = _DISPUTED_MIN
 
 #: Small integers by their value, and how they are written, by their text.
 _NUMBERS: Final = [b"%d" % number for number in range(128)]
 _SMALL: Final = {text: bytes((number, 1)) for number, text in enumerate(_NUMBERS)}
-#: What stands before and behind a string of up to 63 bytes, by its length.
+#: The prefix and suffix of a string of up to 63 bytes, by length.
 _BEFORE: Final = [bytes((0x80 | length,)) for length in range(64)]
 _BEHIND: Final = [bytes((length + 1,)) for length in range(64)]
 _INT16: Final = Struct("<BhB").pack
@@ -53,19 +53,18 @@ _INTEGERS: Final[tuple[tuple[Callable[[bytes], tuple[Any, ...]], int], ...]] = (
 
 
 class Listpack(bytes):
-    """A whole listpack that a value keeps as it was read, until somebody asks for an element. Its header was looked at,
-    its elements were not."""
+    """A listpack that a value keeps undecoded until first access. Only its header has been validated."""
 
     __slots__ = ()
 
     @property
     def elements(self) -> int:
-        """How many elements it says that it has."""
+        """The element count in the header."""
         return self[4] | self[5] << 8
 
 
 def keep(blob: bytes, most: int) -> Listpack | None:
-    """These bytes as a listpack, if it is one by its header and end, and of at most ``most`` elements."""
+    """Wrap these bytes if their header and terminator are valid and they have at most ``most`` elements."""
     size = len(blob)
     if HEADER < size < _KEPT_MAX and blob[-1] == 0xFF:
         total, count = _read_head(blob)
@@ -75,7 +74,7 @@ def keep(blob: bytes, most: int) -> Listpack | None:
 
 
 def integer_at(blob: bytes, at: int) -> tuple[int, int]:
-    """The integer that an element at this place is, and the place behind it. Raises Malformed if it is none."""
+    """The integer element at this offset, and the next offset. Raises Malformed for other elements."""
     if len(blob) - at > 9:
         head = blob[at]
         if head < 0x80:
@@ -85,7 +84,7 @@ def integer_at(blob: bytes, at: int) -> tuple[int, int]:
             return (number if number < 0x1000 else number - 0x2000), at + 3
         if head == 0xF1:
             return _from_bytes(blob[at + 1 : at + 3], "little", signed=True), at + 4
-    raise Malformed("a counter that is no short integer")
+    raise Malformed("a counter that is not a small integer")
 
 
 def elements_of(kept: Listpack) -> list[bytes]:
@@ -100,7 +99,7 @@ def elements_of(kept: Listpack) -> list[bytes]:
 
 
 def back_length(size: int) -> bytes:
-    """The size of an element as it stands behind it: seven bits a byte, read from right to left.
+    """An element's back-length: seven bits per byte, read from right to left.
 
     The largest size that two, three or four bytes could hold takes one more, as in Redis before 8.8. Later ones, and
     Valkey 9.1, do not read that; ``disputed`` finds such elements, so that they can be written otherwise.
@@ -156,24 +155,24 @@ def entry(element: bytes) -> bytes:
 
 
 def float_entry(number: float) -> bytes:
-    """The element of a number that is no integer, or too large a one to be exact: the shortest text of it."""
+    """Encode a fractional or very large number as its shortest text."""
     text = b"%a" % number
     return _BEFORE[len(text)] + text + _BEHIND[len(text)]
 
 
 def entries(elements: Iterable[bytes]) -> list[bytes]:
-    """How each of the elements is written."""
+    """Encode each element."""
     before, behind, other = _BEFORE, _BEHIND, entry
     return [
         before[length] + element + behind[length]
-        if (length := len(element)) < 64 and element and element[0] > 57  # most texts begin behind the digits
+        if (length := len(element)) < 64 and element and element[0] > 57  # usually not a digit
         else other(element)
         for element in elements
     ]
 
 
 def disputed(part: bytes) -> bool:
-    """Whether not all servers would read this element, which is written already."""
+    """Whether some servers cannot read this encoded element."""
     return len(part) in _DISPUTED
 
 
@@ -183,7 +182,7 @@ def any_disputed(parts: list[bytes], total: int) -> bool:
 
 
 def wrap(parts: list[bytes], count: int) -> bytes:
-    """A listpack of elements that are written already."""
+    """A listpack of already encoded elements."""
     body = b"".join(parts)
     return _HEAD.pack(HEADER + len(body) + 1, min(count, UNCOUNTED)) + body + END
 
@@ -198,7 +197,7 @@ def encode(elements: Iterable[bytes]) -> bytes:
 
 
 def decode(blob: bytes) -> list[bytes]:
-    """The elements of a listpack, integers as their texts. Raises Malformed for anything that is not whole."""
+    """The elements of a listpack, integers as their texts. Raises Malformed for invalid data."""
     found = decode_numbers(blob)
     if int in map(type, found):
         numbers = _NUMBERS
@@ -216,7 +215,7 @@ def decode_numbers(blob: bytes) -> list[Any]:
     total, count = _read_head(blob)
     end = size - 1
     if total != size or blob[end] != 0xFF:
-        raise Malformed("a listpack of another size than it says")
+        raise Malformed("a listpack whose size does not match its header")
     found: list[Any] = []
     append = found.append
     at = HEADER
@@ -250,19 +249,19 @@ def decode_numbers(blob: bytes) -> list[Any]:
                 append(element)
                 continue
             if blob[close] != size:
-                raise Malformed("an element of a listpack has another size behind it")
+                raise Malformed("a listpack element with a wrong back-length")
             at = close + 1
     except (IndexError, StructError):
-        raise Malformed("an element of a listpack passes its end, or has no known form") from None
+        raise Malformed("a listpack element that is truncated or has an unknown encoding") from None
     if at != end:
-        raise Malformed("an element of a listpack passes its end")
+        raise Malformed("a truncated listpack element")
     if count != len(found) and count != UNCOUNTED:
-        raise Malformed("a listpack with another number of elements than it says")
+        raise Malformed("a listpack whose element count does not match its header")
     return found
 
 
 def _long_string(blob: bytes, at: int, head: int) -> tuple[bytes, int]:
-    """A string of 64 bytes and more, and the position behind it."""
+    """A string of 64 bytes and more, and the position after it."""
     if head < 0xF0:
         start = at + 2
         close = start + ((head & 0x0F) << 8 | blob[at + 1])
@@ -278,4 +277,4 @@ def _long_string(blob: bytes, at: int, head: int) -> tuple[bytes, int]:
             after -= 1
             if blob[close:after] == _spread(close - at, len(behind) - 1):
                 return blob[start:close], after
-    raise Malformed("an element of a listpack has another size behind it")
+    raise Malformed("a listpack element with a wrong back-length")

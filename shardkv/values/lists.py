@@ -1,9 +1,9 @@
-"""List values: a quicklist that knows what OBJECT ENCODING would call it.
+"""The list value: a quicklist that also tracks Redis's OBJECT ENCODING.
 
 As in Redis 7.4 a list begins as a ``listpack`` and becomes a ``quicklist`` when what is added would pass the limit of
 one node (``list-max-listpack-size``: a count, or -1 to -5 for 4 to 64 KiB); it goes back once it is down to half of
 that. The size that counts is that of the listpack which Redis would hold, so it is kept up to date as long as the list
-is short. (Going back, Redis asks besides whether all elements happen to lie in one node; here the size alone decides.)
+is short. (To convert back, Redis also requires a single node; here only the size counts.)
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ SAFETY: Final = 8192
 #: An empty listpack.
 HEADER: Final = 7
 
-#: A list of more elements is not kept as it was read.
+#: Longer lists are decoded when they are loaded.
 KEPT_MOST: Final = 4096
 
 _INT64_DIGITS: Final = 20
@@ -71,15 +71,15 @@ def _positions(items: list[bytes], element: bytes, offset: int) -> Iterator[int]
 
 
 def _fits(size: int, count: int, fill: int, share: int) -> bool:
-    """Whether so many bytes and elements fit in one part of ``share`` of a node."""
+    """Whether this size and count fit in 1/``share`` of a node."""
     if fill < 0:
         return size <= SIZES[min(-fill, len(SIZES)) - 1] // share
-    # A node that is limited by count is limited by size all the same, so more than that were several nodes.
+    # A count-limited node also has a size limit.
     return size <= SAFETY and count <= max(1, fill) // share
 
 
 class ListValue(Quicklist):
-    """A list. ``fill`` is the option ``list-max-listpack-size`` as it stands when something is added or taken."""
+    """A list. ``fill`` is the current ``list-max-listpack-size``."""
 
     __slots__ = ("_size",)
 
@@ -91,7 +91,7 @@ class ListValue(Quicklist):
 
     @classmethod
     def of(cls, elements: Iterable[bytes], fill: int) -> Self:
-        """A list of these elements, as short as its encoding can be (RDB, SORT STORE)."""
+        """A list of these elements, in the most compact encoding (RDB, SORT STORE)."""
         made = cls()
         made._whole = False
         made._size = _UNKNOWN
@@ -117,14 +117,13 @@ class ListValue(Quicklist):
 
     @classmethod
     def kept(cls, blob: bytes, fill: int) -> Self | None:
-        """A list that is read from this listpack when somebody asks for an element. None if it is not short, or none
-        at all."""
+        """A list that decodes this listpack on first access; None if the listpack is too long or invalid."""
         pack = keep(blob, KEPT_MOST)
         return None if pack is None else cls._asleep(pack, pack.elements, len(blob), fill)
 
     @classmethod
     def _asleep(cls, packed: bytes, count: int, size: int, fill: int) -> Self | None:
-        """A list at rest, or None if it is too long to be a listpack."""
+        """A packed list, or None if it is too long to be a listpack."""
         if not _fits(size, count, fill, 1):
             return None
         made = cls.__new__(cls)
@@ -138,25 +137,25 @@ class ListValue(Quicklist):
 
     @property
     def listpack(self) -> Listpack | None:
-        """The listpack that it was read from, while it is kept."""
+        """The listpack that it was loaded from, if not yet decoded."""
         packed = self._packed
         return packed if type(packed) is Listpack else None
 
     def unfold(self) -> None:
-        """Read what is kept at once. Raises DamagedValue if it is no list."""
+        """Decode a kept listpack now. Raises DamagedValue."""
         if self.listpack is not None:
             self._wake()
             self.rest()
 
     @property
     def encoding(self) -> str:
-        """As OBJECT ENCODING says."""
+        """The name for OBJECT ENCODING."""
         return "listpack" if self._whole else "quicklist"
 
     # ---- adding
 
     def make_room(self, elements: Sequence[bytes], fill: int) -> None:
-        """Leave the listpack if these would pass its limit. Adding does this; LINSERT also when nothing is added."""
+        """Convert to a quicklist if these would exceed the limit. LINSERT does this even if it adds nothing."""
         if self._whole:
             size = self._size
             for element in elements:
@@ -167,7 +166,7 @@ class ListValue(Quicklist):
                 self._whole = size <= SAFETY and len(self) + len(elements) <= max(1, fill)
 
     def _grow(self, elements: Sequence[bytes], fill: int) -> None:
-        """Before these are added: keep the size, and leave the listpack if they would pass the limit."""
+        """Before an addition: update the size, and convert to a quicklist if it would exceed the limit."""
         if self._size != _UNKNOWN:
             self.make_room(elements, fill)
             for element in elements:
@@ -188,7 +187,7 @@ class ListValue(Quicklist):
             self._size = _UNKNOWN
 
     def push_right(self, elements: tuple[bytes, ...] | list[bytes], fill: int) -> None:
-        """Put each behind the last element."""
+        """Append each element."""
         if self._nodes is not None:
             back = self._back
             back.extend(elements)
@@ -209,16 +208,16 @@ class ListValue(Quicklist):
             self._size = _UNKNOWN
 
     def replace(self, index: int, element: bytes, fill: int) -> None:
-        """Put an element in the place of the one at ``index``."""
+        """Replace the element at ``index``."""
         gone = (self.get(index),)
         self._grow((element,), fill)
         self._replace(index, element)
         self._shrink(gone, fill)
 
-    # ---- taking
+    # ---- removing
 
     def _shrink(self, gone: Iterable[bytes], fill: int) -> None:
-        """After these were taken: keep the size, and go back to a listpack if all would fit in half of one."""
+        """After a removal: update the size, and convert back if the list fits in half a listpack."""
         if self._size != _UNKNOWN:
             for element in gone:
                 self._size -= entry_size(element)
@@ -226,7 +225,7 @@ class ListValue(Quicklist):
             self._settle(fill, 2)
 
     def _settle(self, fill: int, share: int) -> None:
-        """Become a listpack if the list fits in one part of ``share`` of a node."""
+        """Become a listpack if the list fits in 1/``share`` of a node."""
         if self._nodes is not None:
             return
         if self._size == _UNKNOWN:
@@ -251,8 +250,7 @@ class ListValue(Quicklist):
         return element
 
     def rotate(self, fill: int, *, from_left: bool, to_left: bool) -> bytes:
-        """Take an element from one end and put it to an end again. The list must not be empty. Only then is it asked
-        whether a quicklist is short enough to go back."""
+        """Pop an element and push it back, checking the encoding only afterwards. The list must not be empty."""
         whole = self._whole
         element = self.pop_left(fill) if from_left else self.pop_right(fill)
         self._whole = whole
@@ -278,7 +276,7 @@ class ListValue(Quicklist):
         return taken
 
     def trim(self, start: int, end: int, fill: int) -> int:
-        """Keep only what lies from ``start`` to before ``end``; how many elements went."""
+        """Keep only the range [``start``, ``end``), and return the number of elements removed."""
         self._wake()
         size = len(self)
         gone: list[bytes] = []
@@ -290,13 +288,13 @@ class ListValue(Quicklist):
         return size - end + start
 
     def remove(self, element: bytes, count: int, fill: int) -> int:
-        """Take out ``count`` equal elements from the left, or -``count`` from the right, or (0) all; how many went."""
+        """Remove ``count`` equal elements from the left, or -``count`` from the right, or (0) all; returns how many."""
         removed = self._remove(element, abs(count) or len(self), backwards=count < 0)
         if removed:
             self._shrink((element,) * removed, fill)
         return removed
 
-    # ---- looking
+    # ---- reading
 
     def find(self, element: bytes, *, backwards: bool = False, limit: int = 0) -> Iterator[int]:
         """The indexes of equal elements, from the left or the right; with ``limit``, among that many elements only."""

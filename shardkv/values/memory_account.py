@@ -1,5 +1,4 @@
-"""What the accounting of the keyspace (``keyspace/memory_accounting``) remembers of a collection, beside the collection
-itself."""
+"""The per-collection record of ``keyspace/memory_accounting``."""
 
 from __future__ import annotations
 
@@ -7,20 +6,19 @@ from typing import ClassVar
 
 
 class Account:
-    """One collection as it stands in the accounting. ``weight`` and ``loose`` are bytes."""
+    """A collection's accounting record. ``weight`` and ``loose`` are bytes."""
 
     __slots__ = ("length", "loose", "packed", "weight")
 
     def __init__(self, weight: int, length: int, packed: bool) -> None:
-        self.weight = weight  #: what the accounting hold of it
-        self.length = length  #: elements, as it was last looked at
-        self.packed = packed  #: the same for its form
-        self.loose = 0  #: what has been written since it was last weighed
+        self.weight = weight  #: the recorded size
+        self.length = length  #: the length at the last check
+        self.packed = packed  #: the form at the last check
+        self.loose = 0  #: bytes written since the last measurement
 
 
 class Accounted:
-    """A value that has room for an account. It is empty until there is an accounting: ask by ``getattr`` with a
-    default."""
+    """A value with a slot for an account. It is unset until accounting starts, so use ``getattr`` with a default."""
 
     __slots__ = ("account",)
 

@@ -1,4 +1,4 @@
-"""MurmurHash64A, by which a HyperLogLog spreads its elements."""
+"""MurmurHash64A, the hash function of HyperLogLog."""
 
 from __future__ import annotations
 

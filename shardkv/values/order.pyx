@@ -1,9 +1,9 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""The order of a large sorted set, compiled: what ``ZSetValue`` asks of a sorted list of ``(score, member)``.
+"""The compiled sorted list of ``(score, member)`` for large sorted sets.
 
-Entries lie in blocks, scores and members side by side, so that a search compares numbers that lie together and looks at
-a member only where scores are equal. How many entries stand before a block is kept in a Fenwick tree: a rank costs
-O(log n), as in Redis's skip list.
+Entries are stored in blocks with parallel score and member arrays, so a search compares adjacent numbers and reads a
+member only on a tie. A Fenwick tree counts the entries before each block, so a rank costs O(log n), as in Redis's skip
+list.
 """
 
 from cpython.mem cimport PyMem_Free, PyMem_Malloc, PyMem_Realloc
@@ -18,7 +18,7 @@ cdef extern from "Python.h":
 
 
 cdef inline bint before(PyObject *member, const char *text, Py_ssize_t length) noexcept:
-    """Whether a member stands before another text, scores being equal."""
+    """Whether a member sorts before another with the same score."""
     cdef Py_ssize_t own = length_of(member)
     cdef int way = memcmp(text_of(member), text, own if own < length else length)
     return way < 0 if way else own < length
@@ -35,7 +35,7 @@ cdef class Order:
         self.add_block(0, block)
 
     def __init__(self, entries=()):
-        """``entries`` come in any order, and quickest in their own."""
+        """``entries`` may be in any order; sorted input is fastest."""
         for score, member in entries:
             self.insert(score, <PyObject *>member)
 
@@ -91,7 +91,7 @@ cdef class Order:
         return 0
 
     cdef void recount(self) noexcept:
-        """Make the Fenwick tree anew."""
+        """Rebuild the Fenwick tree."""
         cdef int at, above
         for at in range(self.many):
             self.sums[at + 1] = self.blocks[at].count
@@ -106,10 +106,10 @@ cdef class Order:
             self.sums[at] += more
             at += at & -at
 
-    # ---- places
+    # ---- positions
 
     cdef int find(self, double score, const char *text, Py_ssize_t length, int *block) noexcept:
-        """The first place that is not before an entry: its block, and where in there."""
+        """The lower bound of an entry: its block and the offset in it."""
         cdef int low = 0, high = self.many - 1, middle
         cdef Block *at
         while low < high:
@@ -133,7 +133,7 @@ cdef class Order:
         return low
 
     cdef Py_ssize_t rank(self, int block, int place) noexcept:
-        """How many entries stand before a place."""
+        """The rank of a position."""
         cdef Py_ssize_t found = place
         while block:
             found += self.sums[block]
@@ -141,7 +141,7 @@ cdef class Order:
         return found
 
     cdef int place_of(self, Py_ssize_t rank, int *block) noexcept:
-        """The place that so many entries stand before; there must be one."""
+        """The position of a rank, which must be in range."""
         cdef int at = 0, step = 1
         while 2 * step <= self.many:
             step *= 2
@@ -165,7 +165,7 @@ cdef class Order:
             after = <Block *>PyMem_Malloc(sizeof(Block))
             if after == NULL:
                 raise MemoryError
-            # Where entries come in their order blocks stay full.
+            # Keep blocks full when entries arrive in order.
             half = ROOM - 1 if at == self.many - 1 and place == ROOM else ROOM // 2
             after.count = ROOM - half
             memcpy(after.score, &block.score[half], after.count * sizeof(double))
@@ -189,7 +189,7 @@ cdef class Order:
         return 0
 
     cdef int delete(self, int at, int place) except -1:
-        """Take out the entry at a place."""
+        """Remove the entry at a position."""
         cdef Block *block = self.blocks[at]
         cdef Block *after
         cdef PyObject *gone = block.member[place]
@@ -214,7 +214,7 @@ cdef class Order:
         return 0
 
     cdef bint take_out(self, double score, PyObject *member) except -1:
-        """Take out an entry; whether it was there."""
+        """Remove an entry; whether it existed."""
         cdef int at, place = self.find(score, text_of(member), length_of(member), &at)
         cdef Block *block = self.blocks[at]
         if (
@@ -235,20 +235,20 @@ cdef class Order:
         self.insert(score, <PyObject *>member)
 
     def remove(self, entry):
-        """Take out an entry. Raises ValueError if it is not there."""
+        """Remove an entry. Raises ValueError if it is not there."""
         score, member = entry
         if not self.take_out(score, <PyObject *>member):
             raise ValueError(f"{entry!r} is not in the order")
 
     def bisect_left(self, entry):
-        """How many entries stand before this one, which may not be there."""
+        """The number of entries before this one, which need not exist."""
         cdef int at, place
         score, member = entry
         place = self.find(score, text_of(<PyObject *>member), length_of(<PyObject *>member), &at)
         return self.rank(at, place)
 
     def pop(self, Py_ssize_t rank):
-        """Take out and return the entry that so many stand before."""
+        """Remove and return the entry at a rank."""
         cdef int at, place
         entry = self[rank]
         if rank < 0:
@@ -304,7 +304,7 @@ cdef class Order:
             start += ROOM
 
     def take_apart(self):
-        """Free the entries part by part, each time a part is asked for. Nothing may use them any more."""
+        """Free the entries incrementally, one batch per iteration. They must not be used afterwards."""
         cdef int place
         cdef Block *block
         while self.many:

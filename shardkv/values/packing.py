@@ -11,14 +11,14 @@ from typing import Final
 
 from msgpack import Packer, unpackb
 
-#: Up to so many elements (pairs of a hash) a packed collection is read without unpacking it for good.
+#: Packed collections with up to this many elements (or hash pairs) stay packed when they are read.
 TINY: Final = 8
 
 _FIX_MAP: Final = 0x80
 _FIX_ARRAY: Final = 0x90
 _FIX_END: Final = 0xA0
 
-# One packer for all: making one costs more than packing with it, for each brings a buffer of its own.
+# Shared, because creating a packer with its buffer costs more than using it.
 _PACKER: Final = Packer(use_bin_type=False)
 
 pack_map: Final[Callable[[dict[bytes, bytes]], bytes]] = _PACKER.pack
@@ -42,5 +42,5 @@ def packed_length(data: bytes) -> int:
     head = data[0]
     if _FIX_MAP <= head < _FIX_END:
         return head & 0x0F
-    # 16 bits behind 0xDC and 0xDE, 32 bits behind 0xDD and 0xDF
+    # 16 bits after 0xDC and 0xDE, 32 bits after 0xDD and 0xDF
     return int.from_bytes(data[1 : 5 if head & 1 else 3])

@@ -1,4 +1,4 @@
-"""A long sequence of byte strings that is cheap at both ends, bounded in the middle, and small.
+"""A compact sequence of byte strings, with fast operations at both ends and bounded cost in the middle.
 
 Redis keeps a list as a chain of packed nodes; so does this. The two ends are live Python lists, which push and pop at
 the speed of ``list.append``, and what lies between is a deque of nodes of some ``NODE`` elements, each one bytes object
@@ -26,12 +26,12 @@ NODE: Final = 128
 LIVE: Final = 2 * NODE
 #: Nodes that would pack to more than this stay unpacked: for large elements packing saves little and costs much.
 PACKED_MAX: Final = 32 * 1024
-#: Nodes that are walked from an end before the index of all nodes is asked.
+#: Nodes scanned from an end before the node index is used.
 WALK: Final = 8
 
 Node: TypeAlias = "bytes | list[bytes]"
 
-EMPTY: Final[list[bytes]] = []  # stands for both ends while the list rests; never changed
+EMPTY: Final[list[bytes]] = []  # placeholder for both ends of a packed list; never changed
 
 
 def pack(items: list[bytes]) -> Node:
@@ -49,7 +49,7 @@ def unpack(node: Node) -> list[bytes]:
 
 
 class Quicklist(Accounted):
-    """The elements of a list. Indexes count from 0 and are in range; the callers have seen to negative ones."""
+    """The elements of a list. Indexes count from 0 and are in range; callers resolve negative ones."""
 
     __slots__ = ("_back", "_counts", "_front", "_inner", "_nodes", "_packed", "_sums", "_whole")
 
@@ -59,14 +59,14 @@ class Quicklist(Accounted):
         self._inner = 0  #: elements that are neither in front nor in back
         self._nodes: deque[Node] | None = None
         self._counts: deque[int] | None = None
-        self._sums: list[int] | None = None  #: running sums of the counts, when somebody has asked
-        self._packed: bytes | None = None  #: all elements, while the list rests
+        self._sums: list[int] | None = None  #: prefix sums of the counts, built on demand
+        self._packed: bytes | None = None  #: all elements, while the list is packed
         self._whole = True
 
     def __len__(self) -> int:
         return len(self._front) + self._inner + len(self._back)
 
-    # ---- resting
+    # ---- packing
 
     def rest(self) -> bool:
         """Pack what is live. False if there was nothing to do."""
@@ -91,7 +91,7 @@ class Quicklist(Accounted):
         return True
 
     def _wake(self) -> None:
-        """Unpack a list that rests. Before any change, and before any reading of the ends."""
+        """Unpack the list. Required before any change and before reading the ends."""
         if self._packed is not None:
             self._front = []
             self._back = unpack(self._packed)
@@ -101,7 +101,7 @@ class Quicklist(Accounted):
     # ---- the ends
 
     def _push_left(self, elements: tuple[bytes, ...] | list[bytes]) -> None:
-        """Each goes before the one that was pushed before it."""
+        """Prepend each element in turn."""
         if self._packed is not None:
             self._wake()
         front = self._front
@@ -187,7 +187,7 @@ class Quicklist(Accounted):
             self._nodes = self._counts = self._sums = None
 
     def _drop_left(self, count: int) -> None:
-        """Forget the first ``count`` elements."""
+        """Remove the first ``count`` elements."""
         while count:
             front = self._front
             if front:
@@ -204,7 +204,7 @@ class Quicklist(Accounted):
                 self._take_left()
 
     def _drop_right(self, count: int) -> None:
-        """Forget the last ``count`` elements."""
+        """Remove the last ``count`` elements."""
         while count:
             back = self._back
             if back:
@@ -355,7 +355,7 @@ class Quicklist(Accounted):
         yield at, back
 
     def runs(self) -> Iterator[list[bytes]]:
-        """The same from the left, and a list that rests goes on to."""
+        """Like ``chunks`` from the left, but a packed list stays packed."""
         if self._packed is not None:
             yield unpack(self._packed)
             return
@@ -367,7 +367,7 @@ class Quicklist(Accounted):
             yield from items
 
     def _remove(self, element: bytes, most: int, *, backwards: bool) -> int:
-        """Take out up to ``most`` elements equal to ``element``; how many there were."""
+        """Remove up to ``most`` elements equal to ``element``; how many there were."""
         self._wake()
         self._front.reverse()
         runs: list[Any] = [self._front, *(self._nodes or ()), self._back]
@@ -390,7 +390,7 @@ class Quicklist(Accounted):
         return removed
 
     def _regroup(self, runs: list[Node], sizes: list[int]) -> None:
-        """A new middle of these nodes: empty ones go, small neighbours become one."""
+        """Rebuild the middle from these nodes, dropping empty ones and merging small neighbours."""
         nodes: deque[Node] = deque()
         counts: deque[int] = deque()
         for node, size in zip(runs, sizes, strict=True):
@@ -407,7 +407,7 @@ class Quicklist(Accounted):
         self._forget_middle()
 
     def _copy_into(self, other: Quicklist) -> None:
-        """Make ``other`` an independent copy. Packed nodes are shared, for they never change."""
+        """Make ``other`` an independent copy. Packed nodes are shared, because they never change."""
         other._front = self._front if self._packed is not None else list(self._front)
         other._back = self._back if self._packed is not None else list(self._back)
         other._inner = self._inner
@@ -419,7 +419,7 @@ class Quicklist(Accounted):
             other._counts = deque(self._counts)
 
     def take_apart(self) -> Iterator[None]:
-        """Free the list part by part, each time a part is asked for. Nothing may use it any more."""
+        """Free the list incrementally, one batch per iteration. It must not be used afterwards."""
         nodes = self._nodes
         while nodes:
             for _ in range(min(len(nodes), 8)):
@@ -432,7 +432,7 @@ class Quicklist(Accounted):
         return self._packed is not None
 
     def memory(self, samples: int | None = 16) -> int:
-        """About how many bytes this holds; about so many elements (None: all) are looked at."""
+        """The approximate size in bytes, from a sample of elements (None: all)."""
         size = 160 + (len(self._packed) + 33 if self._packed is not None else 0)
         for run in (self._front, self._back):
             size += 56 + _mean(run, 41, samples) * len(run)

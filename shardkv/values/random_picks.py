@@ -1,4 +1,4 @@
-"""Random picks and walks that the keyed values share: over a plain dict while it is small, else over ``Buckets``."""
+"""Random selection and scanning, for both plain dicts and ``Buckets``."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ if TYPE_CHECKING:
 V = TypeVar("V")
 Keyed: TypeAlias = "dict[bytes, V] | Buckets[V]"
 
-#: A dict with more keys becomes ``Buckets``: it is to be walked in steps, and picked from without counting far.
+#: Larger dicts become ``Buckets``, which support incremental scans and fast random picks.
 LARGE: Final = 1024
-#: A collection of no more keys is walked in one step.
+#: Collections up to this size are scanned in one step.
 FEW: Final = 128
-#: Where more than one key in so many is wanted, all are listed and some are drawn; else they are drawn one by one.
+#: If more than 1/_SPARSE of the keys are wanted, sample from a full list instead of drawing them one by one.
 _SPARSE: Final = 3
 
 
@@ -54,9 +54,9 @@ def distinct_indexes(size: int, rng: Random, count: int) -> list[int]:
 
 
 def walk(held: Keyed[V], cursor: int, count: int) -> tuple[int, dict[bytes, V]]:
-    """From ``cursor`` (0: the beginning) on until ``count`` pairs were met: the next cursor (0: the end) and the pairs.
+    """Scan about ``count`` pairs from ``cursor`` (0: the start). Returns the next cursor (0: the end) and the pairs.
 
-    The pairs are to read only. A collection of few comes whole, whatever the cursor, as Redis's packed ones do.
+    The pairs are read-only. A small collection is returned whole for any cursor, like Redis's listpacks.
     """
     if type(held) is dict:
         return (0, held) if len(held) <= FEW else portion(held, cursor, count)

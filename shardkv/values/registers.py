@@ -1,4 +1,4 @@
-"""The registers of a HyperLogLog in two shapes: one a byte, and *dense*, packed in 6 bits.
+"""Converts HyperLogLog registers between one byte each and the *dense* 6-bit encoding.
 
 Four registers fill three bytes, the first in the lowest bits. Packing, unpacking and the maximum of two sets of
 registers are done on all of them at once: by translation tables and on integers of 16384 bytes.
@@ -19,7 +19,7 @@ _HIGH_BITS: Final = int.from_bytes(b"\x80" * REGISTERS, "little")
 
 
 def _table(left: int, mask: int) -> bytes:
-    """What becomes of each byte: shifted to the left (to the right if negative), and masked."""
+    """A translation table that shifts each byte left (right if negative) and masks it."""
     return bytes((byte << left if left >= 0 else byte >> -left) & mask for byte in range(256))
 
 
@@ -40,7 +40,7 @@ def _joined(one: bytes, other: bytes) -> bytes:
 
 
 def unpack_dense(body: bytes) -> bytes:
-    """Dense registers, one a byte."""
+    """Unpack dense registers to one byte each."""
     first, second, third = body[0::3], body[1::3], body[2::3]
     made = bytearray(REGISTERS)
     made[0::4] = first.translate(_LOW6)
@@ -51,7 +51,7 @@ def unpack_dense(body: bytes) -> bytes:
 
 
 def pack_dense(registers: bytes) -> bytes:
-    """Registers, given one a byte, packed."""
+    """Pack one-byte registers into the dense encoding."""
     made = bytearray(DENSE_BYTES)
     made[0::3] = _joined(registers[0::4].translate(_LOW6), registers[1::4].translate(_LOW2_TO_TOP))
     made[1::3] = _joined(registers[1::4].translate(_TOP6), registers[2::4].translate(_LOW4_TO_TOP))
@@ -60,13 +60,13 @@ def pack_dense(registers: bytes) -> bytes:
 
 
 def get_dense(data: bytes | bytearray, start: int, index: int) -> int:
-    """One register of those that are dense from ``data[start]`` on."""
+    """Read a register of the dense array at ``data[start]``."""
     at, shift = divmod(index * 6, 8)
     return int.from_bytes(data[start + at : start + at + 2], "little") >> shift & 0x3F
 
 
 def set_dense(data: bytearray, start: int, index: int, value: int) -> None:
-    """Change one register of those that are dense from ``data[start]`` on."""
+    """Write a register of the dense array at ``data[start]``."""
     at, shift = divmod(index * 6, 8)
     at += start
     window = int.from_bytes(data[at : at + 2], "little")
@@ -77,7 +77,7 @@ def set_dense(data: bytearray, start: int, index: int, value: int) -> None:
 
 
 def greatest(one: bytes, other: bytes) -> bytes:
-    """The greater of each pair of registers, both given one a byte."""
+    """The element-wise maximum of two arrays of one-byte registers."""
     left, right = int.from_bytes(one, "little"), int.from_bytes(other, "little")
     # In each byte the high bit of the difference stays where the left register is not the smaller one.
     marks = ((left | _HIGH_BITS) - right) & _HIGH_BITS

@@ -1,9 +1,9 @@
 """The set.
 
-Held in one of four forms: a sorted array while all members are integers and few (``intset``), *packed* as one bytes
-object (tiny when new, or at rest), and *live* as a dict or, past some size, as ``Buckets``. A dict and not Python's
-set: its order does not depend on the process. Packed and live say ``listpack`` until a limit is crossed, then
-``hashtable`` for good.
+A set has one of four forms: a sorted array while all members are integers and few (``intset``), *packed* as one bytes
+object (when new and tiny, or idle), and *live* as a dict or, past some size, as ``Buckets``. A dict is used because,
+unlike a Python set's, its order does not depend on the process. Packed and live sets report ``listpack`` until a limit
+is crossed, then always ``hashtable``.
 """
 
 from __future__ import annotations
@@ -33,15 +33,15 @@ _INTSET_MOST: Final = 1 << 30
 
 
 class SetLimits(Protocol):
-    """Up to where a set is an ``intset`` or a ``listpack``; the configuration has these."""
+    """The configured size limits of the ``intset`` and ``listpack`` encodings."""
 
     @property
     def set_max_intset_entries(self) -> int:
-        """The most members of an intset."""
+        """The maximum length of an intset."""
 
     @property
     def set_max_listpack_entries(self) -> int:
-        """The most members of a listpack."""
+        """The maximum length of a listpack."""
 
     @property
     def set_max_listpack_value(self) -> int:
@@ -49,7 +49,7 @@ class SetLimits(Protocol):
 
 
 class SetValue(Accounted):
-    """A set. Whoever changes it gives the limits of the moment."""
+    """A set. Methods that change it take the current limits."""
 
     __slots__ = ("_data", "_table")
 
@@ -59,11 +59,11 @@ class SetValue(Accounted):
         self._data: IntSet | bytes | Members = {}
         self._table = False
 
-    # ---- making
+    # ---- constructors
 
     @classmethod
     def of(cls, members: Sequence[bytes], limits: SetLimits) -> SetValue:
-        """A new set as SADD makes it: what the first member is, and how many are given, decide how it begins."""
+        """A new set as SADD creates it: the first member and the number of members decide the initial encoding."""
         made = cls()
         if integer_of(members[0]) is not None and len(members) <= limits.set_max_intset_entries:
             made._data = array("h")
@@ -76,17 +76,17 @@ class SetValue(Accounted):
 
     @classmethod
     def collected(cls, members: Iterable[bytes], limits: SetLimits) -> SetValue:
-        """A new set as SUNIONSTORE makes it: an intset until a member is no integer. Members are different."""
+        """A set of distinct members as SUNIONSTORE creates it: an intset until a non-integer is added."""
         return cls._gathered(list(members), limits, integers=True)
 
     @classmethod
     def packed(cls, members: Iterable[bytes], limits: SetLimits) -> SetValue:
-        """A new set as what SPOP leaves may become: a listpack at first, integers or not. Members are different."""
+        """A set of distinct members for SPOP's remainder: it starts as a listpack, even for integers."""
         return cls._gathered(list(members), limits, integers=False)
 
     @classmethod
     def compact(cls, members: Iterable[bytes], limits: SetLimits) -> SetValue:
-        """A new set in the smallest form that its members allow, as SINTERSTORE makes it. Members are different."""
+        """A set of distinct members in the smallest possible encoding, as SINTERSTORE creates it."""
         found = list(members)
         if len(found) <= limits.set_max_intset_entries:
             numbers = [number for number in map(integer_of, found) if number is not None]
@@ -114,7 +114,7 @@ class SetValue(Accounted):
     def _settle(self) -> None:
         data = self._data
         if type(data) is dict and not self._table and data:
-            # Packed at once, what is made leaves no memory behind that is full of holes.
+            # Pack at once, to avoid fragmenting memory.
             self._data = pack_list(list(data))
 
     @classmethod
@@ -135,18 +135,18 @@ class SetValue(Accounted):
 
     @classmethod
     def of_numbers(cls, numbers: IntSet, limits: SetLimits) -> SetValue:
-        """A new set of integers, which are in order. The array becomes its own."""
+        """A new set that takes ownership of a sorted array of integers."""
         if len(numbers) > limits.set_max_intset_entries:
             return cls.collected([b"%d" % number for number in numbers], limits)
         made = cls()
         made._data = numbers
         return made
 
-    # ---- asking
+    # ---- reading
 
     @property
     def encoding(self) -> str:
-        """As OBJECT ENCODING says."""
+        """The name for OBJECT ENCODING."""
         if self._table:
             return "hashtable"
         return "intset" if type(self._data) is array else "listpack"
@@ -158,7 +158,7 @@ class SetValue(Accounted):
         return data if type(data) is array else None
 
     def _live(self) -> Members:
-        """The live mapping of a set that is no intset; a packed one is unpacked."""
+        """The live mapping of a set that is not an intset; a packed one is unpacked."""
         data = self._data
         if type(data) is bytes:
             data = self._data = dict.fromkeys(unpack_list(data), True)
@@ -175,9 +175,9 @@ class SetValue(Accounted):
         if kind is array:
             assert isinstance(member, bytes)
             number = integer_of(member)
-            return number is not None and holds(data, number)  # type: ignore[arg-type]  # `kind` has told that it is an array
+            return number is not None and holds(data, number)  # type: ignore[arg-type]  # an array, by `kind`
         if kind is bytes:
-            if packed_length(data) <= TINY:  # type: ignore[arg-type]  # `kind` has told that it is packed
+            if packed_length(data) <= TINY:  # type: ignore[arg-type]  # packed, by `kind`
                 return member in unpack_list(data)  # type: ignore[arg-type]  # as above
             return member in self._live()
         return member in data
@@ -191,7 +191,7 @@ class SetValue(Accounted):
         return iter(data)  # type: ignore[arg-type]  # a mapping is all that is left
 
     def probe(self) -> SetValue | Members:
-        """What is quickest to ask for many members."""
+        """The fastest container for many membership tests."""
         return self if type(self._data) is array else self._live()
 
     def pick(self, rng: Random) -> bytes:
@@ -209,7 +209,7 @@ class SetValue(Accounted):
         return sample(self._live(), rng, count)
 
     def scan(self, cursor: int, count: int) -> tuple[int, Iterable[bytes]]:
-        """One step of a walk: the next cursor (0: the end) and about ``count`` members."""
+        """One scan step: the next cursor (0: the end) and about ``count`` members."""
         data = self._data
         if type(data) is array:
             return 0, self
@@ -218,7 +218,7 @@ class SetValue(Accounted):
     # ---- changing
 
     def expect(self, count: int, limits: SetLimits) -> None:
-        """As many members are about to be added: a set too compact for them alone becomes a table at once."""
+        """Prepare to add this many members: convert to a hashtable at once if they alone exceed the limit."""
         if self._table:
             return
         most = limits.set_max_intset_entries if type(self._data) is array else limits.set_max_listpack_entries
@@ -230,7 +230,7 @@ class SetValue(Accounted):
         data = self._data
         kind = type(data)
         if kind is Buckets and self._table:
-            return data.put(member, True)  # type: ignore[union-attr]  # `kind` has told
+            return data.put(member, True)  # type: ignore[union-attr]  # checked by `kind`
         if kind is array:
             return self._add_to_intset(member, limits)
         if kind is bytes:
@@ -243,7 +243,7 @@ class SetValue(Accounted):
         if not self._table:
             self._table = after > limits.set_max_listpack_entries or len(member) > limits.set_max_listpack_value
         if after > LARGE and kind is dict:
-            self._data = Buckets(data)  # type: ignore[arg-type]  # `kind` has told that it is a dict
+            self._data = Buckets(data)  # type: ignore[arg-type]  # a dict, by `kind`
         return True
 
     def _add_to_intset(self, member: bytes, limits: SetLimits) -> bool:
@@ -278,7 +278,7 @@ class SetValue(Accounted):
         self._table = True
 
     def remove(self, member: bytes) -> bool:
-        """Take a member out; whether it was one."""
+        """Remove a member; whether it existed."""
         data = self._data
         if type(data) is array:
             number = integer_of(member)
@@ -286,7 +286,7 @@ class SetValue(Accounted):
         return self._live().pop(member, None) is not None
 
     def pop(self, rng: Random) -> bytes:
-        """Take a random member out. The set must not be empty."""
+        """Remove a random member. The set must not be empty."""
         data = self._data
         if type(data) is array:
             return b"%d" % data.pop(int(rng.random() * len(data)))
@@ -298,7 +298,7 @@ class SetValue(Accounted):
         return member
 
     def rest(self) -> bool:
-        """Go into the form in which a set like this is held at rest; whether that changed anything."""
+        """Convert to the compact form for idle sets; whether anything changed."""
         data = self._data
         if type(data) is array:
             if getsizeof(data) - getsizeof(array(data.typecode)) == len(data) * data.itemsize:
@@ -327,7 +327,7 @@ class SetValue(Accounted):
         return made
 
     def take_apart(self) -> Iterator[object]:
-        """Free the set part by part, each time a part is asked for. Nothing may use it any more."""
+        """Free the set incrementally, one batch per iteration. It must not be used afterwards."""
         if isinstance(self._data, Buckets):
             yield from self._data.take_apart()
 
@@ -341,7 +341,7 @@ class SetValue(Accounted):
         return type(self._data) is bytes
 
     def memory(self, samples: int | None = 8) -> int:
-        """About how many bytes this holds; when live estimated from so many members (None: all)."""
+        """The approximate size in bytes. A live set is estimated from a sample of members (None: all)."""
         data = self._data
         size = len(self)
         if type(data) is array or type(data) is bytes or not size:

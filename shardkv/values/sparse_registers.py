@@ -1,8 +1,8 @@
-"""The registers of a HyperLogLog run by run: the *sparse* shape.
+"""The *sparse*, run-length encoding of HyperLogLog registers.
 
 Three opcodes, as Redis writes them: ``00xxxxxx`` (ZERO) is a run of x+1 zeros, ``01xxxxxx yyyyyyyy`` (XZERO) one of
-xy+1, ``1vvvvvxx`` (VAL) a run of x+1 registers of value v+1. Which opcodes stand for some registers depends on the
-order in which those were set; here it is Redis's to the byte.
+xy+1, ``1vvvvvxx`` (VAL) a run of x+1 registers of value v+1. The encoding depends on the order of updates, and matches
+Redis's exactly.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ from ..errors import ReplyError
 from .registers import REGISTERS
 
 Text = bytes | bytearray
-#: Where an opcode stands, and the first register that it covers.
+#: An opcode's offset, and the first register that it covers.
 Place = tuple[int, int]
 
-#: The greatest value, and the longest runs, that opcodes can say.
+#: The greatest value, and the longest runs, that opcodes can encode.
 VALUE_MAX: Final = 32
 _VAL_MAX: Final = 4
 _ZERO_MAX: Final = 64
-#: How many opcodes are looked at for what can be joined after a change.
+#: Opcodes checked for merging after a change.
 _JOINED: Final = 5
 #: One-byte opcodes that are measured at once.
 _STRIDE: Final = 128
@@ -36,7 +36,7 @@ _EXPANDED: Final = [
 
 
 class CorruptSketch(ReplyError):
-    """A string with the header of a HyperLogLog has registers that make no sense."""
+    """A HyperLogLog has a valid header but corrupt registers."""
 
     def __init__(self) -> None:
         super().__init__("INVALIDOBJ Corrupted HLL object detected")
@@ -48,7 +48,7 @@ def all_zeros() -> bytes:
 
 
 def expand(data: Text, start: int) -> bytes:
-    """The registers, one a byte, of the opcodes from ``data[start]`` on. Raises CorruptSketch."""
+    """Decode the opcodes from ``data[start]`` on to one byte per register. Raises CorruptSketch."""
     parts: list[bytes] = []
     left = REGISTERS
     at, size = start, len(data)
@@ -108,8 +108,8 @@ def _val(value: int, length: int) -> bytes:
 def find_opcode(data: Text, at: int, first: int, index: int) -> tuple[int, int, int, int, int]:
     """Walk from the opcode at ``at``, which covers the registers from ``first`` on, to the one that covers ``index``.
 
-    Where it is (-1: there is none), the first register that it covers, and where the one before it is (-1: not met on
-    the way); then place and first register of an opcode that a change there leaves as it is.
+    Returns its offset (-1: none), its first register, the previous opcode's offset (-1: not visited), and the offset
+    and first register of an opcode that a change there will not affect.
     """
     size = len(data)
     older: Place = (at, first)
@@ -167,7 +167,9 @@ class SparseWriter:
         self._mark: Place = (start, 0)  #: an opcode that no change has touched since
 
     def raise_to(self, index: int, value: int) -> bool | None:
-        """Let a register have at least ``value``: whether it changed, or None if that takes more than sparse can hold.
+        """Raise a register to at least ``value``.
+
+        Returns whether it changed, or None if it needs the dense encoding.
 
         Raises CorruptSketch.
         """
@@ -195,9 +197,9 @@ class SparseWriter:
         return True
 
     def _locate(self, index: int) -> tuple[int, int, int]:
-        """Where the opcode is that covers a register, the first register it covers, and where the one before it is.
+        """The offset and first register of the opcode that covers a register, and the previous opcode's offset.
 
-        That is -1 if it was not met on the way.
+        The last is -1 if that opcode was not visited.
         """
         at, first = self._mark if self._mark[1] <= index else (self._start, 0)
         at, first, before, *mark = find_opcode(self._data, at, first, index)

@@ -1,6 +1,6 @@
-"""What every value of the keyspace can be asked, whatever its type.
+"""The interface common to all value types.
 
-A string is a plain ``bytes``, ``int`` or ``bytearray``; any other value is an object that answers for itself.
+A string is a plain ``bytes``, ``int`` or ``bytearray``; any other value is an object with these methods.
 """
 
 from __future__ import annotations
@@ -15,22 +15,22 @@ _STRINGS = (bytes, int, bytearray)
 
 
 class Stored(Protocol):
-    """What the generic commands ask of a value that is no string."""
+    """The interface that generic commands use for non-string values."""
 
     @property
     def type_name(self) -> str:
-        """As TYPE says."""
+        """The name for TYPE."""
 
     @property
     def encoding(self) -> str:
-        """As OBJECT ENCODING says."""
+        """The name for OBJECT ENCODING."""
 
     def copy(self) -> Self:
         """An independent copy."""
 
 
 def type_name(value: Any) -> str:
-    """The type of a value, as TYPE says."""
+    """The type of a value, as TYPE reports it."""
     if type(value) in _STRINGS:
         return "string"
     name: str = value.type_name
@@ -38,7 +38,7 @@ def type_name(value: Any) -> str:
 
 
 def encoding(value: Any) -> str:
-    """How a value is held, as OBJECT ENCODING says."""
+    """A value's OBJECT ENCODING."""
     if type(value) in _STRINGS:
         return string_encoding(value)
     name: str = value.encoding

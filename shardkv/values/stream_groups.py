@@ -1,4 +1,4 @@
-"""Consumer groups: what was delivered to whom and is not acknowledged yet.
+"""Consumer groups and their pending entries.
 
 A group holds each pending entry once, under its id, with its owner; a consumer holds only the ids of its own, in order.
 An entry that XNACK has released stays pending and is owned by ``NO_CONSUMER``.
@@ -14,7 +14,7 @@ from sortedcontainers import SortedList
 
 from .stream_ids import MAX_ID
 
-#: ``entries_read`` of a group of which nobody knows how many entries it has read.
+#: The value of ``entries_read`` when it is unknown.
 UNKNOWN: Final = -1
 #: Delivery counts stop here; XNACK FATAL sets this count.
 MAX_DELIVERIES: Final = 2**63 - 1
@@ -23,7 +23,7 @@ MAX_DELIVERIES: Final = 2**63 - 1
 GROUP_OVERHEAD: Final = 700
 CONSUMER_OVERHEAD: Final = 500
 PENDING_OVERHEAD: Final = 240
-#: Pending entries that are freed in one go.
+#: Pending entries freed per step.
 _PORTION: Final = 512
 
 
@@ -34,7 +34,7 @@ class Consumer:
 
     def __init__(self, name: bytes, seen: int) -> None:
         self.name = name
-        self.seen = seen  #: when it last asked for anything
+        self.seen = seen  #: time of its last request
         self.active: int | None = None  #: when it last got an entry
         self.ids: SortedList[int] = SortedList()  #: of its pending entries
 
@@ -44,7 +44,7 @@ NO_CONSUMER: Final = Consumer(b"", 0)
 
 
 class Delivery:
-    """A pending entry: whose it is, when it was delivered last (Unix milliseconds), and how often."""
+    """A pending entry: its owner, last delivery time (Unix milliseconds) and delivery count."""
 
     __slots__ = ("count", "owner", "time")
 
@@ -86,7 +86,7 @@ class Group:
         return consumer
 
     def remove_consumer(self, name: bytes) -> int | None:
-        """Forget a consumer and its pending entries; how many these were, or None if there is no such consumer."""
+        """Remove a consumer and its pending entries. Returns their number, or None if there is no such consumer."""
         consumer = self.consumers.pop(name, None)
         if consumer is None:
             return None
@@ -102,7 +102,7 @@ class Group:
     # ---- pending entries
 
     def deliver(self, id: int, consumer: Consumer, time: int, count: int = 1) -> Delivery:
-        """Note that an entry is pending for a consumer from now on, whosever it was before."""
+        """Make an entry pending for a consumer, replacing any previous owner."""
         delivery = self.pending.get(id)
         if delivery is None:
             delivery = self.pending[id] = Delivery(consumer, time, count)
@@ -116,12 +116,12 @@ class Group:
         return delivery
 
     def redeliver(self, delivery: Delivery, time: int) -> None:
-        """Note when a pending entry was delivered last."""
+        """Set a pending entry's last delivery time."""
         delivery.time = time
         self.idle_from = min(self.idle_from, time)
 
     def release(self, id: int, count: int) -> None:
-        """Make an entry pending without an owner, behind those that were released before."""
+        """Make an entry pending without an owner, after those that were released before."""
         delivery = self.pending.get(id)
         if delivery is None:
             self.ids.add(id)
@@ -137,8 +137,9 @@ class Group:
             delivery.owner.ids.remove(id)
 
     def idle_ids(self, before: int, now: int) -> tuple[list[int], int]:
-        """The ids of the entries that were delivered at this time or earlier, the longest idle first; and since when
-        the others are pending at the earliest. Released entries are left out."""
+        """The ids of the entries that were delivered at this time or earlier, the longest idle first; and the earliest
+        delivery time of the rest. Released entries are left out.
+        """
         if self.idle_from > before:
             return [], self.idle_from
         idle: list[tuple[int, int]] = []
@@ -153,7 +154,7 @@ class Group:
         return [id for _, id in idle], others
 
     def move(self, id: int, delivery: Delivery, consumer: Consumer) -> None:
-        """Make a pending entry another consumer's."""
+        """Transfer a pending entry to another consumer."""
         if delivery.owner is not consumer:
             self._disown(id, delivery)
             delivery.owner = consumer
@@ -169,7 +170,7 @@ class Group:
         return True
 
     def pending_ids(self, start: int = 0, end: int = MAX_ID, consumer: Consumer | None = None) -> Iterator[int]:
-        """The ids of pending entries in order. Nothing may be changed before the walk is over."""
+        """The ids of pending entries in order. The group must not change during iteration."""
         ids = self.ids if consumer is None else consumer.ids
         walk: Iterator[int] = ids.irange(start, end)
         return walk
@@ -191,14 +192,14 @@ class Group:
         return made
 
     def take_apart(self) -> Iterator[object]:
-        """Free the group part by part, each time a part is asked for. Nothing may use it any more."""
+        """Free the group incrementally, one batch per iteration. It must not be used afterwards."""
         for pending in (self.pending, self.released):
             while pending:
                 for _ in range(min(_PORTION, len(pending))):
                     pending.popitem()
                 yield None
         for ids in (self.ids, *(consumer.ids for consumer in self.consumers.values())):
-            # There is no public way that is not a walk. The greatest of each part is held twice.
+            # The public API would need a full iteration. Each sublist's maximum is referenced twice.
             parts, greatest = ids._lists, ids._maxes
             while parts:
                 yield parts.pop(), greatest.pop()

@@ -9,7 +9,7 @@ from typing import Final
 
 SEQ_BITS: Final = 64
 SEQ_MASK: Final = 2**64 - 1
-#: The largest id there is, and with all bits set what ``XREADGROUP`` means by ``>``.
+#: The maximum ID, which also represents ``>`` in ``XREADGROUP``.
 MAX_ID: Final = 2**128 - 1
 
 
@@ -26,14 +26,14 @@ def format_id(id: int) -> bytes:
 def radix_nodes(ids: list[int]) -> int:
     """How many nodes a radix tree has whose keys are these ids, ascending, of 16 bytes each.
 
-    Chains of single children are compressed: there is a leaf for each id, a branch wherever two neighbours part (its
+    Chains of single children are compressed: there is a leaf for each id, a branch wherever two neighbours diverge (its
     *depth* is the number of bytes they share), and a compressed node wherever more than one byte lies between a branch
     and what is below it.
     """
     if not ids:
         return 1
     nodes = 0
-    above = -1  #: where the id part ways with the one before it
+    above = -1  #: where the id diverges from the previous one
     branches: list[int] = []  #: depths of the branches that the last id is under, outermost first
     previous = ids[0]
     for id in ids[1:]:

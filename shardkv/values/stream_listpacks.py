@@ -1,4 +1,4 @@
-"""Nodes of streams from the listpacks in which Redis holds them.
+"""Decodes stream nodes from Redis's listpack format.
 
 A node is a listpack: how many entries it has and how many were deleted, the fields of the first entry, a zero; then for
 each entry its flags, its distance from the node's id in milliseconds and sequence, its fields unless they are the
@@ -20,8 +20,10 @@ _SAME_FIELDS: Final = 2
 
 
 def kept_node(first: int, blob: bytes) -> Node | None:
-    """A node that is read from this listpack when somebody asks for an entry; its ``last`` is a guess, its first id,
-    until then. None if it cannot be one."""
+    """A node that decodes this listpack on first access; None if the listpack is unsuitable.
+
+    Until then its ``last`` is provisionally its first ID.
+    """
     pack = keep(blob, UNCOUNTED - 1)
     if pack is None:
         return None
@@ -36,7 +38,7 @@ def kept_node(first: int, blob: bytes) -> Node | None:
 
 
 def unfold(node: Node) -> int:
-    """Read a node that was kept; by how many bytes it takes more room now. Raises DamagedValue."""
+    """Decode a kept node and return its growth in bytes. Raises DamagedValue."""
     pack = node.data
     if type(pack) is not Listpack:
         return 0
@@ -45,7 +47,7 @@ def unfold(node: Node) -> int:
     except Malformed as malformed:
         raise DamagedValue(str(malformed)) from None
     if made.count != node.count or made.deleted != node.deleted:
-        raise DamagedValue("a node of a stream with other counts than it says")
+        raise DamagedValue("a stream node whose counts do not match its header")
     node.fields, node.data, node.last = made.fields, made.data, made.last
     return len(made.data) - len(pack)
 
@@ -56,7 +58,7 @@ def read_node(first: int, blob: bytes) -> Node:
     try:
         return _from_elements(first, elements, len(blob))
     except (StopIteration, ValueError):
-        raise Malformed("a node of a stream that is not whole") from None
+        raise Malformed("an incomplete stream node") from None
 
 
 def _from_elements(first: int, elements: Iterator[bytes], size: int) -> Node:
@@ -101,7 +103,7 @@ def _from_elements(first: int, elements: Iterator[bytes], size: int) -> Node:
 
 
 def _take(elements: Iterator[bytes], count: int) -> list[bytes]:
-    """So many elements. The count is not trusted."""
+    """Read the given number of elements. The count is untrusted."""
     if count < 0:
         raise ValueError
     return [next(elements) for _ in range(count)]

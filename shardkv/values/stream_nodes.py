@@ -5,8 +5,8 @@ a msgpack array, ``[milliseconds since the node's first id, sequence, value ...]
 before the values.
 
 Nodes are closed exactly where Redis closes them, since approximate trimming removes whole nodes only and must remove
-the same entries: so each knows the size of the listpack that Redis would hold, deleted entries included. The bytes of
-these, other than Redis's, are given back at once.
+the same entries: so each knows the size of the listpack that Redis would hold, deleted entries included. Unlike in
+Redis, deleted entries are freed at once.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from .stream_ids import MAX_ID, SEQ_BITS, SEQ_MASK
 #: ``[milliseconds, sequence, value ...]`` or ``[milliseconds, sequence, [field ...], value ...]``.
 RawEntry: TypeAlias = list[Any]
 
-#: Fields and values of one entry may not take more bytes together.
+#: Maximum total size of an entry's fields and values.
 ENTRY_BYTES_MAX: Final = 1 << 30
 #: An empty listpack: its header and its end.
 _LISTPACK_EMPTY: Final = 7
@@ -70,18 +70,17 @@ def _signed(number: int) -> int:
 
 
 def _walk(data: bytes | bytearray) -> msgpack.Unpacker:
-    """Goes over packed entries one by one. Its buffer is as large as the data, not the megabyte that it would be."""
+    """An unpacker for packed entries, with a buffer sized to the data instead of the default megabyte."""
     walk = msgpack.Unpacker(max_buffer_size=0, read_size=len(data) + 1)
     walk.feed(data)
     return walk
 
 
 class Node:
-    """Entries in a row. ``first`` is the id it was begun with, ``last`` the latest it ever held; both may be gone.
+    """Consecutive entries. ``first`` and ``last`` are the first and last IDs ever added; either may be deleted.
 
-    ``size`` is that of Redis's listpack. While ``data`` is a ``Listpack`` the node is kept as it was read: nothing but
-    its counts may be asked (``stream_listpacks.unfold`` comes before). A loader adds the entries that are left and sets
-    it, ``deleted`` and ``last``.
+    ``size`` is the size of Redis's listpack. While ``data`` is a ``Listpack``, only the counts are valid; call
+    ``stream_listpacks.unfold`` first. A loader adds the live entries, then sets ``size``, ``deleted`` and ``last``.
     """
 
     __slots__ = ("count", "data", "deleted", "fields", "first", "last", "size")
@@ -98,7 +97,7 @@ class Node:
 
     @classmethod
     def kept(cls, first: int, pack: bytes, count: int, deleted: int) -> Node:
-        """A node that is left in Redis's listpack, by what its header says."""
+        """A node that stays in Redis's listpack format, with the counts from its header."""
         node = cls.__new__(cls)
         node.first = node.last = first
         node.fields = ()
@@ -112,7 +111,7 @@ class Node:
     # ---- writing
 
     def add(self, id: int, words: Sequence[bytes]) -> int:
-        """Append an entry of fields and values in turn, its id above all before. The bytes that it takes here."""
+        """Append an entry of alternating fields and values, with the highest ID so far. Returns its size in bytes."""
         fields = tuple(words[::2])
         values = words[1::2]
         ms = (id >> SEQ_BITS) - (self.first >> SEQ_BITS)
@@ -141,7 +140,7 @@ class Node:
         return len(packed)
 
     def close(self) -> None:
-        """No more entries will come: spare room is given back."""
+        """Release spare capacity, since no more entries will be added."""
         if type(self.data) is bytearray:
             self.data = bytes(self.data)
 
@@ -215,12 +214,12 @@ class Node:
         return self.id_of(walk.unpack())
 
     def _index(self, raw: list[RawEntry], id: int) -> int:
-        """Where the first entry stands whose id is not smaller."""
+        """The index of the first entry with at least this ID."""
         # A list that is the beginning of another sorts before it: entries compare with a bare [milliseconds, sequence].
         return bisect_left(raw, [(id >> SEQ_BITS) - (self.first >> SEQ_BITS), id & SEQ_MASK])
 
     def place(self, raw: list[RawEntry], id: int) -> int | None:
-        """Where the entry with this id stands in ``entries()``, or None."""
+        """The index of this ID in ``entries()``, or None."""
         at = self._index(raw, id)
         return at if at < len(raw) and self.id_of(raw[at]) == id else None
 
@@ -238,7 +237,7 @@ class Node:
         return id
 
     def words_of(self, entry: RawEntry) -> list[bytes]:
-        """The fields and values of an entry in turn."""
+        """An entry's alternating fields and values."""
         fields: Sequence[Any]
         if len(entry) > 2 and type(entry[2]) is list:
             fields, values = entry[2], entry[3:]

@@ -1,7 +1,7 @@
-"""What a stream remembers beside its entries, and what follows from it about how far a group has read.
+"""A stream's counters, and the read position and lag of groups that follow from them.
 
-The counters are Redis's: where entries were deleted in the middle nobody knows how many lie between two ids without a
-walk, and then the answer is UNKNOWN, in exactly the cases in which Redis gives up.
+The counters are the same as in Redis. After deletions in the middle, the distance between two IDs would need a scan, so
+the result is UNKNOWN in exactly the cases where it is in Redis.
 """
 
 from __future__ import annotations
@@ -32,11 +32,11 @@ class Progress(Accounted):
         group.last_id = id
 
     def has_gap_after(self, id: int) -> bool:
-        """Whether an entry at or behind ``id`` was deleted, so that counting on from there would go wrong."""
+        """Whether an entry at or after ``id`` was deleted, so that counting on from there would go wrong."""
         return bool(self.length and self.max_deleted_id) and id <= self.max_deleted_id
 
     def entries_up_to(self, id: int) -> int:
-        """How many entries were ever added up to ``id``, or UNKNOWN where only a walk could tell."""
+        """How many entries were ever added up to ``id``, or UNKNOWN if that would need a scan."""
         added, first, deleted = self.entries_added, self.first_id, self.max_deleted_id
         if not added:
             return 0
@@ -54,7 +54,7 @@ class Progress(Accounted):
         return UNKNOWN
 
     def lag(self, group: Group) -> int | None:
-        """How many entries a group has still to read, or None where only a walk could tell."""
+        """How many entries a group has still to read, or None if that would need a scan."""
         if not self.entries_added or not self.length:
             return 0
         if group.last_id < self.first_id and self.max_deleted_id < self.first_id:

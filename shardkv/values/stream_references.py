@@ -15,8 +15,8 @@ from .streams import StreamValue
 class References(Enum):
     """What becomes of references to an entry that is to be deleted."""
 
-    KEEPREF = "KEEPREF"  #: they stay, and lead nowhere
-    DELREF = "DELREF"  #: they go with it
+    KEEPREF = "KEEPREF"  #: they are left dangling
+    DELREF = "DELREF"  #: they are deleted too
     ACKED = "ACKED"  #: the entry stays as long as there is one
 
 
@@ -35,7 +35,7 @@ def delete_entry(stream: StreamValue, id: int, references: References) -> bool |
 
 
 def forget_everywhere(stream: StreamValue, ids: Iterable[int]) -> None:
-    """Entries are pending in no group any more."""
+    """Remove entries from every group's pending list."""
     for group in stream.groups.values():
         for id in ids:
             group.forget(id)
@@ -50,8 +50,10 @@ def trim(
     approximately: bool = False,
     limit: int = 0,
 ) -> int:
-    """Delete from the front until ``length`` entries are left, or those with ids ``below`` that one; how many went. The
-    options are those of ``StreamValue.trim_length``."""
+    """Delete from the front until ``length`` entries are left, or those with ids ``below`` that one.
+
+    Returns the number deleted. The options are those of ``StreamValue.trim_length``.
+    """
     excess = stream.length if length is None else stream.length - length
     ids = _from_the_front(stream, length, below, limit) if approximately else _below(stream, below)
     going: list[int] = []

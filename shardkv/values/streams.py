@@ -91,8 +91,7 @@ class StreamValue(Progress):
         return node
 
     def attach(self, node: Node) -> None:
-        """Add a whole node behind the others, for a loader. The counters are the loader's to set, and at the end it
-        says ``settle_loaded``."""
+        """Append a whole node during loading. The loader sets the counters and finally calls ``settle_loaded``."""
         if self.nodes:
             before = self.nodes[-1]
             before.close()
@@ -114,12 +113,12 @@ class StreamValue(Progress):
             self._top = None if self.length else 0
 
     def _open(self, node: Node) -> None:
-        """Read a node that was kept, before its entries are asked for. Raises DamagedValue."""
+        """Decode a kept node before its entries are accessed. Raises DamagedValue."""
         if type(node.data) is Listpack:
             self._held += unfold(node)
 
     def unfold(self) -> None:
-        """Read all nodes that are kept at once. Raises DamagedValue if one is none."""
+        """Decode all kept nodes now. Raises DamagedValue."""
         for node in self.nodes:
             self._open(node)
 
@@ -147,9 +146,9 @@ class StreamValue(Progress):
         return len(found)
 
     def trim_length(self, length: int, *, approximately: bool = False, limit: int = 0) -> int:
-        """Delete from the front until ``length`` entries are left; how many that were.
+        """Delete from the front until ``length`` entries are left, and return the number deleted.
 
-        ``approximately``: whole nodes only, and none with which more than ``limit`` entries (0: any) would be deleted.
+        ``approximately``: delete only whole nodes, and at most ``limit`` entries (0: no limit).
         """
         taken = whole = 0
         for node in self.nodes:
@@ -198,7 +197,7 @@ class StreamValue(Progress):
         return taken
 
     def _settle(self) -> None:
-        """Find the first entry anew after entries went."""
+        """Update the first ID after a deletion."""
         self._top = None if self.length else 0
         first = next((node for node in self.nodes if node.count), None)
         if first is None:
@@ -230,7 +229,7 @@ class StreamValue(Progress):
             at += 1
 
     def look_up(self, ids: Iterable[int]) -> dict[int, list[bytes]]:
-        """Those of the entries that there are, by id, as fields and values in turn."""
+        """The existing entries among these IDs, each as alternating fields and values."""
         found: dict[int, list[bytes]] = {}
         for place, wanted in self._by_node(ids):
             node = self.nodes[place]
@@ -275,7 +274,7 @@ class StreamValue(Progress):
         """All groups by name, as Redis lists them."""
         return sorted(self.groups.items())
 
-    # ---- what every value answers
+    # ---- the value interface
 
     def copy(self) -> StreamValue:
         """An independent copy, groups included."""
@@ -293,7 +292,7 @@ class StreamValue(Progress):
         return made
 
     def take_apart(self) -> Iterator[object]:
-        """Free the stream part by part, each time a part is asked for. Nothing may use it any more."""
+        """Free the stream incrementally, one batch per iteration. It must not be used afterwards."""
         nodes = self.nodes
         while nodes:
             del nodes[-64:]
@@ -302,13 +301,13 @@ class StreamValue(Progress):
             yield from group.take_apart()
 
     def memory(self, samples: int | None = None) -> int:
-        """An estimate of the bytes held, without a walk over the entries: what they take is counted all the time."""
+        """The approximate size in bytes, from a running total instead of a scan."""
         groups = sum(group.memory() for group in self.groups.values())
         producers = 0 if self.producers is None else self.producers.memory()
         return OVERHEAD + NODE_OVERHEAD * len(self.nodes) + self._held + groups + producers
 
     def rest(self) -> bool:
-        """Entries are always packed; only the spare room of the last node can be given back. False: nothing was."""
+        """Release the last node's spare capacity (entries are always packed). False if there was none."""
         return False
 
     def digest_items(self) -> Iterator[bytes]:

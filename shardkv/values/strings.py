@@ -1,4 +1,4 @@
-"""String values: ``bytes`` as they were set, ``int`` after INCR and its kin, ``bytearray`` after APPEND and SETRANGE.
+"""String values: ``bytes`` as they were set, ``int`` after the INCR family, ``bytearray`` after APPEND and SETRANGE.
 
 A ``bytearray`` grows and changes in place, so that a large string that is built piece by piece is never copied whole.
 """
@@ -31,7 +31,7 @@ def string_length(value: StringValue) -> int:
 
 
 def string_integer(value: StringValue) -> int:
-    """The number that the string spells. Raises NotAnInteger."""
+    """Parse the string as an integer. Raises NotAnInteger."""
     if type(value) is int:
         return value
     assert not isinstance(value, int)
@@ -41,7 +41,7 @@ def string_integer(value: StringValue) -> int:
 
 
 def string_encoding(value: StringValue) -> str:
-    """What OBJECT ENCODING says: ``int``, ``embstr`` or ``raw``."""
+    """The OBJECT ENCODING: ``int``, ``embstr`` or ``raw``."""
     if type(value) is bytearray:
         return "raw"
     if type(value) is bytes and value and not 45 <= value[0] < 58:  # it begins with neither a digit nor a minus
@@ -81,7 +81,7 @@ def overwrite(value: StringValue, offset: int, piece: bytes) -> bytearray:
 
 
 def extend(value: StringValue, piece: bytes) -> bytearray:
-    """APPEND: the string with ``piece`` behind it. A ``bytearray`` is changed in place."""
+    """APPEND: the string with ``piece`` appended. A ``bytearray`` is changed in place."""
     held = value if type(value) is bytearray else bytearray(string_bytes(value))
     held += piece
     return held

@@ -1,8 +1,7 @@
 """Sorted set values: a score for each member, and the members in the order of their scores.
 
-The order is a sorted sequence of ``(score, member)``: a plain list while it is short, for there ``bisect.insort`` wins
-over anything, and an ``Order`` above. A short one that has been left alone is packed into one bytes object by
-``rest``.
+The order is a sorted sequence of ``(score, member)``: a plain list while it is short, where ``bisect.insort`` is
+fastest, and an ``Order`` above. A short one that is idle is packed into one bytes object by ``rest``.
 
 As in Redis a sorted set is a ``listpack`` until it has too many members or too long a one, and a ``skiplist`` for ever
 after.
@@ -37,21 +36,21 @@ if TYPE_CHECKING:
 
 Entry: TypeAlias = tuple[float, bytes]
 Scores: TypeAlias = "dict[bytes, float] | Buckets[float]"
-#: A place between two members: before or after (True) this one; None is no member, and stands before or after all.
+#: A lexicographic bound: just before or after (True) a member. With None, before or after all members.
 Cut: TypeAlias = tuple["bytes | None", bool]
 
 #: Up to this many members the order is a plain list.
 PLAIN_MAX: Final = 1024
-#: Up to this many members a sorted set rests packed, if it packs to no more than this many bytes.
+#: Idle sorted sets are packed up to this many members and this packed size.
 REST_MAX: Final = 256
 PACKED_MAX: Final = 32 * 1024
 
 _SHORT: Final = float(2**32)
 
-#: The characters of a score's text, of one or of many: none of them makes a nan, or anything else but Redis's floats.
+#: The characters allowed in scores. They cannot form nan or any float syntax that Redis rejects.
 _SCORE_TEXTS: Final = re.compile(rb"[-+0-9.einfEINF]*")
 
-_NO_SCORES: Final[dict[bytes, float]] = {}  # stand in while the value rests; never changed
+_NO_SCORES: Final[dict[bytes, float]] = {}  # placeholders while packed; never changed
 _NO_ORDER: Final[list[Entry]] = []
 
 
@@ -66,7 +65,7 @@ def parse_scores(texts: list[bytes]) -> list[float]:
 
 
 class ZSetValue(Accounted):
-    """A sorted set. ``config`` gives the options ``zset-max-listpack-*`` as they stand when something is added."""
+    """A sorted set. ``config`` supplies the current ``zset-max-listpack-*`` options."""
 
     __slots__ = ("_count", "_listpack", "_order", "_packed", "_scores")
 
@@ -76,12 +75,12 @@ class ZSetValue(Accounted):
         self._scores: Scores = {}
         self._order: Any = []
         self._packed: bytes | None = None
-        self._count = 0  #: members, while the value rests
+        self._count = 0  #: the length, while packed
         self._listpack = True
 
     @classmethod
     def of(cls, scores: dict[bytes, float], config: Config) -> Self:
-        """A sorted set of these members (stores, RDB). The dict becomes its own."""
+        """A sorted set of these members (stores, RDB). It takes ownership of the dict."""
         made = cls()
         made._listpack = len(scores) <= config.zset_max_listpack_entries and (
             max(map(len, scores), default=0) <= config.zset_max_listpack_value
@@ -116,7 +115,7 @@ class ZSetValue(Accounted):
 
     @classmethod
     def kept(cls, blob: bytes, config: Config) -> Self | None:
-        """A sorted set that is read from this listpack when somebody asks for a member. None if it cannot be one."""
+        """A sorted set that decodes this listpack on first access; None if the listpack is unsuitable."""
         pack = keep(blob, 2 * config.zset_max_listpack_entries)
         if pack is None or pack.elements % 2:
             return None
@@ -141,13 +140,13 @@ class ZSetValue(Accounted):
 
     @property
     def encoding(self) -> str:
-        """As OBJECT ENCODING says."""
+        """The name for OBJECT ENCODING."""
         return "listpack" if self._listpack else "skiplist"
 
-    # ---- resting
+    # ---- packing
 
     def rest(self) -> bool:
-        """Pack what is live. False if there was nothing to do, or too much."""
+        """Pack the set. False if it is already packed or too large."""
         if self._packed is not None or len(self._order) > REST_MAX:
             return False
         flat: list[Any] = []
@@ -164,7 +163,7 @@ class ZSetValue(Accounted):
         return True
 
     def _wake(self) -> None:
-        """Unpack a value that rests. Before anything but ``len``. Raises DamagedValue."""
+        """Unpack the set. Required before anything but ``len``. Raises DamagedValue."""
         assert self._packed is not None
         members, values = self._unpacked(self._packed)
         scores = dict(zip(members, values, strict=True))
@@ -190,18 +189,18 @@ class ZSetValue(Accounted):
 
     @property
     def listpack(self) -> Listpack | None:
-        """The listpack that it was read from, while it is kept."""
+        """The listpack that it was loaded from, if not yet decoded."""
         packed = self._packed
         return packed if type(packed) is Listpack else None
 
     def unfold(self) -> None:
-        """Read what is kept at once. Raises DamagedValue if it is no sorted set."""
+        """Decode a kept listpack now. Raises DamagedValue."""
         if self.listpack is not None:
             self._wake()
             self.rest()
 
     def members_and_scores(self) -> tuple[list[bytes], list[Any]]:
-        """In order, without waking a value that rests; the scores of such a one may be short integers."""
+        """Members and scores in order. A packed set stays packed, and may give small integers as scores."""
         if self._packed is not None:
             if type(self._packed) is bytes:
                 flat: list[Any] = unpack_list(self._packed)
@@ -211,14 +210,14 @@ class ZSetValue(Accounted):
 
     @property
     def scores(self) -> Scores:
-        """The score of each member, to be read."""
+        """The score of each member (read-only)."""
         if self._packed is not None:
             self._wake()
         return self._scores
 
     @property
     def order(self) -> Any:
-        """The entries in order, as a sequence to be read."""
+        """The entries in order, as a read-only sequence."""
         if self._packed is not None:
             self._wake()
         return self._order
@@ -230,7 +229,7 @@ class ZSetValue(Accounted):
         return self.scores.get(member)
 
     def expect(self, count: int, length: int, config: Config) -> None:
-        """Leave the listpack before ``count`` members come, the first of them ``length`` bytes long."""
+        """Convert to a skiplist if needed for ``count`` new members, the first of them ``length`` bytes long."""
         if count > config.zset_max_listpack_entries or (not len(self) and length > config.zset_max_listpack_value):
             self._listpack = False
 
@@ -269,7 +268,7 @@ class ZSetValue(Accounted):
             order.remove((score, member))
 
     def remove(self, member: bytes) -> bool:
-        """Take a member out; whether it was there."""
+        """Remove a member; whether it existed."""
         score = self.scores.pop(member, None)
         if score is None:
             return False
@@ -281,7 +280,7 @@ class ZSetValue(Accounted):
         score = self.scores.get(member)
         return None if score is None else self._place((score, member))
 
-    # ---- ranges of places
+    # ---- rank ranges
 
     def _place(self, entry: Entry) -> int:
         order = self._order
@@ -289,7 +288,7 @@ class ZSetValue(Accounted):
         return place
 
     def score_place(self, score: float, *, after: bool) -> int:
-        """How many members have a score below this one, or (``after``) up to and with it."""
+        """How many members have a score below this one, or (``after``) up to and including it."""
         order = self.order
         if after:
             if score == inf:
@@ -298,7 +297,7 @@ class ZSetValue(Accounted):
         return self._place((score, b""))
 
     def score_span(self, low: float, high: float) -> tuple[int, int]:
-        """The places of the members with a score from ``low`` on and below ``high``."""
+        """The rank range of the scores in [``low``, ``high``)."""
         order = self.order
         if type(order) is list:
             start = bisect_left(order, (low, b""))
@@ -306,10 +305,10 @@ class ZSetValue(Accounted):
         return order.bisect_left((low, b"")), order.bisect_left((high, b""))
 
     def lex_span(self, low: Cut, high: Cut) -> tuple[int, int]:
-        """The places from one cut to another, among members of equal score.
+        """The rank range between two lexicographic bounds, among members of equal score.
 
-        With several scores nothing is promised: of a short set from the first member behind ``low`` to the next behind
-        ``high``, as Redis; a large one is searched as if there were one score, lest all of it be walked.
+        With different scores the result is unspecified. A short set is scanned from the first member past ``low`` to
+        the next past ``high``, as in Redis. A large one is searched as if all scores were equal, to avoid a full scan.
         """
         order = self.order
         size = len(order)
@@ -329,7 +328,7 @@ class ZSetValue(Accounted):
         return start, size
 
     def _searched(self, cut: Cut) -> int:
-        """Some place that a member behind the cut has, and the one before it not."""
+        """Binary search for a rank whose member is past the bound while its predecessor is not."""
         order = self._order
         first, after = 0, len(order)
         while first < after:
@@ -347,12 +346,12 @@ class ZSetValue(Accounted):
         return self._place((self._order[0][0], member + b"\0" if after else member))
 
     def entries(self, start: int, end: int) -> list[Entry]:
-        """What stands from ``start`` to before ``end``, as pairs of score and member."""
+        """The (score, member) pairs at ranks [``start``, ``end``)."""
         found: list[Entry] = self.order[start:end]
         return found
 
     def cut(self, start: int, end: int) -> list[Entry]:
-        """Take out what stands from ``start`` to before ``end``, and return it."""
+        """Remove and return the entries at ranks [``start``, ``end``)."""
         order = self.order
         if end - start == 1:
             gone: list[Entry] = [order.pop(start)]  # far cheaper than a slice at both ends
@@ -381,9 +380,9 @@ class ZSetValue(Accounted):
         return entry
 
     def step(self, cursor: int, count: int) -> tuple[int, Mapping[bytes, float]]:
-        """Walk from a cursor (0: start) until ``count`` members were met; the next cursor (0: end) and what was met.
+        """Scan about ``count`` members from a cursor (0: start). Returns the next cursor (0: end) and the members.
 
-        A member that is present throughout a walk is met at least once. A short set is met whole, in order.
+        A member present throughout a scan is returned at least once. A short set is returned whole, in order.
         """
         if len(self.scores) <= FEW:
             return 0, {member: score for score, member in self._order}
@@ -405,7 +404,7 @@ class ZSetValue(Accounted):
         return other
 
     def take_apart(self) -> Iterator[object]:
-        """Free the set part by part, each time a part is asked for. Nothing may use it any more."""
+        """Free the set incrementally, one batch per iteration. It must not be used afterwards."""
         if isinstance(self._scores, Buckets):
             yield from self._scores.take_apart()
             yield from self._order.take_apart()
@@ -416,7 +415,7 @@ class ZSetValue(Accounted):
         return self._packed is not None
 
     def memory(self, samples: int | None = 16) -> int:
-        """About how many bytes this holds; so many members (None: all) are looked at."""
+        """The approximate size in bytes, from a sample of members (None: all)."""
         if self._packed is not None:
             return 120 + len(self._packed)
         size = len(self._order)
@@ -445,7 +444,7 @@ class ZSetValue(Accounted):
 
 
 def _is_past(member: bytes, cut: Cut) -> bool:
-    """Whether a member lies behind a cut."""
+    """Whether a member is past a bound."""
     at, after = cut
     if at is None:
         return not after

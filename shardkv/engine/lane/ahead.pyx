@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Elements of large collections, fetched into the cache for a whole window of requests before the first is answered."""
+"""Prefetches the elements of large collections for a whole window of requests."""
 
 from cpython.object cimport PyObject
 
@@ -23,7 +23,7 @@ cdef Py_ssize_t MEMBERS = slot_offset(SetValue, b"_data")
 cdef Py_ssize_t SCORES = slot_offset(ZSetValue, b"_scores")
 
 cdef enum:
-    WINDOW = 32  #: as many as the lane cuts at once
+    WINDOW = 32  #: requests that the lane parses at once
 
 #: Which word of a request names an element.
 ELEMENTS = {
@@ -79,7 +79,7 @@ cdef int fetch_elements(Lane lane, Request *requests, int count) except -1:
 
 
 def install(Lane lane):
-    """Have the lane fetch elements."""
+    """Enable element prefetching."""
     for name, place in ELEMENTS.items():
         lane.known_of(TABLE[name]).element = place
     lane.ahead = fetch_elements

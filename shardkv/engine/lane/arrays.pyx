@@ -131,7 +131,7 @@ cdef inline int hit(Lane lane, Request *request) except -1:
 
 
 cdef int say_value(Lane lane, PyObject *value, size_t before) except -1:
-    """False, with the reply that began at ``before`` taken back, if that becomes too long."""
+    """Write a value. If the reply gets too long, roll it back to ``before`` and return False."""
     if lane.size - before + PyBytes_GET_SIZE(value) > REPLY_MOST:
         lane.size = before
         return False
@@ -492,7 +492,7 @@ cdef int arinfo(Lane lane, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_path("arget", arget)
     lane.add_path("armget", armget)
     lane.add_path("arlen", arlen)

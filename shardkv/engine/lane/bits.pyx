@@ -1,6 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Paths of the lane for the bits of strings, and for the numbers that they make. The first change of a string is Python's
-(see ``parts``)."""
+"""Lane paths for bitmaps and bitfields. The first change of a string is left to Python (see ``parts``)."""
 
 from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_FromStringAndSize, PyByteArray_GET_SIZE
 from cpython.object cimport PyObject
@@ -67,7 +66,7 @@ cdef int bitcount(Lane lane, Request *request) except -1:
 
 
 cdef int bitpos(Lane lane, Request *request) except -1:
-    """The first bit of a kind in a whole string."""
+    """BITPOS without a range."""
     cdef char *text
     cdef char other
     cdef Py_ssize_t size, at = 0
@@ -112,7 +111,7 @@ cdef void write_field(char *text, long long offset, int width, unsigned long lon
 
 
 cdef inline long long meant(unsigned long long field, int width, bint negative) noexcept:
-    """The number that the bits of a field are."""
+    """The value of a field's bits."""
     return field | ~0ULL << (width - 1) if negative and field >> (width - 1) else field
 
 
@@ -168,7 +167,7 @@ cdef int bitfield(Lane lane, Request *request) except -1:
 # ---- several strings
 
 cdef int bitop(Lane lane, Request *request) except -1:
-    """AND, OR and XOR of a few strings and NOT of one, to be stored where there is a string or nothing."""
+    """AND, OR and XOR of a few strings and NOT of one, if the destination is a string or missing."""
     cdef Request[SOURCES + 1] keys
     cdef int i, count = request.count - 2
     cdef char operation
@@ -197,7 +196,7 @@ cdef int bitop(Lane lane, Request *request) except -1:
 
 
 cdef int combine(Lane lane, Request *request, char operation, Request *keys, int count) except -1:
-    """Store at the first key what the others hold."""
+    """Combine the source strings and store the result at the first key."""
     cdef Word[SOURCES + 1] texts
     cdef Py_ssize_t longest = 0
     cdef char *text
@@ -256,7 +255,7 @@ cdef void merge(char operation, char *made, Py_ssize_t longest, const char *text
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_path("getbit", getbit)
     lane.add_path("setbit", setbit)
     lane.add_path("bitpos", bitpos)

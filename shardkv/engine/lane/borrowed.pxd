@@ -1,4 +1,4 @@
-"""Python's own functions over plain pointers: on the hot path nobody counts references but where one is kept."""
+"""The CPython API declared with raw pointers, so that the hot path counts only the references that it keeps."""
 
 from cpython.object cimport PyObject
 

@@ -23,5 +23,5 @@ cdef inline PyObject *dict_at(PyObject *held, PyObject *key) noexcept:
 
 
 cdef inline PyObject *look(PyObject *held, PyObject *key) except? NULL:
-    """What a dict or ``Buckets`` hold at a key; they keep it alive."""
+    """Look up a key in a dict or ``Buckets``. The reference is borrowed."""
     return PyDict_GetItemWithError(dict_at(held, key), key)

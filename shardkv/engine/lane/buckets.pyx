@@ -57,7 +57,7 @@ cdef int put_element(PyObject *data, PyObject *key, PyObject *value) except -1:
 
 
 cdef int take_element(PyObject *data, PyObject *key) except -1:
-    """Delete an element that is there."""
+    """Delete an existing element."""
     cdef PyObject *held = dict_at(data, key)
     PyDict_DelItem(held, key)
     if held != data:
@@ -73,7 +73,7 @@ cdef inline int one_less(PyObject *buckets) except -1:
 
 
 cdef PyObject *key_at(PyObject *held, Py_ssize_t place) noexcept:
-    """The key that stands at a place of a dict."""
+    """The key at a position in a dict."""
     cdef PyObject *key = NULL
     cdef PyObject *value
     cdef Py_ssize_t at = 0
@@ -84,7 +84,7 @@ cdef PyObject *key_at(PyObject *held, Py_ssize_t place) noexcept:
 
 
 cdef PyObject *draw(PyObject *buckets, object rng, PyObject **bucket) except NULL:
-    """A random key, and the dict that it is in: the one that ``Buckets`` would draw by the same numbers."""
+    """A random key and its dict. The same random numbers give the same key as in ``Buckets``."""
     cdef PyObject *dicts = slot_get(buckets, DICTS)
     cdef PyObject *held
     cdef long low = slot_int(buckets, LOW), count = slot_int(buckets, COUNT), index, place
@@ -106,7 +106,7 @@ cdef PyObject *draw(PyObject *buckets, object rng, PyObject **bucket) except NUL
         if place < PyDict_GET_SIZE(held):
             break
         if count < PyList_GET_SIZE(dicts) * SPARSE:
-            # Next to nothing is left in the least number of buckets.
+            # The table is at its minimum size and nearly empty.
             place = <long>(<double>random() * count)
             index = 0
             held = PyList_GET_ITEM(dicts, 0)
@@ -120,7 +120,7 @@ cdef PyObject *draw(PyObject *buckets, object rng, PyObject **bucket) except NUL
 
 
 cdef object pop_random(PyObject *buckets, object rng):
-    """Take a random key out of Buckets."""
+    """Remove a random key from Buckets."""
     cdef PyObject *held
     member = <object>draw(buckets, rng, &held)
     PyDict_DelItem(held, <PyObject *>member)

@@ -1,4 +1,4 @@
-"""The lane (see ``core.pyx``), and commands as it knows them."""
+"""Declarations of the lane (see ``core.pyx``) and its command records."""
 
 from cpython.object cimport PyObject
 
@@ -14,7 +14,7 @@ cdef enum:
 
 
 cdef class Known:
-    """A command as the lane knows it."""
+    """The lane's record of a command."""
 
     cdef Path path
     cdef readonly object command
@@ -29,7 +29,7 @@ cdef class Known:
     cdef bint keyless
     cdef long calls  #: not yet in the engine's statistics
     cdef double microseconds  #: of those calls
-    cdef int element  #: the word that is sought in a large collection, 0 for none
+    cdef int element  #: the word to look up in a large collection, 0 for none
     cdef bint queueable  #: MULTI can queue it without further checks
 
 
@@ -65,7 +65,7 @@ cdef class Lane(Keyspace):
     # ---- a transaction
     cdef QueueUp queue_up
     cdef Py_ssize_t queued  #: bytes not yet added to the session's count
-    cdef object ended  #: the queue of which EXEC runs the commands now
+    cdef object ended  #: the queue that EXEC is running
     # ---- a primary's stream
     cdef bint obeying  #: gates are skipped and replies discarded
     cdef public bint replaying  #: the stream is an AOF, whose calls are not counted

@@ -177,7 +177,7 @@ cdef class Lane(Keyspace):
         return known
 
     cdef int add_path(self, str name, Path path) except -1:
-        """Answer a command by this path from now on."""
+        """Register a command's path."""
         self.known_of(self.engine.commands.names.table[name]).path = path
         return 0
 
@@ -387,7 +387,7 @@ cdef class Lane(Keyspace):
         return True
 
     cdef bint queueing(self, PyObject *session) noexcept:
-        """Whether a client is in MULTI, and no gate could object to what it queues."""
+        """Whether a client is in MULTI, and no gate could reject what it queues."""
         return (
             self.calm
             and slot_get(session, SESSION.queue) != Py_None

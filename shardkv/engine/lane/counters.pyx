@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Paths of the lane for strings that count: INCR and its kin, and INCREX."""
+"""Lane paths for counters: the INCR family and INCREX."""
 
 from cpython.object cimport PyObject
 from libc.limits cimport LLONG_MAX, LLONG_MIN
@@ -17,7 +17,7 @@ cdef long long SAFE = LLONG_MAX // 4
 
 
 cdef inline bint read_counter(Entry *entry, long long *number) noexcept:
-    """Whether a value is an integer; no value is 0."""
+    """Whether a value is an integer; a missing key counts as 0."""
     if entry == NULL or entry.kind == AS_INTEGER:
         number[0] = 0 if entry == NULL else integer_of(entry)
         return True
@@ -198,7 +198,7 @@ cdef int incrbyfloat(Lane lane, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_entry_path("incr", incr)
     lane.add_entry_path("decr", decr)
     lane.add_entry_path("incrby", incrby)

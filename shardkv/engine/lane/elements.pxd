@@ -9,7 +9,7 @@ from .requests cimport Word
 cdef enum Found:
     MISSING = 0
     THERE = 1
-    UNKNOWN = 2  #: held in a form that Python reads
+    UNKNOWN = 2  #: a form that only Python reads
 
 
 cdef Py_ssize_t count_of(PyObject *data) except -1

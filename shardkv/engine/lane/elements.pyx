@@ -18,7 +18,7 @@ cdef long LARGE = random_picks.LARGE
 cdef long SPARSE = random_picks._SPARSE
 
 cdef enum:
-    DRAWN = 4096  #: random elements; more are written by Python, which looks at the clock
+    DRAWN = 4096  #: maximum random elements; larger replies are left to Python
 
 # ---- packed
 
@@ -29,7 +29,7 @@ cdef const unsigned char *packed_elements(PyObject *data, Py_ssize_t *count) noe
     if 0x80 <= head < 0xA0:
         count[0] = head & 15
         return at + 1
-    if head & 1:  # 32 bits behind 0xDD and 0xDF, 16 behind 0xDC and 0xDE
+    if head & 1:  # 32 bits after 0xDD and 0xDF, 16 after 0xDC and 0xDE
         count[0] = <Py_ssize_t>at[1] << 24 | at[2] << 16 | at[3] << 8 | at[4]
         return at + 5
     count[0] = at[1] << 8 | at[2]
@@ -37,7 +37,7 @@ cdef const unsigned char *packed_elements(PyObject *data, Py_ssize_t *count) noe
 
 
 cdef const unsigned char *next_element(const unsigned char *at, Word *element) noexcept:
-    """Reads a string; the place behind it, or NULL for what is none."""
+    """Reads a string and returns the position after it; NULL if it is not a string."""
     cdef unsigned char head = at[0]
     if (head & 0xE0) == 0xA0:
         element.size = head & 31
@@ -84,7 +84,7 @@ cdef Found find_number(PyObject *data, Word *member) except *:
 # ---- any form
 
 cdef Py_ssize_t count_of(PyObject *data) except -1:
-    """How many elements (pairs of a map) there are; -1 without an error cannot be: other forms are Python's."""
+    """The number of elements (pairs of a map). -1 is returned only with an exception."""
     cdef Py_ssize_t count
     if PyDict_CheckExact(data):
         return PyDict_GET_SIZE(data)
@@ -130,7 +130,10 @@ cdef Found find_element(PyObject *data, Word *key, Word *value, bint pairs) exce
 
 
 cdef bint say_elements(Lane lane, PyObject *data, bint pairs, bint keys, bint values) except -1:
-    """Write all keys, all values, or both, without a header; a map is packed as ``pairs``. False, with nothing written, where Python has to."""
+    """Write all keys, all values, or both, without a header; a map is packed as ``pairs``.
+
+    False, with nothing written, if Python must handle it.
+    """
     cdef const unsigned char *at
     cdef Word key, value
     cdef Py_ssize_t i, count, place
@@ -169,7 +172,7 @@ cdef bint say_elements(Lane lane, PyObject *data, bint pairs, bint keys, bint va
 
 
 cdef int say_random(Lane lane, PyObject *data, Word *wanted) except -1:
-    """Write a random key, or as many different ones as are ``wanted``, if those are few of many."""
+    """Write a random key, or ``wanted`` distinct ones if they are a small part of the collection."""
     cdef PyObject *held
     cdef PyObject *key
     cdef long long count

@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Paths of the lane for hashes that have no fields which expire."""
+"""Lane paths for hashes without field TTLs."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
@@ -26,8 +26,8 @@ cdef Py_ssize_t TABLE = slot_offset(HashValue, b"_table")
 cdef Py_ssize_t TIMES = slot_offset(HashValue, b"times")
 
 cdef enum:
-    MANY = 4096  #: fields; more are written by Python, which looks at the clock
-    LIVE = 1000  #: fields of a dict that is soon too large for one
+    MANY = 4096  #: maximum fields per reply; larger ones are left to Python
+    LIVE = 1000  #: from this size on, a dict is about to become Buckets
 
 
 include "embedded_hashes.pxi"
@@ -180,7 +180,7 @@ cdef int hvals(Lane lane, Request *request) except -1:
 # ---- writing
 
 cdef PyObject *live_fields(Lane lane, Request *request) except? NULL:
-    """What holds the fields, to be changed: a dict with room, or Buckets. NULL where Python has to see to it."""
+    """The writable field container: a dict with room, or Buckets. NULL if Python must handle it."""
     lane.load(request)
     cdef PyObject *data = fields_of(lane, request)
     if data == NULL:
@@ -218,7 +218,7 @@ cdef bint set_field(Lane lane, Request *request, Word value) except -1:
 
 
 cdef bint make_of(Lane lane, Request *request, Word *pairs, int count) except -1:
-    """Make a hash of so many words, which rests at once. False unless it is a small one."""
+    """Create a packed hash from these words. False unless it is small."""
     cdef int i
     if set_embedded(lane, request, pairs, count, &i, True):
         return True
@@ -257,7 +257,7 @@ cdef int himport_set(Lane lane, Request *request) except -1:
         told[2 * i + 2] = word(<bytes>fields[i], len(<bytes>fields[i]))
         told[2 * i + 3] = request.word[i + 4]
     other.key = NULL
-    lane.writing = True  # nobody has said so for a subcommand
+    lane.writing = True  # not set automatically for a subcommand
     try:
         if not lane.seek(&other, &told[1]) or other.value != NULL or not make_of(lane, &other, &told[2], 2 * count):
             return LEFT
@@ -393,7 +393,7 @@ cdef int hrandfield(Lane lane, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_entry_path("hget", hget)
     lane.add_entry_path("hexists", hexists)
     lane.add_entry_path("hstrlen", hstrlen)

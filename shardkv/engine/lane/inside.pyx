@@ -1,10 +1,9 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Commands inside of others: what a script calls, and what EXEC runs, by the lane's paths.
+"""Runs the commands of scripts and transactions through the lane's paths.
 
-``redis.call`` is here a function of Lua's own C interface: it takes a script's words where they lie and hands over the
-reply, with no Python object in between. Whatever the lane leaves goes on to the plain function behind it. Lua raises by
-``longjmp``, which must never leap over a frame that holds Python's lock or an object: Lua's functions are called in
-``nogil`` functions only, and those that take the lock call none.
+Here ``redis.call`` is a Lua C function that reads the arguments in place and pushes the reply, without Python objects.
+Requests that the lane declines go to the plain function. Lua raises errors with ``longjmp``, which must never cross a
+frame that holds the GIL or an object. So only ``nogil`` functions call Lua.
 """
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -26,20 +25,20 @@ from ...declaration.flags import Flags
 from ...state.session import Session
 
 cdef enum:
-    MOST = 64  #: words; a request with more of them is Python's
+    MOST = 64  #: maximum words; longer requests are left to Python
     SMALL = 16 * 1024  #: bytes that Lua always has room for (``scripting.host.RESERVE``)
     ELEMENT = 64  #: bytes that an element of a reply takes in Lua beside its text
-    SAMPLED = 16  #: of so many calls that follow each other one is timed
-    MUCH = 1024 * 1024  #: bytes of replies after which a script has a look at the clock
+    SAMPLED = 16  #: one in this many consecutive calls is timed
+    MUCH = 1024 * 1024  #: bytes of replies between checks of the script's time limit
 
-#: Whole numbers below this are words in plain digits.
+#: Integers below this are formatted without an exponent.
 cdef double PLAIN = 1e15
 
 cdef Py_ssize_t ASKED = slot_offset(Session, b"commands")
 
 
 cdef class Inside:
-    """The way by which one interpreter, or EXEC, reaches the lane."""
+    """The lane's entry point for one interpreter, or for EXEC."""
 
     def __init__(self, Lane lane):
         self.lane = lane
@@ -52,7 +51,7 @@ cdef class Inside:
     # ---- one request
 
     cdef Spelling *spelled(self, const char *text, Py_ssize_t size) except NULL:
-        """What a command's name means."""
+        """Look up a command by name."""
         cdef Spelling *found
         if not 0 < size <= NAME_MAX:
             size = 0  # no command's name
@@ -71,7 +70,7 @@ cdef class Inside:
         return found
 
     cdef bint enter(self) except -1:
-        """Have the session's database at hand; False if a gate could object."""
+        """Select the session's database. False if the gates must run."""
         cdef Turn turn
         cdef object session = self.engine.context.session
         if self.lane.log_size:
@@ -82,7 +81,7 @@ cdef class Inside:
         return not self.call.astray
 
     cdef int answer(self, Word *words, int count, bint resp3) except -1:
-        """Have a path answer; the reply is at the call until the lane is asked again. Else nothing has changed."""
+        """Try a path. The reply stays valid until the lane's next call. If the path declines, nothing has changed."""
         cdef Lane lane = self.lane
         cdef Spelling *spelling = self.spelled(words[0].text, words[0].size)
         cdef Request request
@@ -106,7 +105,7 @@ cdef class Inside:
         request.word = words
         request.count = count
         request.turn = 0
-        request.start = request.end = words[0].text  # it is told as words, if at all
+        request.start = request.end = words[0].text  # propagated from its words, if at all
         request.key = <PyObject *>key
         request.slot = slot_of(words[1].text, words[1].size)
         if self.only_slot != ANY_SLOT and request.slot != self.only_slot:
@@ -137,7 +136,7 @@ cdef class Inside:
         return done
 
     cdef int tell(self, Word *words, int count) except -1:
-        """A request has changed something: it leaves together with all that happens in this one."""
+        """Queue a write for propagation with the enclosing script or transaction."""
         cdef Lane lane = self.lane
         cdef int i
         if not lane.log_size:
@@ -152,13 +151,12 @@ cdef class Inside:
         return 0
 
     cdef int book(self) except -1:
-        """Count the calls of the last command; another one is next, or one that may ask for the counts. Of their time a
-        sample is known."""
+        """Count the last command's calls before another command runs or reads the statistics. Their time is sampled."""
         self.count_up()
         return self.lane.book_calls() if self.lane.counted else 0
 
     cdef int count_up(self) except -1:
-        """The same, where the lane's round will let the engine know."""
+        """Like ``book``, but the lane reports the counts at the end of its round."""
         if not self.count:
             return 0
         self.lane.count_calls(self.last, self.count, self.seconds * 1e6 / self.samples * self.count)
@@ -170,7 +168,7 @@ cdef class Inside:
     # ---- EXEC
 
     def execute(self, session, list queue, plain):
-        """Run what was queued; the replies in their final bytes. ``plain`` carries out what the lane leaves."""
+        """Run the queued commands and return their encoded replies. ``plain`` runs those that the lane declines."""
         cdef Word[MOST] words
         cdef PyObject *held
         cdef PyObject *word
@@ -207,7 +205,7 @@ cdef class Inside:
     # ---- scripts
 
     cpdef begin(self, run, bint free, bint reads_only):
-        """A script begins to run. ``free``: no check could object to anything it calls."""
+        """Start a script. ``free``: its calls need no checks."""
         self.run = run
         self.call.open = free
         self.reads_only = reads_only
@@ -216,11 +214,11 @@ cdef class Inside:
         self.work = 0
 
     def speak(self, bint free):
-        """It has chosen another protocol; the short way knows RESP2 only."""
+        """Set the script's protocol. The fast path supports only RESP2."""
         self.call.open = free
 
     cpdef end(self):
-        """It is over."""
+        """End the script."""
         self.count_up()
         if self.lane.turns == NULL:
             self.book()
@@ -230,16 +228,18 @@ cdef class Inside:
         self.lane.stale = True
 
     def stray(self):
-        """Others were served meanwhile."""
+        """Mark the cached state as stale, because other clients were served."""
         self.call.astray = True
 
     def set_ceiling(self, double ceiling):
-        """While Lua holds fewer bytes than this there is room for small things."""
+        """Set the Lua memory usage below which small values need no check."""
         self.call.ceiling = ceiling
 
     def quickener(self, runtime, library):
-        """A function of Lua's C interface, which puts the short way before redis.call; None if there is none here.
-        ``library``: the file of the interpreter. It is for the next who calls it."""
+        """A Lua C function that wraps redis.call with this object's fast path when next called; None if unavailable.
+
+        ``library`` is the interpreter's shared library.
+        """
         global next_call
         self.library = library.encode()
         if not lua_symbols(self.library):
@@ -258,12 +258,12 @@ cdef ScriptCall *next_call = NULL
 
 
 cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
-    """Have the lane answer what a script calls."""
+    """Try to serve a script's call in the lane."""
     cdef Inside inside = <Inside>call.inside
     try:
         if not inside.answer(words, count, False):
             return LEFT
-    except Exception:  # a damaged value: the plain function has the words for it
+    except Exception:  # a corrupt value: the plain function reports the error
         return LEFT
     inside.work += call.size
     if inside.work > MUCH:
@@ -273,7 +273,7 @@ cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
 
 
 cdef void leave(ScriptCall *call) noexcept with gil:
-    """The plain function is next: it may do anything, and ask for the counts."""
+    """Prepare for the plain function, which may change any state or read the statistics."""
     call.astray = True
     (<Inside>call.inside).count_up()
     (<Inside>call.inside).lane.close_run()
@@ -292,7 +292,7 @@ cdef const char *number_at(const char *at, long long *number) noexcept nogil:
 
 
 cdef const char *weigh(const char *at, double *weight) noexcept nogil:
-    """What a reply takes in Lua; the place behind it."""
+    """Measures a reply's size in Lua and returns the position after it."""
     cdef long long number, i
     cdef char sign = at[0]
     weight[0] += ELEMENT
@@ -309,7 +309,7 @@ cdef const char *weigh(const char *at, double *weight) noexcept nogil:
 
 
 cdef const char *push(lua_State *L, const char *at) noexcept nogil:
-    """Gives a reply to Lua; the place behind it."""
+    """Pushes a reply to Lua and returns the position after it."""
     cdef long long number, i
     cdef const char *start = at + 1
     cdef char sign = at[0]
@@ -337,7 +337,7 @@ cdef const char *push(lua_State *L, const char *at) noexcept nogil:
 
 
 cdef bint has_room(lua_State *L, ScriptCall *call) noexcept nogil:
-    """Whether Lua has room for a large reply. Collects garbage before it says no."""
+    """Whether Lua has room for a large reply, after a garbage collection if necessary."""
     cdef double weight = 0
     weigh(call.reply, &weight)
     if lua_gc(L, GC_COUNT, 0) * 1024.0 + weight <= call.ceiling:
@@ -347,8 +347,10 @@ cdef bint has_room(lua_State *L, ScriptCall *call) noexcept nogil:
 
 
 cdef int call(lua_State *L) noexcept nogil:
-    """redis.call and redis.pcall. Upvalues: the call; the plain function; one that looks at the clock; one that raises
-    for want of memory."""
+    """redis.call and redis.pcall.
+
+    Upvalues: the call; the plain function; the time limit check; the out-of-memory error.
+    """
     cdef ScriptCall *call = <ScriptCall *>lua_touserdata(L, UPVALUE_1)
     cdef Word[MOST] words
     cdef char[MOST * 20] numbers
@@ -394,7 +396,7 @@ cdef int call(lua_State *L) noexcept nogil:
 
 
 cdef int quicken(lua_State *L) noexcept nogil:
-    """Of the plain function and the two others that ``call`` wants: one with the short way before it."""
+    """Build the ``call`` closure from the plain function and its two helpers."""
     next_call.state = L
     lua_settop(L, 3)
     lua_pushlightuserdata(L, next_call)

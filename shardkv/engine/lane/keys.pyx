@@ -28,16 +28,16 @@ cdef Py_ssize_t HIDDEN = slot_offset(Database, b"hidden")
 
 cdef enum:
     SLOTS = 16384
-    MET = 4096  #: keys that a walk may ask for at once
-    PASSED = 4096  #: slots that it comes through then
+    MET = 4096  #: maximum COUNT of a SCAN
+    PASSED = 4096  #: maximum slots that it visits
 
 
 cdef inline int glance(Lane lane, Request *request) except -1:
-    """Count a look at a key that is no use of it."""
+    """Count a lookup without updating the key's access time."""
     if request.value != NULL:
         lane.hits += 1
     elif lane.attended:
-        return LEFT  # somebody may want to hear of it
+        return LEFT  # it may need a notification
     else:
         lane.misses += 1
     return DONE
@@ -172,7 +172,7 @@ cdef bint none_due(Lane lane, Bucket *bucket) noexcept:
 
 
 cdef int scan(Lane lane, Request *request) except -1:
-    """SCAN of whole slots, whatever is in them."""
+    """SCAN of whole slots, without filters."""
     cdef char *occupied = PyByteArray_AS_STRING(slot_get(lane.db, OCCUPIED))
     cdef Bucket *buckets[PASSED]
     cdef int i, passed = 0
@@ -239,7 +239,7 @@ cdef int randomkey(Lane lane, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_entry_path("exists", exists)
     lane.add_entry_path("touch", touch)
     lane.add_entry_path("type", type_)

@@ -1,4 +1,4 @@
-"""The keys of the database that a client has chosen, as paths read and change them."""
+"""The selected database, as paths read and change it."""
 
 from cpython.object cimport PyObject
 
@@ -9,32 +9,32 @@ from .requests cimport Request, Word
 
 
 cdef enum:
-    SOUGHT_MOST = 64  #: keys of one request that a path may seek
+    SOUGHT_MOST = 64  #: maximum keys that a path looks up per request
 
 cdef Py_ssize_t VALUES, DIRTY  #: fields of a Database
 
 
 cdef class Keyspace(Output):
-    """The database at hand, with its fields."""
+    """The current database, with its fields cached."""
 
     cdef object engine
-    cdef bint stale  #: what follows may be another's, or have changed
+    cdef bint stale  #: the cached fields below may be out of date
     cdef PyObject *values
     cdef char *volatile_slots
     cdef PyObject *access
     cdef PyObject *clock
     cdef char *served
     cdef long long now
-    cdef bint attended  #: somebody hears of every key
+    cdef bint attended  #: every key access must be reported
     cdef tuple followed  #: prefixes of the keys whose changes go to the change feed
     cdef bint writing  #: the current path belongs to a write command
     cdef char *observed  #: 1 for each slot with a key that is watched or waited for
-    cdef PyObject *accounting  #: of the memory of all keys, NULL where none are kept
-    cdef PyObject *usage  #: when or how often each key was used, NULL where nobody asks
+    cdef PyObject *accounting  #: memory accounting, NULL if off
+    cdef PyObject *usage  #: LRU or LFU data, NULL if off
     cdef long long recent  #: the LRU stamp of a key that is used now; 0 under LFU
     cdef list copies  #: a ring that keeps the latest copies of embedded values alive for paths
     cdef unsigned char next_copy
-    cdef double limit  #: of the memory
+    cdef double limit  #: the memory limit
     cdef long filled
     cdef long long hits, misses
 
@@ -68,15 +68,15 @@ cdef inline Key first_key(Request *request) noexcept:
 
 
 cdef inline int used(Keyspace keys, Request *request) except -1:
-    """It was read or changed now."""
+    """Record an access."""
     list_set(keys.access, request.slot, keys.clock)
     if keys.usage != NULL:
         keys.use(request)
 
 
 cdef inline int miss(Keyspace keys) except -1:
-    """Nothing is there to be read."""
+    """Count a keyspace miss."""
     if keys.attended:
-        return LEFT  # somebody may want to hear of it
+        return LEFT  # it may need a notification
     keys.misses += 1
     return DONE

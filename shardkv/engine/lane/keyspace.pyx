@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""The keys of the database that a client has chosen, as paths read and change them."""
+"""The selected database, as paths read and change it."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.ref cimport Py_INCREF
@@ -84,13 +84,13 @@ cdef class Keyspace(Output):
         self.copies = [None] * 256  # all values of ``next_copy``: four times SOUGHT_MOST
 
     cdef bint open(self, PyObject *db) except -1:
-        """Have a database at hand; False if its memory is a matter for Python."""
+        """Select a database. False if Python must handle its memory accounting."""
         self.db = db
         self.accounting = slot_get(db, ACCOUNTING)
         if self.accounting == Py_None:
             self.accounting = NULL
         elif PyDict_GET_SIZE(slot_get(self.accounting, UNCOUNTED)):
-            return False  # Python goes on counting
+            return False  # the initial count is still running
         elif slot_int(self.accounting, USED) > <object>slot_get(self.accounting, EARLY_LIMIT) and not self.make_room():
             return False
         else:
@@ -110,7 +110,7 @@ cdef class Keyspace(Output):
         return True
 
     cdef bint make_room(self) except -1:
-        """Give up keys before a whole run, for memory is near its limit. False if that cannot be helped."""
+        """Evict keys ahead of a run when memory is near the limit. False if that is not possible."""
         if self.log_size:
             self.flush_log()
         (<object>self.accounting).alarm()
@@ -218,7 +218,7 @@ cdef class Keyspace(Output):
         return 0
 
     cdef int grown(self, Request *request) except -1:
-        """The first key is new."""
+        """Record that the first key is new."""
         cdef Py_ssize_t count = (<KeyTable>request.table).count
         slot_add(self.db, SIZE, 1)
         if count > self.filled:
@@ -246,7 +246,7 @@ cdef class Keyspace(Output):
         return 0
 
     cdef int changed(self, Request *request, long changes) except -1:
-        """A request has changed its first key, and is propagated as it came."""
+        """Record a change of the first key, and propagate the request verbatim."""
         used(self, request)
         slot_add(self.db, DIRTY, changes)
         return self.propagate(request.start, request.end - request.start)
@@ -262,7 +262,7 @@ cdef class Keyspace(Output):
         return 0
 
     cdef int dirtied(self, long changes) except -1:
-        """So much has changed."""
+        """Add to the dirty counter."""
         return slot_add(self.db, DIRTY, changes)
 
     cdef int use(self, Request *request) except -1:
@@ -292,7 +292,7 @@ cdef class Keyspace(Output):
         return self.count_expiring(request, set_expiry(<KeyTable>request.table, first_key(request), NULL))
 
     cdef int weigh(self, long long more) except -1:
-        """Keys take so much more memory."""
+        """Add to the accounted memory."""
         if self.accounting != NULL and more:
             slot_add(self.accounting, USED, more)
             if slot_int(self.accounting, USED) > self.limit:
@@ -301,7 +301,7 @@ cdef class Keyspace(Output):
         return 0
 
     cdef int settle(self, Request *request) except -1:
-        """A path may have changed a collection: book that."""
+        """Update the accounting of a collection that a path may have changed."""
         cdef Entry *entry = current_entry(request)
         cdef Py_ssize_t written = 0
         cdef int i

@@ -29,7 +29,7 @@ cdef Py_ssize_t WHOLE = slot_offset(ListValue, b"_whole")
 cdef Py_ssize_t SIZE = slot_offset(ListValue, b"_size")
 
 cdef enum:
-    MANY = 4096  #: elements of a range; more are written by Python, which looks at the clock
+    MANY = 4096  #: maximum elements per reply; larger ones are left to Python
 
 cdef long LIVE_MOST = LIVE
 cdef long HEAD = HEADER, PACKED_MOST = PACKED_MAX
@@ -53,7 +53,7 @@ cdef inline long length(PyObject *value) noexcept:
 
 
 cdef long entry_size(const char *text, Py_ssize_t size) noexcept:
-    """The bytes that an element takes in a listpack: integers are held as such. -1 for what Python measures."""
+    """An element's size in a listpack, where integers are stored as numbers. -1 if Python must measure it."""
     cdef long long number
     cdef Word element
     if 0 < size <= 20 and text[size - 1] < 58:
@@ -71,17 +71,17 @@ cdef long entry_size(const char *text, Py_ssize_t size) noexcept:
                 return 6
             return 10
         if size > 18:
-            return -1  # a number of 19 digits may be one of 64 bits
+            return -1  # a 19-digit number may or may not fit in 64 bits
     size += 1 if size < 64 else 2 if size < 4096 else 5
     if size <= 127:
         return size + 1
     return size + (2 if size < 16384 else 3 if size < 2097152 else 4 if size < 268435456 else 5)
 
 
-# ---- adding and taking
+# ---- adding and removing
 
 cdef bint measure(Request *request, long *entries, long *added) noexcept:
-    """What the new elements take in a listpack, and their bytes alone. False if Python has to measure."""
+    """The listpack size and raw length of the new elements. False if Python must measure them."""
     cdef long entry
     cdef int i
     entries[0] = added[0] = 0
@@ -133,7 +133,7 @@ cdef int push(Lane lane, Request *request, bint left) except -1:
 
 
 cdef int push_many(Lane lane, Request *request, bint left) except -1:
-    """Make a list of several elements, which rests at once."""
+    """Create a packed list of several elements."""
     cdef int count = request.count - 2
     cdef long entries, added
     if count > AT_ONCE or not measure(request, &entries, &added) or added > PACKED_MOST - 5 * (AT_ONCE + 1):
@@ -151,7 +151,7 @@ cdef int push_many(Lane lane, Request *request, bint left) except -1:
 
 
 cdef inline bint fits(Lane lane, long size, long count) noexcept:
-    """Whether so much is a listpack (``ListValue.make_room``)."""
+    """Whether this size still fits a listpack (``ListValue.make_room``)."""
     cdef long fill = lane.list_fill
     if fill < 0:
         return size <= SIZE_MOST[min(-fill, 5)]
@@ -281,7 +281,7 @@ cdef int rpoplpush(Lane lane, Request *request) except -1:
     return shift(lane, request, False, True)
 
 
-# ---- looking
+# ---- reading
 
 cdef int llen(Lane lane, Request *request) except -1:
     if request.value == NULL:
@@ -294,7 +294,7 @@ cdef int llen(Lane lane, Request *request) except -1:
 
 
 cdef bint say_node(Lane lane, PyObject *node, long first, long count) except -1:
-    """Write elements of a node. False where it is held in a form that Python reads."""
+    """Write elements of a node. False if only Python can read its form."""
     cdef const unsigned char *at
     cdef Word element
     cdef Py_ssize_t size
@@ -362,7 +362,7 @@ cdef int lrange(Lane lane, Request *request) except -1:
     if start < 0:
         start = max(0, start + size)
     stop = min(stop + size if stop < 0 else stop, size - 1) + 1
-    if stop - start > MANY or start > NODE_SIZE * 64:  # what is far inside has an index in Python
+    if stop - start > MANY or start > NODE_SIZE * 64:  # Python has an index for deep offsets
         return LEFT
     say_number(lane, c"*", max(0, stop - start))
     if start < stop and not say_range(lane, request.value, start, stop):
@@ -399,7 +399,7 @@ cdef int lindex(Lane lane, Request *request) except -1:
 
 
 cdef int ltrim(Lane lane, Request *request) except -1:
-    """LTRIM that takes nothing away, which it mostly is where a list is kept short."""
+    """LTRIM that removes nothing, the usual case for a capped list."""
     cdef long long start, stop
     cdef long size
     if not integer(&request.word[2], &start) or not integer(&request.word[3], &stop):
@@ -469,7 +469,7 @@ cdef int lpos(Lane lane, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_path("lpush", lpush)
     lane.add_path("rpush", rpush)
     lane.add_path("lpop", lpop)

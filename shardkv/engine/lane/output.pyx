@@ -41,7 +41,7 @@ cdef class Output:
     # ---- replies
 
     cdef int begin_replies(self) noexcept:
-        """A new round."""
+        """Start a new round."""
         cdef char *made
         self.size = 0
         if self.capacity > ROOMY:  # after a very large reply

@@ -1,4 +1,4 @@
-"""Small collections as they rest, written from the words of a request (see ``values.packing``)."""
+"""Builds packed collections directly from a request's words (see ``values.packing``)."""
 
 from .core cimport Lane
 from .requests cimport Request, Word

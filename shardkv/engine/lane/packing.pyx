@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Small collections as they rest, written from the words of a request (see ``values.packing``)."""
+"""Builds packed collections directly from a request's words (see ``values.packing``)."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
@@ -9,18 +9,18 @@ from libc.string cimport memcmp, memcpy
 
 from .borrowed cimport PyBytes_AS_STRING
 
-cdef double SHORT = 4294967296.0  #: scores nearer to zero are packed as integers, if they are some
+cdef double SHORT = 4294967296.0  #: integral scores below this magnitude are packed as integers
 
 
 cdef int bear(Lane lane, Request *request, object value) except -1:
-    """Store a new collection at the first key, where nothing is."""
+    """Store a new collection at the first key, which must not exist."""
     lane.put(request, value)
     (<object>lane.db).to_pack.append(<object>request.key)
     return 0
 
 
 cdef bint distinct(Word *words, int count, int step) noexcept:
-    """Whether every ``step``-th word is another."""
+    """Whether the words at every ``step``-th position are distinct."""
     cdef int i, j
     for i in range(step, count, step):
         for j in range(0, i, step):
@@ -32,7 +32,7 @@ cdef bint distinct(Word *words, int count, int step) noexcept:
 # ---- msgpack
 
 cdef char *write_number(char *at, char kind, uint64_t number, int size) noexcept:
-    """A byte that says what it is, and ``size`` bytes, the highest first."""
+    """Write a type byte and ``size`` big-endian bytes."""
     at[0] = kind
     at += 1
     while size:
@@ -83,7 +83,7 @@ cdef char *write_score(char *at, double score) noexcept:
 
 
 cdef Py_ssize_t room_for(Word *words, int count) noexcept:
-    """Bytes that suffice."""
+    """An upper bound of the packed size."""
     cdef Py_ssize_t size = 5
     cdef int i
     for i in range(count):

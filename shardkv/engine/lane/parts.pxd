@@ -1,10 +1,10 @@
-"""Strings of which a part is asked for."""
+"""Access to parts of strings."""
 
 from cpython.object cimport PyObject
 
 
 cdef enum:
-    #: Longer strings are Python's, which knows how long they may be (``proto-max-bulk-len``, a megabyte at least).
+    #: Longer strings are left to Python, which checks ``proto-max-bulk-len`` (at least one megabyte).
     MOST = 1024 * 1024
 
 

@@ -1,6 +1,8 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Paths of the lane for parts of strings: ranges of bytes, and what is put behind. Strings that were changed in part are
-held as ``bytearray``, and are changed in place; the first change is Python's."""
+"""Lane paths for string ranges and APPEND.
+
+A partly modified string is a ``bytearray`` and changes in place; the first change is left to Python.
+"""
 
 from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_GET_SIZE, PyByteArray_Resize
 from cpython.object cimport PyObject
@@ -17,7 +19,7 @@ cdef enum:
 
 
 cdef bint reach(PyObject *value, char **text, Py_ssize_t *size) except -1:
-    """The bytes of a string; False for a number, and for what is no string."""
+    """The bytes of a string; False for integers and other types."""
     if PyBytes_CheckExact(value):
         text[0] = PyBytes_AS_STRING(value)
         size[0] = PyBytes_GET_SIZE(value)
@@ -104,7 +106,7 @@ cdef int lcs(Lane lane, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_path("getrange", getrange)
     lane.add_path("setrange", setrange)
     lane.add_path("append", append)

@@ -1,5 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""The path of the lane for PUBLISH, where nobody listens by patterns and no other node has to hear of it."""
+"""The lane's PUBLISH, if there are no pattern subscriptions and no other node needs the message."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
@@ -26,7 +26,7 @@ cdef Py_ssize_t ENDS = slot_offset(Session, b"close_after_reply")
 
 
 cdef inline char *write(char *at, Word *text) noexcept:
-    """Writes a bulk string; the place behind it."""
+    """Writes a bulk string and returns the position after it."""
     at[0] = c"$"
     at = digits(at + 1, text.size)
     memcpy(at, b"\r\n", 2)
@@ -37,7 +37,7 @@ cdef inline char *write(char *at, Word *text) noexcept:
 
 
 cdef object message(Word *channel, Word *text, bint resp3):
-    """A message as it is sent."""
+    """Encode a message."""
     cdef bytes data = PyBytes_FromStringAndSize(NULL, channel.size + text.size + 80)
     cdef char *start = PyBytes_AS_STRING(<PyObject *>data)
     cdef char *at
@@ -64,7 +64,7 @@ cdef int publish(Lane lane, Request *request) except -1:
     if sessions == NULL:
         return say_integer(lane, 0)
     if PyDict_GetItemWithError(sessions, lane.session) != NULL:
-        return LEFT  # its own message comes behind the reply
+        return LEFT  # its own message comes after the reply
     old = new = None
     wake = lane.engine.world.wake
     while PyDict_Next(sessions, &place, &session, &nothing):
@@ -84,5 +84,5 @@ cdef int publish(Lane lane, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane answer this command."""
+    """Register the path."""
     lane.add_path("publish", publish)

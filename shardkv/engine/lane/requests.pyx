@@ -11,7 +11,7 @@ cdef enum:
     NAMES = 2048
     BULK_ALLOWED = 1024 * 1024  #: the least proto-max-bulk-len; Python's parser checks longer arguments
 
-# ---- names of commands, in any case
+# ---- case-insensitive command names
 
 cdef inline uint32_t fold(const char *text, Py_ssize_t size, uint64_t *folded) noexcept nogil:
     """A name in lower case and its length, as three numbers; their hash."""
@@ -78,7 +78,7 @@ cdef const char *MORE = b"more"
 
 
 cdef const char *header(const char *at, const char *end, char sign, long *value) noexcept nogil:
-    """Reads ``*3\\r\\n`` in its canonical form; the place behind it, MORE, or NULL for what is none."""
+    """Reads ``*3\\r\\n`` in its canonical form. Returns the next position, MORE, or NULL if invalid."""
     cdef long number
     if at == end:
         return MORE

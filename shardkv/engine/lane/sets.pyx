@@ -23,13 +23,13 @@ cdef Py_ssize_t DATA = slot_offset(SetValue, b"_data")
 cdef Py_ssize_t TABLE = slot_offset(SetValue, b"_table")
 
 cdef enum:
-    MANY = 4096  #: members; more are written by Python, which looks at the clock
-    FEW = 64  #: members to be asked for at once
-    LIVE = 1000  #: members of a dict that is soon too large for one
+    MANY = 4096  #: maximum members per reply; larger ones are left to Python
+    FEW = 64  #: maximum members checked per request
+    LIVE = 1000  #: from this size on, a dict is about to become Buckets
 
 
 cdef inline Found has(Request *request, Word *member) except *:
-    """Whether a set has a member. Of integers Python knows more."""
+    """Whether a set has a member. Some integer cases are left to Python."""
     return find_element(slot_get(request.value, DATA), member, NULL, False)
 
 
@@ -99,7 +99,7 @@ cdef int smembers(Lane lane, Request *request) except -1:
 
 
 cdef int make(Lane lane, Request *request) except -1:
-    """Make a small set, which rests at once: of integers alone, or of words."""
+    """Create a small set: an intset, or a packed set of strings."""
     cdef long long[AT_ONCE] numbers
     cdef int i, count = request.count - 2
     if count > AT_ONCE:
@@ -192,7 +192,7 @@ cdef int srem(Lane lane, Request *request) except -1:
 
 
 cdef int smove(Lane lane, Request *request) except -1:
-    """SMOVE between sets that exist, of a member that is not the first one's last."""
+    """SMOVE between existing sets, unless it empties the source."""
     cdef Request other
     other.key = NULL
     try:
@@ -263,7 +263,7 @@ cdef int srandmember(Lane lane, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_path("sismember", sismember)
     lane.add_path("smismember", smismember)
     lane.add_path("scard", scard)

@@ -1,6 +1,5 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Paths of the lane for HyperLogLogs that have seen it all before: what is added changes no register of a dense one, and
-the cardinality is known."""
+"""Lane paths for HyperLogLogs: a PFADD that changes no register of a dense one, and a cached PFCOUNT."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport uint64_t
@@ -53,13 +52,13 @@ cdef int pfcount(Lane lane, Request *request) except -1:
         return LEFT
     memcpy(&count, text + 8, 8)
     if count >> 63:
-        return LEFT  # registers have changed since
+        return LEFT  # the cached count is stale
     lane.hits += 1
     used(lane, request)
     return say_integer(lane, count)
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_path("pfadd", pfadd)
     lane.add_path("pfcount", pfcount)

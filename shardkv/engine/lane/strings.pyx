@@ -144,7 +144,7 @@ cdef inline bint passes(Request *request, Word *comparison) noexcept:
 
 
 cdef int set_(Lane lane, Request *request) except -1:
-    """SET, with its options but for GET."""
+    """SET with any option except GET."""
     cdef int i = 3
     cdef long long number, at = 0
     cdef bint unless = False, only = False, keeps = False
@@ -393,7 +393,7 @@ cdef int getex(Lane lane, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_entry_path("ping", ping)
     lane.add_entry_path("echo", echo)
     lane.add_entry_path("get", get)

@@ -22,7 +22,7 @@ cdef object EXEC = TABLE["exec"]
 
 
 cdef int multi(Lane lane, Request *request) except -1:
-    """What follows is queued."""
+    """Start queueing."""
     if slot_get(lane.session, QUEUE) != Py_None:
         return LEFT
     slot_set(lane.session, QUEUE, [])
@@ -33,7 +33,7 @@ cdef int multi(Lane lane, Request *request) except -1:
 
 
 cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
-    """A request of a client in MULTI to whose queueing no gate could object, on a calm node; others meet the gates."""
+    """Queue a request of a client in MULTI, if no gate could reject it. Other requests go through the gates."""
     cdef Known known = <Known>request.known
     cdef list words = lane.words_of(request)
     cdef int i
@@ -57,6 +57,6 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane queue."""
+    """Register the transaction paths."""
     lane.add_path("multi", multi)
     lane.queue_up = queue_up

@@ -40,13 +40,13 @@ cdef long SPARSE = random_picks._SPARSE
 cdef double WEST = LONGITUDES[0], EAST = LONGITUDES[1], SOUTH = LATITUDES[0], NORTH = LATITUDES[1]
 
 cdef enum:
-    MANY = 4096  #: members; more are written by Python, which looks at the clock
-    PLAIN = 1000  #: members of a list that is soon too long for one
-    SHORT = 64  #: bytes of a member of a new one
+    MANY = 4096  #: maximum members per reply; larger ones are left to Python
+    PLAIN = 1000  #: from this size on, the list is about to become an Order
+    SHORT = 64  #: maximum member length in a new sorted set
 
 
 cdef inline bint wake(PyObject *held) except -1:
-    """Have scores and order at hand. False if it is no sorted set, or its order is none of ours."""
+    """Unpack the scores and the order. False if the value is not a sorted set or has an unsupported order type."""
     if type_of(held) != ZSET:
         return False
     if slot_get(held, PACKED) != Py_None:
@@ -68,7 +68,7 @@ cdef Py_ssize_t size_of(PyObject *order) noexcept:
 
 
 cdef Py_ssize_t rank_of(PyObject *order, double score, const char *text, Py_ssize_t length) noexcept:
-    """How many entries stand before this one."""
+    """The number of entries before this one."""
     cdef Py_ssize_t low = 0, high, middle, own
     cdef PyObject *entry
     cdef PyObject *member
@@ -144,7 +144,7 @@ cdef int say_entries(Lane lane, PyObject *order, Py_ssize_t start, Py_ssize_t en
 
 
 cdef int say_places(Lane lane, Request *request, Py_ssize_t start, Py_ssize_t end, bint backwards, bint scored) except -1:
-    """Answer with a range of places, and count the look at the key."""
+    """Reply with a rank range, and count the keyspace hit."""
     end = max(start, end)
     if end - start > MANY:
         return LEFT
@@ -254,7 +254,7 @@ cdef bint bound(Word *text, double *score, bint low) noexcept:
 
 
 cdef bint span(Request *request, Word *low, Word *high, Py_ssize_t *start, Py_ssize_t *end) noexcept:
-    """The places of a range of scores. False for what Python reads."""
+    """The rank range of a score range. False if Python must parse it."""
     cdef PyObject *order = slot_get(request.value, ORDERED)
     cdef double least, beyond
     if not bound(low, &least, True) or not bound(high, &beyond, False):
@@ -296,7 +296,7 @@ cdef int by_place(Lane lane, Request *request, bint backwards, bint scored) exce
 
 
 cdef int by_score(Lane lane, Request *request, bint backwards, bint scored, int limit) except -1:
-    """``limit``: the word with the offset behind LIMIT, 0 without."""
+    """``limit``: the word with the offset after LIMIT, 0 without."""
     cdef Py_ssize_t start, end
     cdef long long offset = 0, count = -1
     if limit and not (integer(&request.word[limit], &offset) and integer(&request.word[limit + 1], &count)):
@@ -341,7 +341,7 @@ cdef int zrange(Lane lane, Request *request) except -1:
 
 
 cdef int old_range(Lane lane, Request *request, bint backwards, bint scores) except -1:
-    """The commands that ZRANGE has taken the place of."""
+    """The legacy commands that ZRANGE replaces."""
     cdef int i = 4, limit = 0
     cdef bint scored = False
     while i < request.count:
@@ -373,7 +373,7 @@ cdef int zrevrangebyscore(Lane lane, Request *request) except -1:
 # ---- writing
 
 cdef int put(Lane lane, PyObject *held, PyObject *member, PyObject *old, double score) except -1:
-    """Give a member a score; ``old`` is what it has, NULL where it is new."""
+    """Set a member's score. ``old`` is its current score, or NULL for a new member."""
     cdef PyObject *order = slot_get(held, ORDERED)
     cdef Py_ssize_t length = PyBytes_GET_SIZE(member)
     if slot_get(held, LISTPACK) == Py_True:
@@ -401,7 +401,7 @@ cdef inline bint is_roomy(PyObject *held) noexcept:
 
 
 cdef PyObject *at_hand(Lane lane, Request *request) except? NULL:
-    """The sorted set to which a member may be added, a new one if there is none. NULL if that is Python's."""
+    """Get or create the sorted set to add to. NULL if Python must handle it."""
     if request.value != NULL:
         return request.value if wake(request.value) and is_roomy(request.value) else NULL
     made = ZSetValue()
@@ -416,7 +416,7 @@ cdef enum Given:
 
 
 cdef Given give(Lane lane, PyObject *held, Word *name, double score) except *:
-    """Give a member a score, and say what that changes."""
+    """Set a member's score, and reply with the change."""
     cdef PyObject *old
     member = PyBytes_FromStringAndSize(name.text, name.size)
     old = score_of(held, <PyObject *>member)
@@ -427,7 +427,7 @@ cdef Given give(Lane lane, PyObject *held, Word *name, double score) except *:
 
 
 cdef int zadd_many(Lane lane, Request *request) except -1:
-    """Make a sorted set of several members, which rests at once."""
+    """Create a packed sorted set of several members."""
     cdef double[AT_ONCE] scores
     cdef Word[AT_ONCE] members
     cdef Word member
@@ -603,7 +603,7 @@ cdef int zrandmember(Lane lane, Request *request) except -1:
 
 
 def install(Lane lane):
-    """Let the lane answer these commands."""
+    """Register the paths."""
     lane.add_path("zcard", zcard)
     lane.add_path("zscore", zscore)
     lane.add_path("zmscore", zmscore)

@@ -26,7 +26,7 @@ from .entries cimport (
 
 
 cdef enum:
-    TOLD = 64  #: words of an XADD that is propagated in other words than it came
+    TOLD = 64  #: maximum words of an XADD that is rewritten for propagation
     PACKED_MOST = 1 << 15  #: bytes of an entry that is packed here
 
 cdef long long LARGEST_ENTRY = ENTRY_BYTES_MAX
@@ -122,7 +122,7 @@ cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except
     cdef char *at
     cdef int i
     cdef object shown = make_id(id)
-    options = lane.engine.config.__dict__  # the values themselves: an option's own look-up is a call
+    options = lane.engine.config.__dict__  # read directly: the option descriptor would cost a call
     most = options["stream_node_max_entries"]
     most_bytes = options["stream_node_max_bytes"]
     if not 0 < most_bytes <= LARGEST_ENTRY:

@@ -46,7 +46,7 @@ cdef extern from "Python.h":
     PyObject *PyTuple_GET_ITEM(PyObject *, Py_ssize_t) noexcept
 
 cdef enum:
-    MANY = 4096  #: entries of a reply; more are written by Python, which looks at the clock
+    MANY = 4096  #: maximum entries per reply; larger ones are left to Python
 
 cdef PyObject *STREAM  #: the class
 cdef Py_ssize_t NODES, GROUPS, PRODUCERS, HELD, TOP, LENGTH, LAST_ID, FIRST_ID, MAX_DELETED, ADDED  #: its fields

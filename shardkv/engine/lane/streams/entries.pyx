@@ -111,7 +111,7 @@ cdef inline const unsigned char *read_text(const unsigned char *at, Word *text) 
 
 
 cdef inline const unsigned char *read_array(const unsigned char *at, long *count) noexcept nogil:
-    """The place of the first element; NULL if no array begins here."""
+    """The position of the first element; NULL if no array begins here."""
     if (at[0] & 0xF0) == 0x90:
         count[0] = at[0] & 15
         return at + 1
@@ -125,7 +125,7 @@ cdef inline const unsigned char *read_array(const unsigned char *at, long *count
 
 
 cdef const unsigned char *read_entry(const unsigned char *at, Id first, Entry *entry) noexcept nogil:
-    """Reads an entry of a node that begins with ``first``; the place behind it."""
+    """Reads an entry of a node that begins with ``first``, and returns the position after it."""
     cdef Word text
     cdef long i, own
     cdef const unsigned char *fields
@@ -182,7 +182,7 @@ cdef inline const unsigned char *packed(PyObject *node) noexcept:
 
 
 cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
-    """The place of the last node that does not begin behind an id, 0 if all do."""
+    """The index of the last node that starts at or before an ID; 0 if there is none."""
     cdef Py_ssize_t low = 0, high = PyList_GET_SIZE(nodes), middle
     cdef Id first
     middle = high - 1  # the newest entries are asked for most
@@ -197,8 +197,11 @@ cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
 
 
 cdef long say_forwards(Lane lane, PyObject *held, Id start, Id end, long most, Id *found) except -2:
-    """Write the entries from ``start`` to ``end``, at most ``most``, without a header; how many there are, or -1, with
-    something written, if Python has to. ``found`` gets their ids unless it is NULL."""
+    """Write up to ``most`` entries from ``start`` to ``end``, without a header.
+
+    Returns their number, or -1 (with partial output) if Python must handle it. ``found`` receives their IDs unless it
+    is NULL.
+    """
     cdef PyObject *nodes = slot_get(held, NODES)
     cdef PyObject *node
     cdef Py_ssize_t place

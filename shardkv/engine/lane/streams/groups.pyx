@@ -51,7 +51,7 @@ cdef Py_ssize_t COUNT = slot_offset(Delivery, b"count")
 cdef long NOT_KNOWN = UNKNOWN
 cdef object ONE = 1
 cdef object NOBODY = NO_CONSUMER
-#: Ids that a part of a SortedList has at most, and those below which it is merged with another.
+#: The maximum size of a SortedList sublist, and the size below which it is merged.
 cdef Py_ssize_t PART_MOST = 2 * SortedList.DEFAULT_LOAD_FACTOR
 cdef Py_ssize_t PART_FEWEST = SortedList.DEFAULT_LOAD_FACTOR // 2
 
@@ -84,7 +84,7 @@ cdef int add_last(object ids, object id, Id place) except -1:
 
 
 cdef Py_ssize_t place_of(list ids, Id id) except -1:
-    """Where the first id stands that is not smaller."""
+    """The index of the first ID that is not smaller."""
     cdef Py_ssize_t low = 0, high = len(ids), middle
     cdef Id found
     while low < high:
@@ -121,7 +121,7 @@ cdef int take_out(object ids, object id, Id place) except -1:
 
 
 cdef int xreadgroup(Lane lane, Request *request) except -1:
-    """XREADGROUP of one stream, for a consumer that there is, unless it has to wait."""
+    """Non-blocking XREADGROUP of one stream, for an existing consumer."""
     cdef Request other = request[0]
     cdef Reading reading
     cdef int done = LEFT
@@ -191,7 +191,7 @@ cdef int read_group(Lane lane, Request *request, Reading *reading) except -1:
 cdef int say_history(
     Lane lane, PyObject *held, PyObject *group, PyObject *consumer, object now, Id start, long most
 ) except -1:
-    """What is pending for a consumer from an id on, delivered once more. False if Python has to write it."""
+    """Redeliver a consumer's pending entries from an ID on. False if Python must handle it."""
     cdef object ids = <object>slot_get(consumer, CONSUMER.ids)
     cdef list parts = ids._lists
     cdef list part
@@ -237,7 +237,7 @@ cdef int say_history(
 cdef int deliver(
     Lane lane, Reading *reading, PyObject *held, PyObject *group, PyObject *consumer, object now, Id *ids, long count
 ) except -1:
-    """Let a group move on to behind these entries, which become pending for a consumer."""
+    """Advance a group past these entries, and make them pending for a consumer."""
     cdef PyObject *pending = slot_get(group, GROUP.pending)
     cdef Id deleted, first, last
     cdef bint gap, told = PyList_GET_SIZE(<PyObject *>lane.sinks) > 0
@@ -307,7 +307,7 @@ cdef int xnack(Lane lane, Request *request) except -1:
     id = make_id(place)
     delivery = PyDict_GetItemWithError(slot_get(group, GROUP.pending), <PyObject *>id)
     if delivery == NULL or not PyDict_GET_SIZE(slot_get(group, GROUP.released)):
-        return LEFT  # the first release changes the stream's RDB version, which the plain command sees to
+        return LEFT  # the first release changes the stream's RDB version, which the plain command handles
     disown(group, delivery, id, place)
     slot_set(delivery, OWNER, NOBODY)
     slot_set(delivery, TIME, 0)

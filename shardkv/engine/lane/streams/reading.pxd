@@ -20,7 +20,7 @@ cdef inline int say_nothing(Lane lane) except -1:
 
 
 cdef inline int say_stream(Lane lane, Word *key) except -1:
-    """What stands before the entries of the only stream in a reply."""
+    """Write the header of a reply with one stream."""
     if lane.resp3:
         say(lane, b"%1\r\n", 4)
     else:

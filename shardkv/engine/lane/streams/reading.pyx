@@ -97,7 +97,7 @@ cdef bint parse_reading(Request *request, Reading *reading) noexcept:
 
 
 cdef int xread(Lane lane, Request *request) except -1:
-    """XREAD of one stream, unless it has to wait."""
+    """XREAD of one stream, unless it has to block."""
     cdef Request other = request[0]
     cdef Reading reading
     if not parse_reading(request, &reading) or reading.group != NULL or reading.noack:
