@@ -1,6 +1,6 @@
-/* Fetches the entries of dicts into the cache before they are looked up. Nothing relies on what is seen here of dicts.
+/* Prefetches dict entries before they are looked up. Correctness does not depend on the dict internals read here.
 
-   A look-up in a large keyspace is four cache misses, one behind the other: the dict, its index, the entry, the key.
+   A look-up in a large keyspace is four cache misses, in sequence: the dict, its index, the entry, the key.
    For a window of requests each step is taken for all of them before the next, so that their misses overlap. */
 #pragma once
 #define PY_SSIZE_T_CLEAN
@@ -16,10 +16,10 @@ typedef struct { PyObject *dict; Py_hash_t hash; size_t place, perturb; PyDictKe
 
 /* Bytes of a table's beginning that are fetched before it is known how large the table is. */
 #define TABLE_HEAD 128
-/* Places of one dict that are tried for a key; hardly ever is it at a later one. */
+/* Probes per dict; a key is rarely found later. */
 #define PROBES 3
 
-/* Where in a dict's index an entry's number stands. */
+/* The location of an entry's number in a dict's index. */
 static inline void *place_in(const PyDictKeysObject *keys, size_t place) {
     return (char *)keys->dk_indices + (place << (keys->dk_log2_index_bytes - keys->dk_log2_size));
 }

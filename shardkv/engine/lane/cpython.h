@@ -1,4 +1,4 @@
-/* What the lane needs of CPython that Cython has no words for: fields of classes with __slots__ by their offsets. */
+/* CPython helpers that Cython cannot express: access to __slots__ fields by offset. */
 #pragma once
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
@@ -6,7 +6,7 @@
 
 /* ---- fields of objects whose class has __slots__ */
 
-/* Where instances of `type` keep the slot `name`; -1 with an exception if it is no slot. */
+/* The offset of the slot `name` in instances of `type`; -1 with an exception if there is no such slot. */
 static inline Py_ssize_t slot_offset(PyObject *type, const char *name) {
     PyObject *found = PyObject_GetAttrString(type, name);
     if (found == NULL) return -1;
@@ -45,7 +45,7 @@ static inline long long slot_int(PyObject *object, Py_ssize_t offset) {
     return PyLong_AsLongLong(*(PyObject **)((char *)object + offset));
 }
 
-/* Puts a value into a place of a list, unless it is there. */
+/* Sets a list item, unless it already has this value. */
 static inline void list_set(PyObject *list, Py_ssize_t place, PyObject *value) {
     PyObject *old = PyList_GET_ITEM(list, place);
     if (old == value) return;

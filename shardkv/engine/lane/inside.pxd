@@ -9,22 +9,22 @@ from .requests cimport Word
 
 cdef enum:
     ANY_SLOT = -1
-    NAMES = 64  #: names of commands that are kept at hand
+    NAMES = 64  #: size of the command name cache
     NAME_MAX = 24
 
 cdef struct Spelling:
     char[NAME_MAX] text
     Py_ssize_t size
-    PyObject *known  #: NULL: a command that is not for paths
-    bint reads  #: for scripts that may not write, too
+    PyObject *known  #: NULL: the command has no usable path
+    bint reads  #: also allowed in read-only scripts
 
 cdef struct ScriptCall:
     PyObject *inside
     lua_State *state  #: the interpreter's main thread
-    bint open  #: no check could object to what the running script calls
-    bint astray  #: others may have changed what the lane has at hand
-    bint long_since  #: much was answered since the script has looked at the clock
-    double ceiling  #: while Lua holds fewer bytes than this there is room for small things
+    bint open  #: the running script's calls need no checks
+    bint astray  #: the lane's cached state may be stale
+    bint long_since  #: the script's time limit should be checked
+    double ceiling  #: below this Lua memory usage, small values need no check
     const char *reply
     size_t size
 

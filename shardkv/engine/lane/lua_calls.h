@@ -1,5 +1,5 @@
-/* The C interface of the Lua 5.1 that the interpreter's own module carries (lupa exports it), found when it is needed:
-   neither its headers nor a library to link with are there when this is compiled. */
+/* The C API of the Lua 5.1 inside lupa's extension module. It is resolved at runtime, because
+   neither its headers nor a library to link with are available at build time. */
 #pragma once
 #include <stddef.h>
 
@@ -49,7 +49,7 @@ static int lua_symbols(const char *library) { return 0; }
 #else
 #include <dlfcn.h>
 
-/* Whether all of them are in this library, which is loaded already. */
+/* Whether this already loaded library has all the symbols. */
 static int lua_symbols(const char *library) {
     void *handle = dlopen(library, RTLD_NOW | RTLD_NOLOAD);
     if (handle == NULL) return 0;

@@ -1,7 +1,7 @@
 # The lane's description of a command; part of core.pyx.
 
 cdef class Known:
-    """A command as the lane knows it."""
+    """The lane's record of a command."""
 
     def __init__(self, command, stats):
         self.command = command

@@ -12,7 +12,7 @@ cdef list words_of(Lane lane, Request *request):
 
 
 cdef int call_plain(Lane lane, Turn *turn, Request *request) except -1:
-    """Let the plain command answer."""
+    """Run the plain command."""
     cdef Known known
     cdef list words = words_of(lane, request)
     cdef size_t before = lane.size
