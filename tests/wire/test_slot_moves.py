@@ -501,3 +501,13 @@ def test_shardkv_admin_moves_slots_of_other_servers(kind: type[Server]) -> None:
         assert isinstance(told, Refusal) if kind is Redis else len(told) == 1
         assert all_there(nodes[0], 1000)
         wait_for(lambda: "All well" in admin("check", places[0]), 20)
+
+
+def test_slots_taken_in_quick_succession_survive_a_kill() -> None:
+    """The last of them are usually in the journal only."""
+    with Node(cluster_enabled="yes") as node:
+        with node.client() as client:
+            assert client.pipeline([("CLUSTER", "ADDSLOTS", slot) for slot in range(60)]) == ["OK"] * 60
+            node.kill()
+        node.start()
+        assert slots_of(node, id_of(node)) == 60
