@@ -122,3 +122,11 @@ def test_classes_from_the_configuration_count_from_the_start() -> None:
     ear.taken()
     kv("SET", "name", "ada")
     assert [push[2] for push in decode_all(ear.taken())] == [b"name"]
+
+
+def test_hsetex_with_a_past_time_reports_a_repeated_field_twice(kv: EngineClient, ear: EngineClient) -> None:
+    ask_for(kv, "hS")
+    ear.send("PSUBSCRIBE", "__subkeyspace*")
+    ear.taken()
+    kv("HSETEX", "h", "EXAT", 1, "FIELDS", 2, "a", 1, "a", 2)
+    assert [payload for _, payload in heard(ear)] == ["hset|1:a,1:a", "hdel|1:a,1:a"]

@@ -168,18 +168,26 @@ def _no_field() -> ReplyError:
 
 
 def set_times(
-    ctx: Context, name: bytes, held: HashValue, fields: Sequence[bytes], at: int, condition: bytes = b""
+    ctx: Context,
+    name: bytes,
+    held: HashValue,
+    fields: Sequence[bytes],
+    at: int,
+    condition: bytes = b"",
+    *,
+    just_set: bool = False,
 ) -> list[int]:
     """Set the expiration time of fields, and propagate and notify the change.
 
     Result per field: -2 no such field, 0 condition (NX, XX, GT, LT) not met, 1 set, 2 deleted because the time is past.
+    ``just_set``: HSETEX sets a repeated field each time, so it is also reported as deleted each time.
     """
     held.make_room_for_times()  # as in Redis, whether a field gets one or not
     past = ctx.passed(at)
     answers: list[int] = []
     for field in fields:
         if field not in held:
-            answers.append(_NO_FIELD)
+            answers.append(_GONE if just_set else _NO_FIELD)
         elif not _allowed(condition, held.expiry(field), at):
             answers.append(_REFUSED)
         elif past:

@@ -172,7 +172,7 @@ def hsetex(ctx: Context, words: list[bytes]) -> int:
     touch_fields(ctx, name, "hset", pairs[::2])
     ctx.replicate(b"HSET", name, *pairs)
     if options.at is not None:
-        set_times(ctx, name, held, pairs[::2], options.at)
+        set_times(ctx, name, held, pairs[::2], options.at, just_set=True)
     elif keep:
         _repeat_times(ctx, name, held, fields)
     return 1
