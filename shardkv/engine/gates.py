@@ -178,8 +178,6 @@ def loaded(ctx: Context, session: Session, command: Command, words: list[bytes])
 
 def not_busy(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """BUSY while a script exceeds its time limit, except for the commands that can stop it."""
-    if command.flags & Flags.ALLOW_BUSY:
-        return None
     return ctx.readiness.busy
 
 
@@ -192,7 +190,8 @@ def not_monitoring(ctx: Context, session: Session, command: Command, words: list
 
 def not_paused(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """Postpone requests during CLIENT PAUSE: all of them, or only writes."""
-    if not ctx.readiness.pausing.covers(ctx.scripts.store, session, command, words):
+    pausing = ctx.readiness.pausing
+    if pausing.until is None or not pausing.covers(ctx.scripts.store, session, command, words):
         return None
     ctx.readiness.pausing.hold(session, words)
     return POSTPONED
@@ -256,6 +255,8 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
         without.add(has_quorum)
     if command.flags & Flags.STALE and command.name != "exec":
         without.add(fresh_enough)
+    if command.flags & Flags.ALLOW_BUSY:
+        without.add(not_busy)
     return tuple(gate for gate in GATES if gate not in without)
 
 
