@@ -217,7 +217,7 @@ def test_durations_are_not_counted_when_latency_tracking_is_off(kv: EngineClient
 def test_memory_usage_grows_with_what_a_key_holds(kv: EngineClient) -> None:
     kv("SET", "short", "x")
     kv("SET", "long", "x" * 1000)
-    assert kv("MEMORY", "USAGE", "long") - kv("MEMORY", "USAGE", "short") == 999 + 9  # in whole blocks
+    assert kv("MEMORY", "USAGE", "long") - kv("MEMORY", "USAGE", "short") == 999 - 1  # its name is a byte shorter
     kv("RPUSH", "list", *["x" * 100] * 2000)
     assert 200_000 < kv("MEMORY", "USAGE", "list", "SAMPLES", 0) < 400_000
     before = kv("MEMORY", "USAGE", "short")
