@@ -43,7 +43,7 @@ _DENIED: Final = (
 )
 
 
-class Reception:
+class Acceptor:
     """Accepts connections. ``take`` gets each new client, ``clients`` says how many there are."""
 
     def __init__(

@@ -19,8 +19,8 @@ def why(error: OSError) -> str:
 
 
 def trouble(certificate: str, key: str | None, error: OSError, *, password: bool) -> str:
-    """What is wrong with the files that ``load_cert_chain`` has refused with ``error``. ``key``: None if it is to stand
-    beside the certificate; ``password``: one was given for it."""
+    """What is wrong with the files that ``load_cert_chain`` has refused with ``error``. ``key``: None if it is in the
+    certificate file; ``password``: one was given for it."""
     reason = _unfit(certificate, _CERTIFICATE, "certificate")
     if reason is None:
         key = key or certificate

@@ -51,8 +51,8 @@ if sys.platform == "linux":
 
         __slots__ = ("_epoll", "modify", "register", "unregister")
 
-        #: Level-triggered, a client that was just served keeps its place in the kernel's list, ahead of others whose
-        #: requests have come before its next one.
+        #: With level triggering, a client that was just served would stay ahead of clients whose requests arrived
+        #: before its next one.
         _ONCE: Final = READ | select.EPOLLET | select.EPOLLRDHUP
 
         def __init__(self) -> None:

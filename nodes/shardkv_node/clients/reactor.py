@@ -20,7 +20,7 @@ from shardkv.engine.lane import make_lane
 
 from ..process.clock import stopwatch, unix_ms
 from ..process.periodic import still_idle
-from .accepting import Reception
+from .accepting import Acceptor
 from .connections import UNREAD_MAX, Connections
 from .poller import READ, WRITE, make_poller
 from .reading import Reader
@@ -49,13 +49,13 @@ class Reactor:
         self._connections = connections = Connections(engine, self._poller, log)
         self._sender = Sender(engine, connections)
         self._reader = Reader(engine, connections, self._sender, log)
-        self.reception = Reception(engine, self._poller, log, connections.add, connections.by_fd.__len__)
+        self.reception = Acceptor(engine, self._poller, log, connections.add, connections.by_fd.__len__)
         self.hold_until_safe = self._sender.hold_until_safe
         self._woken, self._postponed = connections.woken, connections.postponed
         self._callbacks: dict[int, Callable[[], None]] = {}  #: for descriptors other than clients and listeners
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
-        self.send_errands: Callable[[], None] | None = None  #: sends the requests that are forwarded to other nodes
-        self._errands = False  #: there are such requests
+        self.send_forwarded: Callable[[], None] | None = None  #: sends the requests that are forwarded to other nodes
+        self._has_forwarded = False  #: there are such requests
         self._wait = WAIT_SECONDS
         self.delay = 0.0  #: seconds before clients are served (DEBUG DELAY-CLIENTS)
         self._hurries: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
@@ -194,9 +194,9 @@ class Reactor:
         if replicated:
             self._engine.replication.flush()
             self._reader.serve_woken()
-        if self._errands and self.send_errands is not None:
-            self._errands = False
-            self.send_errands()
+        if self._has_forwarded and self.send_forwarded is not None:
+            self._has_forwarded = False
+            self.send_forwarded()
         self._sender.end_round(replicated)
 
     # ---- other tasks
@@ -281,9 +281,9 @@ class Reactor:
         """A session has output or can continue. It is served at the end of the round, or by ``flush_woken``."""
         self._woken[session] = None
 
-    def note_errand(self, session: Session) -> None:
+    def note_forwarded(self, session: Session) -> None:
         """A client's request is forwarded to another node. All such requests are sent at the end of the round."""
-        self._errands = True
+        self._has_forwarded = True
         self._woken[session] = None  # makes the compiled rounds call end_round
 
     def connection_of(self, session: Session) -> Connection:

@@ -80,7 +80,7 @@ def debug_in_a_fork(line: Line, work: Callable[[Conversation], bytes], log: Call
         _be_child(line, work, telling, log)
     close(telling)
     log("notice", f"Redis forked for debugging eval: {pid}")
-    trio.lowlevel.spawn_system_task(_bury, pid, hearing)
+    trio.lowlevel.spawn_system_task(_reap, pid, hearing)
 
 
 def _be_child(line: Line, work: Callable[[Conversation], bytes], telling: int, log: Callable[[str, str], None]) -> None:
@@ -97,8 +97,8 @@ def _be_child(line: Line, work: Callable[[Conversation], bytes], telling: int, l
         os._exit(0)
 
 
-async def _bury(pid: int, hearing: int) -> None:
-    """Wait until the child has ended; end it if the node ends before."""
+async def _reap(pid: int, hearing: int) -> None:
+    """Reap the child, killing it if the node stops first."""
     try:
         await trio.lowlevel.wait_readable(hearing)
     except BaseException:

@@ -324,12 +324,12 @@ class Tls:
 
     def welcome(self, sock: socket.socket) -> SecureSocket:
         """Wrap a client's socket in TLS; ``sock`` must not be used afterwards. Raises OSError."""
-        assert self._server is not None, "nobody listens for TLS without a context"
+        assert self._server is not None, "no TLS context for incoming connections"
         return SecureSocket(self._wrapped(self._server, sock, server=True), self._log)
 
     async def enter(self, sock: socket.socket) -> SecureSocket:
         """Wrap a socket to another node, and verify that node's certificate. Raises OSError."""
-        assert self._client is not None, "nobody is dialled by TLS without a context"
+        assert self._client is not None, "no TLS context for outgoing connections"
         secure = self._wrapped(self._client, sock, server=False)
         while True:
             try:

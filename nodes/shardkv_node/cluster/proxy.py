@@ -83,7 +83,7 @@ class RequestForwarder:
     ) -> None:
         self.watching: dict[Session, dict[NodeId, None]] = {}  #: clients with watches on other nodes
         self._reactor = reactor
-        reactor.send_errands = self._flush
+        reactor.send_forwarded = self._flush
         self._config = config
         self._views = views
         self._pool = Pool(reactor, config, views, tls, self.watching)
@@ -99,7 +99,7 @@ class RequestForwarder:
         """Run a plan for a client. ``done`` is called once, unless the client disconnects first."""
         job = self._jobs[session] = _Job(plan, session, LinkProtocol(session.resp3, session.db.index), done)
         self._go_on(job, None)
-        self._reactor.note_errand(session)
+        self._reactor.note_forwarded(session)
 
     def leave(self, session: Session) -> None:
         """Cancel a disconnected client's waits on other nodes."""

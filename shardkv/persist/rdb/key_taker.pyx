@@ -1,9 +1,8 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""Keys straight from the bytes of an RDB file into a database, compiled.
+"""Compiled loading of keys from RDB bytes directly into a database.
 
-``take_keys`` takes what is whole, sound and common, and stops in front of the first key that is not. ``reader`` reads
-that one, as it reads all keys where nothing is compiled: what is wrong with bytes, and what becomes of it, is decided
-there alone. No length is trusted.
+``take_keys`` loads complete, valid keys of common types and stops before any other. ``reader``, which reads all keys in
+a pure Python build, handles that one and makes all decisions about errors. No length is trusted.
 """
 
 import sys
@@ -29,7 +28,7 @@ from ...values.zsets import _NO_ORDER, _NO_SCORES, ZSetValue
 from .fields cimport offset_of, set_field
 
 if sys.byteorder != "little":
-    raise ImportError("numbers are copied as they lie in memory, and here that is the wrong way round")
+    raise ImportError("this module requires a little-endian machine")
 
 cdef extern from "Python.h":
     ctypedef struct PyBytesObject:
@@ -101,12 +100,12 @@ cdef enum:
     FREQ = 249
     EXPIRE_MS = 252
     NODE_PACKED = 2
-    #: What three bytes of compressed data can become at most.
+    #: The maximum output for three compressed bytes.
     EXPANSION_MAX = 264
     LISTPACK_HEADER = 6
-    #: A listpack of this many elements or more does not tell how many.
+    #: A listpack of this many elements or more does not store its count.
     UNCOUNTED = 0xFFFF
-    #: A listpack that a value keeps is smaller.
+    #: Only smaller listpacks are kept packed.
     KEPT_BYTES = 16386
     #: A set of more members is read by Python.
     SET_MOST = 254
@@ -120,14 +119,14 @@ cdef struct Source:
 
 
 cdef struct Text:
-    const uint8_t *at  #: of an integer NULL
+    const uint8_t *at  #: NULL for an integer
     Py_ssize_t size
-    Py_ssize_t packed  #: bytes that it has compressed, 0 if it is not
+    Py_ssize_t packed  #: the compressed size, or 0 if uncompressed
     int32_t number
 
 
 cdef bint read_length(Source *source, Py_ssize_t *length) noexcept:
-    """A length, which bytes that are there may or may not follow. False for all that is none."""
+    """Read a length without checking that so many bytes follow. False if it is invalid."""
     cdef uint8_t first
     cdef uint64_t found = 0
     cdef int width, place
@@ -155,7 +154,7 @@ cdef bint read_length(Source *source, Py_ssize_t *length) noexcept:
 
 
 cdef bint read_text(Source *source, Text *text) noexcept:
-    """A string of any form, all of whose bytes are there."""
+    """Read a complete string in any encoding."""
     cdef uint8_t first
     text.packed = 0
     if source.at == source.end:
@@ -196,7 +195,7 @@ cdef bint read_text(Source *source, Text *text) noexcept:
 
 
 cdef int spell(int32_t number, char *digits) noexcept:
-    """The text of an integer, of at most 11 bytes; how many it has."""
+    """Format an integer in at most 11 bytes and return the length."""
     cdef char[12] backwards
     cdef uint32_t rest = <uint32_t>number
     cdef int size = 0, place
@@ -217,7 +216,7 @@ cdef int spell(int32_t number, char *digits) noexcept:
 
 
 cdef bint expand(const uint8_t *at, Py_ssize_t size, uint8_t *out, Py_ssize_t room) noexcept:
-    """Undo LZF: runs of bytes, and repetitions of what is there already. Whether that filled the room exactly."""
+    """Decompress LZF. Returns whether the output has exactly the expected size."""
     cdef const uint8_t *end = at + size
     cdef Py_ssize_t done = 0, length, back
     cdef uint8_t head
@@ -363,10 +362,10 @@ cdef object read_list(Source *source, Limits *limits):
 
 
 cdef object read_set(Source *source, Limits *limits):
-    """Members in a row, packed as msgpack does it."""
+    """Read a sequence of members and pack them as msgpack."""
     cdef Text[SET_MOST] members
     cdef char[SET_MOST][12] digits
-    cdef uint8_t[SET_PLACES] places  #: by a member's digest its number, counted from 1
+    cdef uint8_t[SET_PLACES] places  #: hash table of member numbers, counted from 1
     cdef Py_ssize_t count, i, total
     cdef uint32_t digest
     cdef Text *member
@@ -401,7 +400,7 @@ cdef object read_set(Source *source, Limits *limits):
             digest = digest + 1 & SET_PLACES - 1
         places[digest] = <uint8_t>(i + 1)
     if not members[0].size or members[0].at[0] <= c"9":
-        return None  # it may become a set of integers
+        return None  # it may be an intset
     if count < 16:
         total -= 2
     packed = PyBytes_FromStringAndSize(NULL, total)
@@ -481,7 +480,8 @@ cdef object read_intset(Source *source, Limits *limits):
 
 
 cdef int counter_at(const uint8_t *at, int *number) noexcept:
-    """Read the short integer that an element of a listpack is; its size with what stands behind it, 0 if it is none."""
+    """Read a short integer from a listpack. Returns the entry's size including its back length, or 0 for another
+    encoding."""
     if at[0] < 0x80:
         number[0] = at[0]
         return 2
@@ -608,10 +608,10 @@ cdef object read_value(int kind, Source *source, Limits *limits, bint kept):
 # ---- keys
 
 def take_keys(bytes data not None, Py_ssize_t start, database, config, int64_t expired_before, mark, bint kept):
-    """Take keys from ``data``, from a position on: the position behind the last, and how many there were.
+    """Load keys from a position in ``data``. Returns the position after the last, and their number.
 
-    What has a time before ``expired_before`` is not taken. ``mark(database, key, idle, frequency)`` is told of how a key
-    was used, if the file says so. ``kept``: a check sum vouches for collections, so they are left packed as they are.
+    Keys that expire before ``expired_before`` are not loaded here. ``mark(database, key, idle, frequency)`` receives
+    any LRU/LFU data. ``kept``: a checksum covers the file, so collections stay packed.
     """
     assert 0 <= start <= len(data)
     cdef const uint8_t *text = <const uint8_t *>PyBytes_AS_STRING(data)
@@ -683,7 +683,7 @@ def take_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
         volatile_slots[slot] |= timed
         after = table.count
         if before == after:
-            break  # it is there twice: that is to be told
+            break  # a duplicate key, which the loader must report
         keys += 1
         if before and after <= usual:
             accounted += 1

@@ -1,8 +1,8 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
-"""The keys of a slot to bytes, compiled: byte for byte what ``plain_slot_writer`` gives.
+"""Compiled encoding of a slot's keys, byte for byte the same as ``plain_slot_writer``.
 
-Strings and small collections are written straight from the form that they are held in. Whatever else there is (field
-times, groups of streams, long lists, a listpack of many kilobytes) the codecs in Python write.
+Strings and small collections are written directly from their in-memory form. The Python codecs write the rest: field
+expiry, consumer groups, long lists and large listpacks.
 """
 
 import sys
@@ -29,7 +29,7 @@ from .fields cimport field_of, offset_of
 from .lzf import compress
 
 if sys.byteorder != "little":
-    raise ImportError("numbers are copied as they lie in memory, and here that is the wrong way round")
+    raise ImportError("this module requires a little-endian machine")
 
 cdef extern from "Python.h":
     int Py_DTSF_ADD_DOT_0
@@ -85,10 +85,10 @@ cdef enum:
     TYPE_STREAM_2 = 19
     EXPIRE_MS = 252
     NODE_PACKED = 2
-    BY_PYTHON = -2  #: no type: the codec in Python is to write this value
+    BY_PYTHON = -2  #: not a type: the Python codec must write this value
     COMPRESS_MIN = 20
     SAVING = 4
-    #: Servers do not agree how elements of some lengths are written: a listpack that may hold one is Python's.
+    #: Servers encode some element lengths differently. Listpacks large enough to contain one are left to Python.
     DISPUTED_MIN = 16386
     LISTPACK_HEADER = 6
     #: The flag of an entry whose fields are those of its node.
@@ -112,7 +112,7 @@ cdef int widen(Sheet *out, Py_ssize_t more) except -1:
 
 
 cdef inline int need(Sheet *out, Py_ssize_t more) except -1:
-    """Have room for so many bytes."""
+    """Reserve space in the buffer."""
     if out.room - out.size < more:
         widen(out, more)
     return 0
@@ -155,9 +155,9 @@ cdef int put_length(Sheet *out, uint64_t length) except -1:
 
 
 cdef bint may_shrink(const uint8_t *text, Py_ssize_t size) noexcept:
-    """Whether LZF can save ``SAVING`` bytes. A match of n bytes takes at least two and holds n - 2 runs of three bytes
-    that stood before; the literals take a byte more than they are. So with no more than ``SAVING`` such runs it cannot,
-    and a text of few bytes is asked more quickly than compressed. A run may be taken for another, never overlooked."""
+    """Whether LZF could save ``SAVING`` bytes; for short strings this test is faster than compressing. A match of n
+    bytes costs at least two and contains n - 2 repeated three-byte sequences, and literals cost one extra byte. So it
+    needs more than ``SAVING`` repeats. Hash collisions can overcount repeats but never miss one."""
     cdef uint64_t[128] seen
     cdef uint32_t run
     cdef Py_ssize_t at
@@ -175,7 +175,7 @@ cdef bint may_shrink(const uint8_t *text, Py_ssize_t size) noexcept:
 
 
 cdef int put_blob(Sheet *out, const char *text, Py_ssize_t size, PyObject *owner, bint compressed) except -1:
-    """A string that is no integer. ``owner``: the bytes object that the text is all of, or NULL."""
+    """Write a non-integer string. ``owner``: the bytes object that is exactly this text, or NULL."""
     cdef object whole, small
     if compressed and size > COMPRESS_MIN and may_shrink(<const uint8_t *>text, size):
         whole = PyBytes_FromStringAndSize(text, size) if owner == NULL else <object>owner
@@ -274,7 +274,7 @@ cdef int add_string(Sheet *pack, const char *text, Py_ssize_t size) except -1:
     size += before
     if size < 128:
         return put_byte(pack, <int>size)
-    # Two bytes are enough for all that is not disputed.
+    # Two bytes suffice below DISPUTED_MIN.
     put_byte(pack, <int>(size >> 7 & 0x7F))
     return put_byte(pack, <int>(size & 0x7F | 0x80))
 
@@ -306,7 +306,7 @@ cdef int begin_pack(Sheet *pack) except -1:
 
 
 cdef bint put_pack(Sheet *out, Sheet *pack, Py_ssize_t count, bint compressed) except -1:
-    """Write the listpack that was put together, unless that is Python's to do."""
+    """Write the assembled listpack, unless it must be left to Python."""
     cdef uint32_t total
     if pack.size + 1 >= DISPUTED_MIN:
         return False
@@ -376,7 +376,7 @@ cdef bint next_string(Packed *packed, const char **text, Py_ssize_t *size) noexc
 
 
 cdef bint next_integer(Packed *packed, int64_t *number) noexcept:
-    """An integer; one that only fits without a sign as the signed one of the same bits."""
+    """Read an integer. A uint64 is returned as the int64 with the same bits."""
     cdef uint8_t head
     cdef uint64_t raw
     cdef int width
@@ -436,7 +436,7 @@ cdef bint next_binary(Packed *packed, const char **text, Py_ssize_t *size) noexc
 
 
 cdef bint add_packed_score(Sheet *pack, Packed *packed) except -1:
-    """A number that msgpack has packed; False if it is none."""
+    """Add a msgpack number; False if the item is not one."""
     cdef int64_t number = 0
     cdef uint64_t raw
     cdef double score
@@ -627,7 +627,7 @@ cdef int put_key_of_node(Sheet *out, object id) except -1:
 
 
 cdef bint put_node(Sheet *out, Sheet *pack, object node, bint compressed) except -1:
-    """The entries of a node as the listpack that Redis has; False if that is Python's to do."""
+    """Write a node's entries as Redis's listpack; False if it must be left to Python."""
     cdef object data = node.data, first = node.first
     cdef tuple fields = node.fields
     cdef uint64_t sequence = PyLong_AsUnsignedLongLongMask(first)
@@ -722,7 +722,7 @@ cdef int put_stream(Sheet *out, Sheet *pack, object value, bint compressed) exce
 
 
 cdef int put_value(Sheet *out, Sheet *pack, PyObject *key, PyObject *value, object packing, bint compressed) except -1:
-    """What stands behind the type, which is returned."""
+    """Write a value's body and return its type."""
     cdef PyObject *kind = kind_of(value)
     cdef int made = BY_PYTHON
     cdef object piece
