@@ -6,7 +6,7 @@ Queries therefore check each key that it names, and a sweep removes the entries 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Set
 from typing import Final
 
 from ...module import Keyspace, Service
@@ -29,7 +29,8 @@ class _Postings:
 
     def __init__(self) -> None:
         self.labels: dict[bytes, Labels] = {}
-        self.keys: dict[tuple[bytes, bytes], set[bytes]] = {}
+        #: In the order of their arrival, which usually has long runs and so sorts faster than that of a set.
+        self.keys: dict[tuple[bytes, bytes], dict[bytes, None]] = {}
         self.unchecked: list[bytes] = []  #: what is left of the current sweep
         self.size = 0
 
@@ -39,11 +40,11 @@ class _Postings:
             return
         self.size += _POSTING_BYTES * (len(labels) - len(old))
         for label in set(old):
-            self.keys[label].remove(key)
+            del self.keys[label][key]
             if not self.keys[label]:
                 del self.keys[label]
         for label in labels:
-            self.keys.setdefault(label, set()).add(key)
+            self.keys.setdefault(label, {})[key] = None
         if labels:
             self.labels[key] = labels
         else:
@@ -117,11 +118,11 @@ class LabelIndex(Service):
         if wanted is None:
             return list(postings.labels)
         known = postings.keys
-        groups = [[known[label] for label in choices if label in known] for choices in wanted.required]
+        groups = [[known[label].keys() for label in choices if label in known] for choices in wanted.required]
         smallest, *others = sorted(groups, key=lambda group: sum(map(len, group)))
-        found = smallest[0] if len(smallest) == 1 else set().union(*smallest)
+        found: Set[bytes] = smallest[0] if len(smallest) == 1 else set().union(*smallest)
         for group in others:
-            found = set().union(*(found & keys for keys in group))
+            found = set().union(*(keys & found for keys in group))
         return sorted(found)
 
     def _scan_all(self) -> Iterator[bool]:

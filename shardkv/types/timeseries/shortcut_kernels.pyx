@@ -2,6 +2,7 @@
 """The functions of ``shortcuts.py``, compiled."""
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
+from cpython.list cimport PyList_GET_ITEM
 from libc.stdint cimport int64_t
 from libc.string cimport memcpy
 
@@ -12,6 +13,8 @@ from .sample_kernels cimport RENDERED_MOST, Sample, count_of, first_of, write_he
 from ...keyspace.slots import key_slot
 from .sample_kernels import render, reverse
 
+cdef extern from *:
+    void __builtin_prefetch(const void *) noexcept
 
 cdef enum:
     HEADER_MOST = 24  #: bytes that ``write_header`` may touch
@@ -116,7 +119,11 @@ def last_entries(frame, list found not None, list labels not None, bint resp3):
 
 
 def stored_of_type(slots, list keys not None, kind):
-    cdef list tables = [slots[key_slot(key)] for key in keys]
+    cdef list numbers = [key_slot(key) for key in keys]
     cdef Py_ssize_t index
+    if type(slots) is list:  # the tables lie all over memory
+        for index in numbers:
+            __builtin_prefetch(PyList_GET_ITEM(slots, index))
+    cdef list tables = [slots[number] for number in numbers]
     cdef list values = [tables[index].get(keys[index]) for index in range(len(keys))]
     return [(keys[index], values[index]) for index in range(len(keys)) if type(values[index]) is kind]

@@ -64,7 +64,7 @@ CASES: Final = [
     _range("TS.RANGE of 1,000 samples in 100 buckets", "AGGREGATION", "avg", "10000"),
     _range("TS.RANGE of 1,000 samples in 17 buckets", "AGGREGATION", "avg", "60000"),
     Speed("TS.GET", lambda n: ("TS.GET", f"sensor:{n % SERIES}"), _many_series),
-    _by_label("TS.MGET of 1,000 series", "TS.MGET FILTER kind=temperature", most=2.5),
+    _by_label("TS.MGET of 1,000 series", "TS.MGET FILTER kind=temperature"),
     _by_label("TS.MRANGE of 1,000 series of 20 samples", "TS.MRANGE - + FILTER kind=temperature"),
     _by_label("TS.MRANGE with AGGREGATION", "TS.MRANGE - + AGGREGATION avg 5000 WITHLABELS FILTER kind=temperature"),
     _by_label("TS.MRANGE with GROUPBY", "TS.MRANGE - + FILTER kind=temperature GROUPBY room REDUCE avg"),
