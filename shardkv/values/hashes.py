@@ -155,6 +155,13 @@ class HashValue(Accounted):
             data = unpack_map(data) if tiny else self.fields
         return [data.get(field) for field in fields]
 
+    def plain_fields(self) -> dict[bytes, bytes] | None:
+        """All fields, to be read only; None if the hash is large or has field expiry. A packed hash stays packed."""
+        data = self._data
+        if self.times is not None:
+            return None
+        return data if type(data) is dict else _unpack(data) if isinstance(data, bytes) else None
+
     def as_dict(self) -> dict[bytes, bytes]:
         """A new dict with everything."""
         data = self._data

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from functools import lru_cache
-from typing import Any, Final, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
 from ...cluster.nodes import ALL_SLOTS, ranges_of
 from ...config import Config
@@ -98,6 +99,11 @@ class Keyspace:
         """The stored value, even if it has expired, or None."""
         database = self._databases[db]
         return None if database is None else database.values[key_slot(key)].view(key)
+
+    def get_many(self, db: int, keys: list[bytes]) -> list[Any]:
+        """``get`` for each key."""
+        database = self._databases[db]
+        return [None] * len(keys) if database is None else view_many(database.values, keys)
 
     def visible(self, db: int, key: bytes) -> bool:
         """Whether clients can see a stored key: it has not expired, and its slot is not another shard's."""
@@ -218,3 +224,13 @@ class Keyspace:
 def _foreign_ranges(own: int) -> list[tuple[int, int]]:
     """The start and the end of each range of slots that are not in the bitmap."""
     return [(first, last + 1) for first, last in ranges_of(ALL_SLOTS & ~own)]
+
+
+def view_many(slots: Any, keys: list[bytes]) -> list[Any]:
+    """The value of each key in the tables of a database, or None."""
+    return [slots[key_slot(key)].view(key) for key in keys]
+
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from ...keyspace.table.lookups import view_many

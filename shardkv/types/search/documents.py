@@ -174,18 +174,11 @@ class JsonSource(Source):
 
 def plain_hashes(values: Iterable[Any]) -> list[dict[bytes, bytes]] | None:
     """The fields of each value, to be read only; None unless all are small hashes without field expiry."""
-    found = []
-    for value in values:
-        if type(value) is not HashValue or value.times is not None:
-            return None
-        try:
-            fields = value.as_dict() if value.rests else value.fields
-        except DamagedValue:
-            return None
-        if type(fields) is not dict:
-            return None
-        found.append(fields)
-    return found
+    try:
+        found: list[Any] = [value.plain_fields() if type(value) is HashValue else None for value in values]
+    except DamagedValue:
+        return None
+    return None if None in found else found
 
 
 def open_source(schema: Schema, key: bytes, value: object, now: int) -> Source | None:

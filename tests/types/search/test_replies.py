@@ -117,6 +117,14 @@ def test_prepared_requests_know_every_option_that_parsing_reads(client: EngineCl
         finished(SearchRequest(index, words, settings, False).parsed())
 
 
+def test_keys_read_together_have_their_own_values(client: EngineClient) -> None:
+    keys = [b"s%d" % n for n in range(40)]
+    client("MSET", *(word for key in keys[::3] for word in (key, key)))
+    keyspace = client.engine.keys.services.get(Indexes).keyspace
+    for db in (0, 1):
+        assert keyspace.get_many(db, keys) == [keyspace.get(db, key) for key in keys]
+
+
 def test_a_script_gets_the_reply_that_a_client_gets(client: EngineClient) -> None:
     for words in (["FT.SEARCH", "i", "red"], ["FT.AGGREGATE", "i", "red", "LOAD", "1", "t"]):
         assert client.raw("EVAL", "return redis.call(unpack(ARGV))", 0, *words) == client.raw(*words)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from itertools import repeat
 from operator import attrgetter, methodcaller
 from typing import Any, Final
 
@@ -110,7 +109,7 @@ class Load(Transform):
         keys = index.keys.values(batch.columns[DOCUMENT])
         if index.schema.on_json or self.everything or len(self.fields) > _FEW_FIELDS or loops.has_none(keys):
             return False
-        contents = plain_hashes(map(index.keyspace.get, repeat(0), keys))
+        contents = plain_hashes(index.keyspace.get_many(0, keys))
         if contents is None:
             return False
         for name, source in self.fields.items():

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable
-from functools import partial
+from functools import partial, reduce
 from math import inf, nextafter
+from operator import and_
 from typing import TYPE_CHECKING, Any, Final
 
 from pyroaring import BitMap
@@ -50,7 +51,8 @@ def nothing() -> Hits:
 
 def _union(children: list[Hits], description: bytes) -> Steps[Hits]:
     if len(children) == 2:
-        return Hits("UNION", children[0].ids | children[1].ids, children, term=description)
+        one, other = children[0].ids, children[1].ids  # often a word and its stem
+        return Hits("UNION", other if one.issubset(other) else one | other, children, term=description)
     ids = BitMap()
     for start in range(0, len(children), _UNITED_AT_ONCE):
         ids = ids.union(*[child.ids for child in children[start : start + _UNITED_AT_ONCE]])
@@ -70,6 +72,7 @@ class Evaluator:
         self._index = index
         self._options = options
         self._warnings = warnings
+        self._stopwatch = index.keyspace.stopwatch
         self._live = index.snapshot()
         self._live_count = len(self._live)
         self._expansions_left = FULL_EXPANSIONS * options.settings.search_max_prefix_expansions
@@ -96,7 +99,7 @@ class Evaluator:
         return ids
 
     def _evaluate(self, node: Node) -> Steps[Hits]:
-        started = self._index.keyspace.stopwatch()
+        started = self._stopwatch()
         if isinstance(node, nodes.Term):
             hits = yield from self._word(node)
         elif isinstance(node, nodes.Pattern):
@@ -111,7 +114,7 @@ class Evaluator:
                     yield
             hits = yield from self._combine(node, children)
         hits.weight *= node.weight
-        hits.seconds = self._index.keyspace.stopwatch() - started
+        hits.seconds = self._stopwatch() - started
         return hits
 
     def _combine(self, node: Node, children: list[Hits]) -> Steps[Hits]:
@@ -135,8 +138,7 @@ class Evaluator:
         in_order = self._options.in_order if node.in_order is None else node.in_order
         if isinstance(node, nodes.Phrase):
             slop, in_order = 0, True
-        rarest_first = sorted(children, key=lambda child: len(child.ids))
-        hits = Hits("INTERSECT", BitMap.intersection(*(child.ids for child in rarest_first)), children)
+        hits = Hits("INTERSECT", reduce(and_, sorted([child.ids for child in children], key=len)), children)
         if slop >= 0 or in_order:
             candidates, hits.ids = batches(hits.ids, batch_size(POSITIONS_COST + len(children))), BitMap()
             for batch in candidates:
@@ -165,10 +167,10 @@ class Evaluator:
         if (term, fields) not in self._terms:
             ids, postings = self._index.text.ids(term), self._index.text.postings(term, fields)
             if self._index.last_id > self._live_count:  # else none was ever removed, nor added since
-                ids &= self._live
+                ids = ids & self._live
             count = len(ids)
             if postings.fields:
-                ids &= yield from postings.ids()
+                ids = ids & (yield from postings.ids())
             self._terms[term, fields] = ids, count, postings
         ids, count, postings = self._terms[term, fields]
         return Hits("TEXT", ids, term=term, document_frequency=count, postings=postings) if count else nothing()

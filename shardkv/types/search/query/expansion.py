@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 #: Chinese has no blanks, so a word of a query may be a whole sentence.
 _CHINESE_BYTES: Final = 3 * MAX_WORD_BYTES
+_NODES_PER_SLICE: Final = 16
 
 
 class Expander:
@@ -26,6 +27,7 @@ class Expander:
     def __init__(self, analyzer: Analyzer, options: QueryOptions) -> None:
         self._analyzer = analyzer
         self._options = options
+        self._count = 0
         self._language = options.language or analyzer.schema.language
 
     def expand(self, node: Node) -> Steps[Node]:
@@ -37,7 +39,9 @@ class Expander:
         children = []
         for child in node.children:
             children.append((yield from self.expand(child)))
-            yield
+            self._count += 1
+            if self._count % _NODES_PER_SLICE == 0:
+                yield
         node = node.with_children(children)
         if isinstance(node, Phrase):
             node.children = [word for child in node.children for word in child.children or [child]]
@@ -68,7 +72,8 @@ class Expander:
         return found
 
     def _by_sound(self, term: Term) -> bool:
-        possible = any(field.phonetic for field in self._analyzer.schema.text_fields(term.fields))
+        phonetic = self._analyzer.phonetic_fields
+        possible = bool(phonetic if term.fields is None else phonetic & term.fields)
         if term.phonetic is not None and not possible:
             raise ReplyError("field does not support phonetics")
         return possible and term.phonetic is not False

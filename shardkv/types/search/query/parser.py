@@ -41,7 +41,8 @@ def _check(root: Node, schema: Schema) -> Steps[None]:
     for _ in range(2 * MAX_DEPTH):
         if not (level := [child for node in level for child in node.children]):
             break
-        yield
+        if len(level) > TOKENS_PER_SLICE:
+            yield
     else:
         raise _too_deep(0)
     seen = set()

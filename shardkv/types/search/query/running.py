@@ -116,6 +116,8 @@ class Matches:
             yield
             if self.deadline.passed():
                 break
+        if count < _FEW:
+            return [(-negated, score) for score, negated in sorted(heap, reverse=True)]
         ranking: list[tuple[int, float]] = untracked([])
         while heap:
             score, negated = heappop(heap)

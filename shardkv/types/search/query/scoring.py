@@ -7,7 +7,7 @@ from array import array
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 from pyroaring import BitMap
 
@@ -18,6 +18,10 @@ from .hits import Hits, positions_of
 if TYPE_CHECKING:
     from ..arguments import Steps
     from ..index import Index
+
+#: In postings that are passed.
+_WORK_PER_SLICE: Final = 100_000
+_WORK_OF_A_NODE: Final = 2000
 
 
 class Statistics(NamedTuple):
@@ -85,6 +89,7 @@ class TreeScorer(Scorer):
 
     best_of_union: ClassVar[bool] = False
     group_line: ClassVar[str]
+    _work = 0  #: since the last break
 
     @abstractmethod
     def scale(self, leaf: Hits) -> float:
@@ -135,7 +140,10 @@ class TreeScorer(Scorer):
             inner = _Batch(members, _zeros(len(members)), damping if members is ids else self.damping(members))
         for child in part.children:
             yield from self._add(child, inner, largest=best, all_match=part.kind == "INTERSECT")
-            yield
+            self._work += _WORK_OF_A_NODE + len(child.ids) + len(members)
+            if self._work > _WORK_PER_SLICE:
+                self._work = 0
+                yield
         if inner is not batch:
             loops.accumulate(scores, ids, members, inner.scores, None, part.weight, largest)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import repeat
 from math import log2
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
@@ -89,7 +88,7 @@ class RowLoader:
     def _plain_fields(self, docs: Sequence[int], keys: list[bytes]) -> list[dict[bytes, bytes]] | None:
         if self._request.no_content:
             return [{}] * len(docs)
-        if self._picks is None or (hashes := plain_hashes(map(self._index.keyspace.get, repeat(0), keys))) is None:
+        if self._picks is None or (hashes := plain_hashes(self._index.keyspace.get_many(0, keys))) is None:
             return None
         return loops.pick_fields(docs, hashes, self._picks, not self._returned)
 

@@ -14,13 +14,17 @@ cdef enum:
     PAGE_BITS = 10
     PLACE_MASK = (1 << PAGE_BITS) - 1
 
+cdef array.array IDS = array.array("I")
+
 
 def gather(dict pages not None, docs):
     cdef bint packed = type(docs) is array.array and docs.typecode == "I"
-    cdef array.array ids = docs if packed else array.array("I", docs)
+    cdef array.array ids = docs if packed else array.clone(IDS, len(docs), False)
     cdef Py_ssize_t at, doc, current = -1
     cdef list found = PyList_New(len(ids))
     cdef double number
+    for at in range(0 if packed else len(ids)):
+        ids.data.as_uints[at] = docs[at]
     page = None
     for at in range(len(ids)):
         doc = ids.data.as_uints[at]

@@ -67,11 +67,12 @@ class Variants(dict[bytes, tuple[bytes, ...]]):
 
 
 class Analyzer:
-    """The caches of variants of one index. It is replaced when the synonyms change."""
+    """The caches of variants of one index. It is replaced when the fields or synonyms change."""
 
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
         self.stemmers = Stemmers()
+        self.phonetic_fields = {field.name for field in schema.text_fields() if field.phonetic}
         self._variants: dict[tuple[str, int | None, int | None], Variants] = {}
 
     def variants(self, field: Field, language: str, settings: SearchOptions) -> Variants:

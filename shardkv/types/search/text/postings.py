@@ -12,7 +12,7 @@ from pyroaring import BitMap
 from ..tables.split_dict import SplitDict
 from . import loops
 from .analysis import Analyzer, is_derived
-from .plain_kernels import HEADER, PAGE_BITS, varint
+from .plain_kernels import HEADER, PAGE_BITS, last_id, varint
 from .vocabulary import Vocabulary
 from .words import split
 
@@ -47,8 +47,9 @@ class Postings(NamedTuple):
 class TextIndex:
     """Posting lists in blocks that are only appended to; ``sweep`` rewrites them without removed documents.
 
-    The ids of a term's full blocks are also kept as a bitmap. A query reads such a block only for the frequencies and
-    positions of documents that it has matched, or if it is limited to some fields.
+    A term that has filled a block also has its ids as a bitmap, which takes in new postings when it is next needed.
+    A query reads the blocks of such a term only for the frequencies and positions of documents that it has matched, or
+    if it is limited to some fields.
     """
 
     def __init__(self, schema: Schema, live: BitMap) -> None:
@@ -56,7 +57,7 @@ class TextIndex:
         self._live = live
         self._tails: SplitDict[bytearray] = SplitDict()  #: the last block of each term
         self._sealed: dict[bytes, list[bytearray]] = {}  #: the blocks before it
-        self._sealed_ids: dict[bytes, BitMap] = {}
+        self._bitmaps: dict[bytes, BitMap] = {}
         self._term_count = 0
         self._pages: dict[int, array[Any]] = {}
         self._derived = Vocabulary()
@@ -114,9 +115,7 @@ class TextIndex:
 
     def _seal(self, term: bytes) -> None:
         self._sealed.setdefault(term, []).append(self._tails[term].copy())  # a copy has no spare capacity
-        ids = self._sealed_ids.setdefault(term, BitMap())
-        ids |= BitMap(loops.read([self._tails[term]], b""), optimize=False)
-        ids.shrink_to_fit()
+        self._bitmaps[term] = self.ids(term)
         self._tails[term] = bytearray(HEADER)
         self.sealed_blocks += 1
 
@@ -168,9 +167,9 @@ class TextIndex:
             kept.pop()
         self.sealed_blocks += len(kept) - len(old)
         self._sealed[term] = kept
-        self._sealed_ids[term] = self._sealed_ids[term] - dead
+        self._bitmaps[term] = self._bitmaps[term] - dead
         if not kept:
-            del self._sealed[term], self._sealed_ids[term]
+            del self._sealed[term], self._bitmaps[term]
 
     def _copy_live(self, block: bytearray, dead: array[int], target: bytearray) -> bytearray:
         before = len(target) + len(block) - HEADER
@@ -184,7 +183,7 @@ class TextIndex:
         yield from self.words.take_apart()
         yield from self._tails.take_apart()
         while self._sealed:
-            del self._sealed_ids[self._sealed.popitem()[0]]
+            del self._bitmaps[self._sealed.popitem()[0]]
             yield
 
     # ---- reading
@@ -205,10 +204,17 @@ class TextIndex:
         return Postings([] if tail is None else [*self._sealed.get(term, ()), tail], mask)
 
     def ids(self, term: bytes) -> BitMap:
-        """The documents that have a term in any field, removed ones included."""
-        tail, sealed = self._tails.get(term), self._sealed_ids.get(term)
-        found = BitMap() if tail is None else BitMap(loops.read([tail], b""), optimize=False)
-        return found if sealed is None else sealed | found
+        """The documents that have a term in any field, removed ones included. The caller must not change them."""
+        tail, known = self._tails.get(term), self._bitmaps.get(term)
+        if tail is None:
+            return BitMap()
+        if known is not None and (len(tail) == HEADER or last_id(tail) in known):
+            return known
+        found = BitMap(loops.read([tail], b""), optimize=False)
+        if known is not None:
+            found = self._bitmaps[term] = known | found
+            found.shrink_to_fit()
+        return found
 
     def documents(self, term: bytes, fields: frozenset[bytes] | None = None) -> Steps[BitMap]:
         """The live documents that have a term in one of these fields, by default in any."""

@@ -274,16 +274,24 @@ cdef class Space:
         memset(extend(&self.visits, sizeof(uint16_t)), 0, sizeof(uint16_t))
 
     def walk(self, bytes blob not None, Py_ssize_t entry, Py_ssize_t layer, Py_ssize_t width):
+        self.forget_visits()
         self.explore(self.query_of(blob), entry, layer, width)
         return ascending(&self.best)
 
     def descend(self, bytes blob not None, Py_ssize_t entry, Py_ssize_t start, Py_ssize_t layer):
         cdef Query query = self.query_of(blob)
         cdef Py_ssize_t above
+        self.forget_visits()  # only once: a node that lost on one layer cannot win on the next
         for above in range(start, layer, -1):
             self.explore(query, entry, above, 1)
             entry = top(&self.best).slot
         return entry
+
+    cdef void forget_visits(self) noexcept:
+        self.visit += 1
+        if not self.visit:
+            memset(self.visits.data, 0, self.visits.used)
+            self.visit = 1
 
     cdef int explore(self, Query query, Py_ssize_t entry, Py_ssize_t layer, Py_ssize_t width) except -1:
         """Leaves the result of ``walk`` in ``best``."""
@@ -294,10 +302,6 @@ cdef class Space:
         cdef uint32_t *links
         cdef Py_ssize_t at
         cdef Near current
-        self.visit += 1
-        if not self.visit:
-            memset(visits, 0, self.visits.used)
-            self.visit = 1
         self.ahead.used = self.best.used = 0
         self.consider(query, self.checked(entry), width)
         while self.ahead.used:
@@ -327,6 +331,7 @@ cdef class Space:
             if distance >= top(&self.best).distance:
                 return 0
             pop(&self.best)
+        prefetch_bytes(self.starts.data + slot * sizeof(Py_ssize_t), 0)
         push(&self.best, Near(distance, slot))
         return push(&self.ahead, Near(-distance, -slot))
 

@@ -1,0 +1,34 @@
+# cython: language_level=3, wraparound=False, annotation_typing=False
+"""Looks up several keys together, so that their cache misses overlap."""
+
+from cpython.object cimport PyObject
+
+from ..slots import key_slot
+from .compact cimport Entry, Key, KeyTable, Lookup, find_entry, prefetch_keys, view_value
+
+cdef enum:
+    TOGETHER = 16
+
+
+def view_many(slots, list keys not None):
+    """``slots[key_slot(key)].view(key)`` for each key."""
+    cdef list numbers = [key_slot(each) for each in keys], found = []
+    cdef list tables = [slots[number] for number in numbers]
+    cdef Lookup[TOGETHER] lookups
+    cdef Py_ssize_t start, at, count
+    cdef Entry *entry
+    cdef bytes key
+    for table in tables:
+        if not isinstance(table, KeyTable):
+            return [tables[at].view(keys[at]) for at in range(len(keys))]
+    while len(found) < len(keys):
+        start = len(found)
+        count = min(len(keys) - start, <Py_ssize_t>TOGETHER)
+        for at in range(count):
+            key, table = keys[start + at], tables[start + at]
+            lookups[at].table, lookups[at].key = <PyObject *>table, Key(key, len(key))
+        prefetch_keys(lookups, count)
+        for at in range(count):
+            entry = find_entry(<KeyTable>lookups[at].table, lookups[at].key)
+            found.append(None if entry == NULL else view_value(entry))
+    return found
