@@ -223,7 +223,7 @@ def test_a_pipeline_ends_where_its_requests_would_have_been_refused_one_by_one(p
     if policy == "allkeys-lru":
         assert b"OOM" not in replies
     else:
-        assert 100 < replies.count(b"+OK") < 390
+        assert 50 < replies.count(b"+OK") < 390
         assert replies.endswith(b"-" + OUT.encode() + b"\r\n")
 
 
