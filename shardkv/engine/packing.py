@@ -1,12 +1,10 @@
-"""Puts collections that nobody uses into the packed form in which they take the least memory.
+"""Packs idle collections into their smallest form, and embeds small hashes in the key table.
 
-A walk goes over the slots with a cursor and asks every collection of a slot to ``rest`` if the slot has been idle for a
-while. A slot that is always busy has collections too that are not; so once in a while all are asked, and those in use
-pay with being unpacked again. A walk stops when its time is spent and goes on there at the next step; when nothing has
-happened since a walk that left nothing to do there is none.
+An incremental walk packs the collections of idle slots. Busy slots can have idle collections too, so once a minute all
+are packed, and those in use are unpacked again. No walk starts if no command has run since everything was packed.
 
-New collections do not wait for that: data that come element by element would leave memory behind that is full of holes,
-so each is packed once, a moment after it was made.
+A new collection is packed right after it is created: data that arrives element by element would otherwise fragment the
+heap.
 """
 
 from __future__ import annotations
@@ -31,13 +29,13 @@ if TYPE_CHECKING:
 
 #: Seconds after which a slot counts as idle.
 IDLE: Final = 2
-#: Seconds after which collections of busy slots are put to rest too.
+#: Seconds after which collections of busy slots are packed too.
 BUSY: Final = 60
-#: Keys that are looked at between two looks at the clock, and for how many one counts that is packed.
+#: Keys examined between checks of the time budget. A key that is packed counts as PACKED keys.
 PORTION: Final = 128
 PACKED: Final = 16
 
-_RESTFUL: Final = frozenset({HashValue, ListValue, SetValue, ZSetValue})
+_PACKABLE: Final = frozenset({HashValue, ListValue, SetValue, ZSetValue})
 _NEVER: Final = -1
 
 
@@ -48,11 +46,11 @@ class NewCollections:
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        self._grown: dict[Database, int] = {}  #: how many of the new collections were there at the last step
+        self._grown: dict[Database, int] = {}  #: the length of the packing queue after the last step
 
     def step(self, spent: Callable[[], bool]) -> bool:
-        """Pack the collections that were new at the last step already, until ``spent()``; to be taken some fifty times
-        a second. True if there are more."""
+        """Pack the collections queued before the last step, until ``spent()``. Called about 50 times a second. True if
+        there are more."""
         more = False
         for database in list(self._engine.keys.databases.opened):
             to_pack = database.to_pack
@@ -73,14 +71,14 @@ class IdlePacking:
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        self._rested: dict[Database, dict[int, int]] = {}  #: when a slot was last used as it was put to rest
+        self._rested: dict[Database, dict[int, int]] = {}  #: by slot: its access time when it was packed
         self._seen = _NEVER  #: commands when the walk began
-        self._swept = engine.time.now // 1000  #: when busy slots were last put to rest, in seconds
+        self._swept = engine.time.now // 1000  #: when busy slots were last packed, in seconds
         self._walk: Iterator[None] | None = None
         self._young = False  #: whether the walk has passed slots that are not idle yet
 
     def step(self, now: int, spent: Callable[[], bool]) -> bool:
-        """Go on with a walk, or begin one if there may be something to do, until ``spent()``. ``now`` is in Unix
+        """Continue the walk, or start one if there may be work, until ``spent()``. ``now`` is in Unix
         milliseconds. True if the walk is not over."""
         if self._walk is None:
             commands = self._engine.statistics.stats.commands
@@ -153,7 +151,7 @@ def _pack(database: Database, key: bytes, engine: Engine) -> bool:
 
 def _rest(value: Any, engine: Engine) -> bool:
     """Pack a value if its type can be packed. Returns whether its form has changed."""
-    if type(value) in _RESTFUL:
+    if type(value) in _PACKABLE:
         return bool(value.rest())
     try:
         return isinstance(value, Value) and value.rest()

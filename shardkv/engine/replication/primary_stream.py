@@ -194,7 +194,7 @@ class PrimaryFeed:
             shown = words[0][:64].decode("utf-8", "backslashreplace")
             raise LostTrack(
                 f"This node cannot follow its primary, which may be of a newer version: '{shown}' failed with "
-                f"'{error.text[:200]}'. It asks for all data anew, and takes nobody's place until it has them."
+                f"'{error.text[:200]}'. It requests a full sync and cannot be promoted until that is done."
             )
 
 
