@@ -55,8 +55,9 @@ def compare(
     kinds: Sequence[type[Server]], workloads: Sequence[Workload], plan: Plan, tell: Callable[[str], None]
 ) -> list[Result]:
     """Measure a node, redis-server and ``kinds``. Each test runs on all of them in a row, in rotating order."""
+    kinds = [Node, Redis, *kinds]
     with ExitStack() as stack:
-        servers = [stack.enter_context(kind(**SETTINGS)) for kind in (Node, Redis, *kinds)]
+        servers = [stack.enter_context(kind(**SETTINGS)) for kind in kinds]
         if plan.pin:
             for server in servers:
                 os.sched_setaffinity(server.pid, {0})

@@ -130,6 +130,6 @@ def test_client_info_is_the_same_in_each_state() -> None:
 
 def test_randomkey_never_returns_an_expired_key() -> None:
     client = LaneClient()
-    client.pipeline(["SET", "kept", 1], *(["SET", number, 1, "PX", 5] for number in range(20)))
+    client.pipeline(["SET", "kept", 1], *(("SET", number, 1, "PX", 5) for number in range(20)))
     client.wait(10)
     assert client.pipeline(*[["RANDOMKEY"]] * 20) == b"$4\r\nkept\r\n" * 20
