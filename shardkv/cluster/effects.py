@@ -55,7 +55,7 @@ from typing import TYPE_CHECKING, Literal, TypeAlias
 from shardkv.resp.replies import Reply
 
 from .events import LinkId
-from .in_sync import Copy
+from .in_sync import AwaitCopies as AwaitCopies
 from .nodes import NodeId
 from .view import ClusterView
 
@@ -139,20 +139,6 @@ class Resolve:
     """Resolve these hosts, each given with its bus port."""
 
     hosts: tuple[tuple[str, int], ...]
-
-
-@dataclass(frozen=True, slots=True)
-class AwaitCopies:
-    """Release a reply once these copies have all writes that preceded it, provided it was produced before ``until``.
-    ``copies`` None: release nothing for now. ``refusal``: if set, the reason to refuse key commands until further
-    notice. ``serial`` counts the changes of ``copies``. ``abandon``: discard the held replies, because another node
-    leads the shard now and may have newer data."""
-
-    copies: tuple[Copy, ...] | None
-    serial: int
-    until: float
-    refusal: str = ""
-    abandon: bool = False
 
 
 @dataclass(frozen=True, slots=True)

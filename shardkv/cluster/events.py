@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias
 
-from .in_sync import Copy
+from .in_sync import CopyState as CopyState
 from .orders import Order
 from .settings import Settings
 
@@ -52,18 +52,6 @@ class Ordered:
 
     order: Order
     ticket: int
-
-
-@dataclass(frozen=True, slots=True)
-class CopyState:
-    """The progress of a connected replica that has identified its copy. ``near``: it lacks only the latest writes.
-    ``whole``: the last ``AwaitCopies`` includes it, and it has every write that may have been acknowledged. ``late``:
-    seconds for which its acknowledgement has been outstanding."""
-
-    copy: Copy
-    near: bool
-    whole: bool
-    late: float
 
 
 @dataclass(frozen=True, slots=True)

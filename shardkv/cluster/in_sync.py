@@ -55,3 +55,29 @@ class InSync:
     def names(self, node: NodeId) -> bool:
         """Whether a copy of this node is in the set."""
         return any(copy.node == node for copy in self.copies)
+
+
+@dataclass(frozen=True, slots=True)
+class AwaitCopies:
+    """Release a reply once these copies have all writes that preceded it, provided it was produced before ``until``.
+    ``copies`` None: release nothing for now. ``refusal``: if set, the reason to refuse key commands until further
+    notice. ``serial`` counts the changes of ``copies``. ``abandon``: discard the held replies, because another node
+    leads the shard now and may have newer data."""
+
+    copies: tuple[Copy, ...] | None
+    serial: int
+    until: float
+    refusal: str = ""
+    abandon: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class CopyState:
+    """The progress of a connected replica that has identified its copy. ``near``: it lacks only the latest writes.
+    ``whole``: the last ``AwaitCopies`` includes it, and it has every write that may have been acknowledged. ``late``:
+    seconds for which its acknowledgement has been outstanding."""
+
+    copy: Copy
+    near: bool
+    whole: bool
+    late: float

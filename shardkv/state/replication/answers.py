@@ -12,9 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from ...cluster.effects import AwaitCopies
-from ...cluster.events import CopyState
-from ...cluster.in_sync import Copy
+from ...cluster.in_sync import AwaitCopies, Copy, CopyState
 
 _OPEN = AwaitCopies((), 0, float("inf"))
 

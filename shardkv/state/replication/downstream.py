@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...cluster.effects import AwaitCopies
-from ...cluster.events import CopyState
-from ...cluster.in_sync import Copy
+from ...cluster.in_sync import AwaitCopies, Copy, CopyState
 from ...cluster.nodes import FAIL
 from ...config import Config
 from ...errors import ReplyError
