@@ -16,7 +16,7 @@ from shardkv_testing.server import Server
 import shardkv
 from shardkv.keyspace.slots import key_slot
 from tests.support.processes import wait_for
-from tests.types.search.shop import CREATE, ORDERED_REQUESTS, ask, at, fill, paged
+from tests.types.search.shop import CREATE, ORDERED_REQUESTS, ask, at, fill, paged, pairs
 
 pytestmark = pytest.mark.wire
 
@@ -70,6 +70,13 @@ def test_a_cluster_client_can_route_a_hybrid_query(cluster: Cluster) -> None:
     line = next(line for line in ORDERED_REQUESTS if "HYBRID" in line)
     with cluster.client(protocol=2) as client:
         assert ask(client, line)[:-1] == expected()[line]
+
+
+@pytest.mark.parametrize("kind", ["SEARCH", "AGGREGATE"])
+def test_a_profile_has_a_part_for_each_shard(cluster: Cluster, kind: str) -> None:
+    profile = pairs(at(cluster.nodes[0], f"FT.PROFILE shop {kind} QUERY * LIMIT 0 1")[1])
+    counts = [pairs(pairs(shard)[b"Iterators profile"])[b"Counter"] for shard in profile[b"Shards"]]
+    assert (len(counts), sum(counts)) == (3, SIZE)
 
 
 def test_changes_of_definitions_reach_all_primaries(cluster: Cluster) -> None:

@@ -10,9 +10,12 @@ from shardkv.resp.encoder import encode
 from shardkv.resp.replies import Reply
 
 from ..arguments import Steps
+from ..results.profile import Profile
 from ..slicing import in_slices
 from .batches import BATCH, Batch
 from .encoding import RowEncoder, joined, labelled
+from .fusion import Candidates
+from .loading import Matching
 from .plan import Plan
 from .sorting import Nearest
 from .stages import Collector, Limit, connect
@@ -31,6 +34,24 @@ class Pipeline:
         self._timer = Timer(plan.index, plan.options)
         self._replies = 0
         connect([plan.origin, *plan.stages], self._timer)
+
+    @classmethod
+    def start(cls, plan: Plan, profile: Profile | None) -> Steps[Pipeline]:
+        """Run the plan's query."""
+        yield from plan.origin.start()
+        if profile is not None:
+            profile.step(plan.origin.title, plan.origin.found)
+        return cls(plan)
+
+    def report(self, profile: Profile | None) -> None:
+        """Add the work of the stages to a profile."""
+        if profile is None:
+            return
+        if isinstance(origin := self.plan.origin, Matching | Candidates):
+            profile.matches = origin.matches
+        profile.warnings = self.warnings
+        for stage in self.plan.stages:
+            profile.step(stage.description, stage.produced, stage.seconds - stage.upstream.seconds)
 
     @property
     def warnings(self) -> list[str]:

@@ -15,8 +15,7 @@ from ..results.profile import Profile
 from ..results.search import cluster_statistics, unpacked_statistics
 from .cursors import Cursors
 from .encoding import joined, labelled
-from .fusion import TEXT_SCORE, VECTOR_SCORE, Candidates
-from .loading import Matching
+from .fusion import TEXT_SCORE, VECTOR_SCORE
 from .pipeline import Pipeline
 from .request import Request, aggregate_request, hybrid_request
 from .shards import FromShards, answer_shard
@@ -31,7 +30,7 @@ def aggregate(ctx: Context, words: Sequence[bytes], profile: Profile | None = No
         cursors = ctx.service(Cursors)
         return (yield from cursors.read(cursors.add(ctx, pipeline, request.paging), ctx.resp3))
     reply = yield from pipeline.reply(settings.search_max_aggregate_results, ctx.resp3)
-    _report(pipeline, profile)
+    pipeline.report(profile)
     return reply
 
 
@@ -44,7 +43,7 @@ def hybrid(ctx: Context, words: Sequence[bytes], profile: Profile | None = None)
     started = stopwatch()
     pipeline = yield from _start(ctx, request, b"_FT.HYBRID", words, profile)
     rows = yield from pipeline.encoded_rows(inf, resp3=ctx.resp3, wrapped=False)
-    _report(pipeline, profile)
+    pipeline.report(profile)
     return labelled(
         total_results=pipeline.last.total,
         results=joined(*rows),
@@ -76,11 +75,8 @@ def _start(
         statistics = b"" if request.scored is None else (yield from cluster_statistics(_as_search(request)))
         defaults = b"%d" % options.dialect, b"%d" % options.timeout, options.scorer.encode()
         plan.split(on_shard=False)
-        plan.origin = FromShards([shard_command, statistics, *defaults, *words[1:]])
-    yield from plan.origin.start()
-    if profile is not None:
-        profile.step(plan.origin.title, plan.origin.found)
-    return Pipeline(plan)
+        plan.origin = FromShards([shard_command, statistics, *defaults, *words[1:]], profile)
+    return (yield from Pipeline.start(plan, profile))
 
 
 def _as_search(request: Request) -> list[bytes]:
@@ -95,17 +91,7 @@ def _as_search(request: Request) -> list[bytes]:
     return words
 
 
-def _report(pipeline: Pipeline, profile: Profile | None) -> None:
-    if profile is None:
-        return
-    if isinstance(origin := pipeline.plan.origin, Matching | Candidates):
-        profile.matches = origin.matches
-    profile.warnings = pipeline.warnings
-    for stage in pipeline.plan.stages:
-        profile.step(stage.description, stage.produced, stage.seconds - stage.upstream.seconds)
-
-
-def answer_coordinator(ctx: Context, words: list[bytes]) -> Steps[Reply]:
+def answer_coordinator(ctx: Context, words: list[bytes], profile: Profile | None = None) -> Steps[Reply]:
     """This shard's reply to the request that ``_start`` sends. The coordinator's defaults replace this node's."""
     args, settings = Arguments(words, 2), SearchOptions()
     for option in SearchOptions.options.values():
@@ -120,4 +106,6 @@ def answer_coordinator(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         request = yield from aggregate_request(ctx, original, settings)
     if words[1]:
         request.plan.options.statistics = unpacked_statistics(words[1])
-    return (yield from answer_shard(request.plan, paged=request.paging is not None))
+    if profile is not None:
+        profile.parsed(request.plan.options)
+    return (yield from answer_shard(request.plan, request.paging is not None, profile))

@@ -16,6 +16,7 @@ from shardkv.module import AskShards
 
 from ..arguments import Steps
 from ..expressions.values import NULL
+from ..results.profile import Profile
 from ..slicing import drained
 from .batches import BATCH, DOCUMENT, Batch
 from .pipeline import Pipeline
@@ -34,16 +35,17 @@ def _packed(batch: Batch) -> Iterator[bytes]:
     yield msgpack.packb((batch.size, batch.columns), default=lambda null: _PACKED_NULL)
 
 
-def answer_shard(plan: Plan, paged: bool) -> Steps[list[bytes]]:
-    """This shard's reply: the total and the warnings, then batches. No timeout ends the rows of a cursor."""
+def answer_shard(plan: Plan, paged: bool, profile: Profile | None) -> Steps[list[bytes]]:
+    """This shard's reply: the total, the warnings and any profile, then batches. No timeout ends a cursor's rows."""
     plan.split(on_shard=True)
-    yield from plan.origin.start()
-    pipeline = Pipeline(plan)
+    pipeline = yield from Pipeline.start(plan, profile)
     batches = yield from pipeline.read(BATCH if paged else math.inf, _packed)
     warnings = plan.origin.warnings if paged and pipeline.last.streams else pipeline.warnings
     while paged and not pipeline.finished:
         batches += yield from pipeline.read(BATCH, _packed)
-    return [msgpack.packb((pipeline.last.total, warnings)), *batches]
+    pipeline.report(profile)
+    reports = [] if profile is None else [profile.report()]
+    return [msgpack.packb((pipeline.last.total, warnings, *reports)), *batches]
 
 
 class FromShards(Prepared):
@@ -51,15 +53,19 @@ class FromShards(Prepared):
 
     title = "Network"
 
-    def __init__(self, request: list[bytes]) -> None:
+    def __init__(self, request: list[bytes], profile: Profile | None) -> None:
         super().__init__()
+        if profile is not None:
+            request = [b"_FT.PROFILE", b"LIMITED" if profile.limited else b"FULL", *request]
         self._request = request
+        self._reports = [] if profile is None else profile.shards
         self._unread: list[bytes] = []
 
     def start(self) -> Steps[None]:
         """See Origin."""
         replies = yield AskShards(self._request)
-        for total, warnings in (_unpacked(reply[0]) for reply in replies):
+        for total, warnings, *reports in (msgpack.unpackb(reply[0]) for reply in replies):
+            self._reports += reports
             self.found += total
             self.warnings += warnings
         self._unread = [data for reply in replies for data in reply[1:]]

@@ -10,7 +10,7 @@ from shardkv.resp.replies import Reply
 
 from ..arguments import Arguments, shown
 from ..declaration import READS, command, counted, module
-from ..service import check_rights
+from ..service import Indexes, check_rights
 
 _INDEX: Final = value("index")
 _NAME: Final = maybe(value("name", token="AS"))
@@ -78,6 +78,16 @@ def aggregate_shard(ctx: Context, words: list[bytes]) -> Reply:
     from ..aggregate.running import answer_coordinator
 
     return ctx.run_steps(answer_coordinator(ctx, words))
+
+
+@command("_FT.PROFILE", READS, arity=-9, acl="read", internal=True)
+def profile_shard(ctx: Context, words: list[bytes]) -> Reply:
+    """Runs _FT.AGGREGATE or _FT.HYBRID with a FULL or LIMITED profile."""
+    from ..aggregate.running import answer_coordinator
+    from ..results.profile import Profile
+
+    profile = Profile(ctx.service(Indexes).keyspace, words[1] == b"LIMITED")
+    return ctx.run_steps(answer_coordinator(ctx, words[2:], profile))
 
 
 @command("FT.CURSOR", READS, _ACTION, _INDEX, integer("id"), _COUNT, acl="read", since="1.1.0", complexity="O(count)")
