@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from .index import Index
@@ -14,7 +14,7 @@ def info_sections(indexes: list[Index], settings: SearchOptions) -> dict[str, ob
     """The fields of each section."""
     sizes = [index.memory() for index in indexes]
     failures = [index.failures[None].count for index in indexes]
-    vectors = [each for index in indexes for each in index.fields.values() if each.field.kind == "VECTOR"]
+    vectors: list[Any] = [each for index in indexes for each in index.fields.values() if each.field.kind == "VECTOR"]
     sections: dict[str, dict[str, object]] = {
         "indexes": {
             "number_of_indexes": len(indexes),
@@ -32,8 +32,9 @@ def info_sections(indexes: list[Index], settings: SearchOptions) -> dict[str, ob
         "garbage_collector": {
             "gc_bytes_collected": sum(index.sweeps.freed for index in indexes),
             "gc_total_cycles": sum(index.sweeps.count for index in indexes),
-            "gc_total_ms_run": round(sum(index.sweeps.seconds for index in indexes) * 1000, 3),
+            "gc_total_ms_run": round(sum(index.sweeps.seconds for index in indexes) * 1000),
             "gc_total_docs_not_collected": sum(len(index.retired) for index in indexes),
+            "gc_marked_deleted_vectors": sum(each.deleted for each in vectors),
         },
         "warnings_and_errors": {
             "errors_indexing_failures": sum(failures),

@@ -77,6 +77,13 @@ def test_several_matches_of_a_tag_path_must_be_strings(client: Any, tags: str, f
     assert client.info("search")["search_fields_tag"] == {"Tag": 2, "IndexErrors": 1 - found}
 
 
+def test_a_chinese_word_finds_its_synonyms(client: Any) -> None:
+    ask(client, "FT.CREATE c LANGUAGE chinese SCHEMA t TEXT")
+    ask(client, "FT.SYNUPDATE c 1 电脑 计算机")
+    ask(client, "HSET pc t 我的计算机")
+    assert [ask(client, f"FT.SEARCH c 电脑 {option}")[0] for option in ("", "VERBATIM")] == [1, 0]
+
+
 def profile(client: Any, arguments: str) -> dict[str, Any]:
     return pairs(pairs(ask(client, f"FT.PROFILE h {arguments}")[1])["Shards"][0])
 

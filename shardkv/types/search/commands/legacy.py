@@ -68,11 +68,11 @@ def _special_fields(schema: Schema, options: dict[bytes, bytes]) -> list[bytes]:
 
 
 def _holds(condition: bytes, source: Source) -> bool:
-    from ..expressions.parser import MissingValue, parse_expression
+    from ..expressions.parser import MATCHED_TERMS, MissingValue, parse_expression
 
     expression = parse_expression(condition)
     for name in expression.properties:
-        if name not in source.schema.fields and source.lookup(name) is None:
+        if name != MATCHED_TERMS and name not in source.schema.fields and source.lookup(name) is None:
             raise ReplyError(f"Property `{shown(name)}` not loaded nor in pipeline")
     try:
         return bool(expression.evaluate(list(map(source.lookup, expression.properties))))

@@ -21,6 +21,12 @@ _CHINESE_BYTES: Final = 3 * MAX_WORD_BYTES
 _NODES_PER_SLICE: Final = 16
 
 
+def _characters(word: bytes, term: Term) -> Node:
+    """A Chinese word as a phrase, with the attributes of ``term``."""
+    parts: list[Node] = [Term(part, fields=term.fields) for part in split(word[:_CHINESE_BYTES], "chinese")]
+    return Phrase(children=parts, fields=term.fields, weight=term.weight)
+
+
 class Expander:
     """Expands trees without changing them."""
 
@@ -49,16 +55,20 @@ class Expander:
 
     def _word(self, term: Term, verbatim: bool) -> Node:
         fields = term.fields
-        if (
-            self._language == "chinese"
-            and not term.text.isascii()
-            and (parts := split(term.text[:_CHINESE_BYTES], "chinese"))
-        ):
-            return Phrase(children=[Term(part, fields=fields) for part in parts], fields=fields, weight=term.weight)
+        if self._language == "chinese" and not term.text.isascii():
+            words = [term.text] if verbatim else self._with_synonyms(term.text)
+            if phrases := [phrase for word in words if (phrase := _characters(word, term)).children]:
+                return phrases[0] if len(phrases) == 1 else Union(children=phrases, fields=fields)
         variants = [] if verbatim or not term.text else self._variants(term, term.text[:MAX_WORD_BYTES])
         if not variants:
             return term
         return Union(children=[term, *(Term(text, expanded=True, fields=fields) for text in variants)], fields=fields)
+
+    def _with_synonyms(self, word: bytes) -> list[bytes]:
+        """Chinese text is indexed by character, so its synonyms are resolved when it is searched."""
+        synonyms = self._analyzer.schema.synonyms
+        groups = set(synonyms.get(word, ()))
+        return [other for other, its in synonyms.items() if groups.intersection(its)] if groups else [word]
 
     def _variants(self, term: Term, word: bytes) -> list[bytes]:
         expander, found = self._options.expander, []

@@ -87,6 +87,11 @@ class VectorIndex(FieldIndex):
         """See FieldIndex."""
         return self._store.memory() + (self._successor.memory() if self._successor else 0)
 
+    @property
+    def deleted(self) -> int:
+        """The vectors of removed documents that are still stored."""
+        return len(self._store.owners) - len(self._store.live)
+
     def summary(self) -> dict[str, object]:
         """What FT.DEBUG VECSIM_INFO shows."""
         store = self._store
