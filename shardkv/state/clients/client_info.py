@@ -46,7 +46,7 @@ def flags_of(session: Session) -> str:
         "O" if session.is_replica and session.monitoring else "",
         "S" if session.is_replica and not session.monitoring else "",
         "M" if session.is_primary else "",
-        "P" if session.subscribed else "",
+        "P" if session.channels or session.patterns or session.shard_channels else "",
         "x" if session.queue is not None else "",
         "b" if session.held else "",
         "t" if tracking is not None else "",
