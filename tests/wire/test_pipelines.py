@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 import time
 from random import Random
 
@@ -70,3 +71,18 @@ def test_large_values_arrive_intact_however_they_are_cut() -> None:
                 assert client.pipeline([("GETDEL", key) for key in range(3)]) == values
         client.must("SET", "key", values[0][:70_000])
         assert client.pipeline([("GET", "key")] * 200) == [values[0][:70_000]] * 200
+
+
+def test_an_incomplete_request_between_two_clients_of_one_key_loses_no_write() -> None:
+    ping = request("PING")
+    with Node(save="") as node, node.client() as first, node.client() as second:
+        for key in range(10):
+            second.pipeline(("GET", f"other{number}") for number in range(4))
+            node.signal(signal.SIGSTOP)  # so that one round has both clients
+            first.send_bytes(request("INCR", key) + ping[:5])
+            second.send("INCR", key)
+            node.signal(signal.SIGCONT)
+            assert {first.reply(), second.reply()} == {1, 2}
+            first.send_bytes(ping[5:])
+            assert first.read_raw() == b"+PONG\r\n"
+        assert first("DBSIZE") == 10

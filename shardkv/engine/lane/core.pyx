@@ -252,6 +252,7 @@ cdef class Lane(Keyspace):
                     request.known = NULL
                     request.start = turn.at
                     turn.at = turn.end
+                    before = NULL  # the next request has no slot and table to copy from this one
                     n += 1
                     t += 1
                     continue
