@@ -133,3 +133,9 @@ def test_randomkey_never_returns_an_expired_key() -> None:
     client.pipeline(["SET", "kept", 1], *(("SET", number, 1, "PX", 5) for number in range(20)))
     client.wait(10)
     assert client.pipeline(*[["RANDOMKEY"]] * 20) == b"$4\r\nkept\r\n" * 20
+
+
+@pytest.mark.parametrize("option", ["EX", "EXAT"])
+def test_negative_seconds_do_not_overflow_into_a_valid_expiry(option: str) -> None:
+    reply = LaneClient().pipeline(["SET", "key", 1, option, 10**11 - 2**64 // 1000])
+    assert reply == b"-ERR invalid expire time in 'set' command\r\n"

@@ -165,7 +165,7 @@ cdef int set_(Lane lane, Request *request) except -1:
             if at or keeps or i == request.count or not lane.now or not integer(&request.word[i], &number):
                 return LEFT
             if option.text[0] & ~0x20 == c"E":
-                number *= 1000 if number < LATEST // 1000 else 0
+                number *= 1000 if 0 < number < LATEST // 1000 else 0
             if number <= 0 or number > LATEST:
                 return LEFT
             at = lane.now + number
@@ -174,7 +174,7 @@ cdef int set_(Lane lane, Request *request) except -1:
             if at or keeps or i == request.count or not integer(&request.word[i], &at):
                 return LEFT
             if option.text[0] & ~0x20 == c"E":
-                at *= 1000 if at < LATEST // 1000 else 0
+                at *= 1000 if 0 < at < LATEST // 1000 else 0
             if at <= lane.now or at > LATEST:
                 return LEFT
         elif compares:
