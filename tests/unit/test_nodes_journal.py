@@ -52,7 +52,7 @@ def test_a_full_or_failed_journal_takes_no_more_records(tmp_path: Path, monkeypa
     assert journal.recover(b"base") == b"two"
 
 
-@pytest.mark.parametrize("end", ["vote", "pause"])
+@pytest.mark.parametrize("end", ["vote", "pause", "shutdown"])
 def test_a_burst_of_slot_changes_is_journaled(end: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     path = tmp_path / "nodes.conf"
     monkeypatch.setattr(nodes_file, "BURST_PAUSE_SECONDS", 60)
@@ -66,10 +66,12 @@ def test_a_burst_of_slot_changes_is_journaled(end: str, tmp_path: Path, monkeypa
             await until(partial(told.__contains__, number))
             assert file.read() == nodesconf.dump(view).encode()
         assert await trio.Path(path).read_bytes() != file.read()
+        if end == "shutdown":
+            return
         if end == "pause":
             monkeypatch.setattr(nodes_file, "BURST_PAUSE_SECONDS", 0)
         view = view.but(last_vote_epoch=int(end == "vote")).assign(view.myself, 1 << 12)
         file.write(view, urgent=True)
         await until(lambda: list(tmp_path.iterdir()) == [path] and path.read_text() == nodesconf.dump(view))
 
-    scenario(path, story)
+    assert scenario(path, story).read() == path.read_bytes()

@@ -133,6 +133,8 @@ class NodesFile:
             self._reactor.dismiss(ends)  # the targets of the held effects are shut down
             self._jobs.put(None)
             thread.join()
+            if self._journal.exists and self._asked:
+                self._store(self._asked, self._view)  # earlier releases read only nodes.conf
             close(ends)
             close(tells)
 
