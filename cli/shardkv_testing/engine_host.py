@@ -42,7 +42,7 @@ EXPIRE_SECONDS: Final = 0.001
 CATCH_UP_SECONDS: Final = 1.0
 #: How many of the last lines of its log are kept.
 LOG_LINES: Final = 1000
-#: An engine gets the compiled lane after this many requests, which take about as long as setting it up.
+#: An engine gets the compiled lane after this many requests: by then it would have saved its set-up time.
 LANE_AFTER: Final = 10_000
 
 

@@ -62,7 +62,7 @@ def test_large_values_arrive_intact_however_they_are_cut() -> None:
     with Node(save="") as node, node.client() as client, node.client() as other:
         for size in (32_700, 65_537, 100_000, 1_048_300, 2_500_000):
             values = [random.randbytes(size) for _ in range(3)]
-            data = b"".join(request("SET", key, value, *["EX", 99][: 2 * key]) for key, value in enumerate(values))
+            data = b"".join(request("SET", key, value, *["EX", "99"][: 2 * key]) for key, value in enumerate(values))
             for cut in (0, 24, 40, 20_000, size, size + 30, size + 100, len(data) - 1):
                 client.send_bytes(data[:cut])
                 other("PING")  # lets the node read the first part by itself
