@@ -1,6 +1,6 @@
 """Runs a command that has passed the gates: calls its function, counts it, propagates it and serves blocked clients.
 
-This is Redis's ``call``. ``Lane.invoke`` is the compiled equivalent.
+This is Redis's ``call``. The compiled equivalent is ``invoke`` in ``engine/lane/core_parts/plain_commands.pxi``.
 """
 
 from __future__ import annotations
