@@ -70,14 +70,17 @@ cdef class Inside:
         return found
 
     cdef bint enter(self) except -1:
-        """Select the session's database. False if the gates must run."""
+        """Select the session's database. False if the plain command must run."""
         cdef Turn turn
         cdef object session = self.engine.context.session
         if self.lane.log_size:
             self.lane.flush_log()
         self.lane.stale = True
         turn.session = <PyObject *>session
-        self.call.astray = not self.lane.enter(&turn)
+        # Near maxmemory ``Lane.enter`` would evict, and no key may disappear during a script or transaction.
+        accounting = session.db.accounting
+        cdef bint near_limit = accounting is not None and accounting.used > accounting.early_limit
+        self.call.astray = near_limit or not self.lane.enter(&turn)
         return not self.call.astray
 
     cdef int answer(self, Word *words, int count, bint resp3) except -1:
@@ -95,6 +98,8 @@ cdef class Inside:
         if (self.call.astray or lane.stale) and not self.enter():
             return LEFT
         known = <Known>spelling.known
+        if lane.reads_only and not known.reads:
+            return LEFT
         if known is not self.last:
             self.count_up()
             self.last = known
