@@ -132,6 +132,7 @@ def assemble(
         propagation,
         store,
         commands,
+        databases,
         memory,
         checks,
         calls,

@@ -124,3 +124,12 @@ def test_a_metatable_on_empty_arguments_ends_with_its_script(kind: type[EngineCl
     for _ in range(2):
         client.pipeline(["EVAL", "setmetatable(KEYS, {}) setmetatable(ARGV, {})", 0])
         assert client.pipeline(["EVAL", "return getmetatable(KEYS) or getmetatable(ARGV)", 0]) == b"$-1\r\n"
+
+
+@pytest.mark.parametrize("kind", [EngineClient, LaneClient])
+@pytest.mark.parametrize("selected", range(3))
+def test_a_client_keeps_its_database_number_when_its_script_swaps(kind: type[EngineClient], selected: int) -> None:
+    kv = kind()
+    for _ in range(2):  # the lane starts only cached scripts
+        kv.pipeline(["EVAL", "redis.call('swapdb', 0, 1) redis.call('select', ARGV[1])", 0, selected])
+        assert kv.session.db.index == 0

@@ -106,8 +106,9 @@ def swapdb(ctx: Context, first: bytes, second: bytes) -> Simple:
     if ctx.sharding.cluster is not None:
         raise ReplyError("ERR SWAPDB is not allowed in cluster mode")
     numbers = [_named_index(first, "first"), _named_index(second, "second")]
+    selected = ctx.session.db.index
     ctx.keys.swap(*numbers)
-    ctx.db = ctx.session.db  # same index, different database
+    ctx.db = ctx.session.db = ctx.database(selected)  # ``swap`` knows only clients, not the session of an AOF replay
     ctx.dirty += 1
     return OK
 

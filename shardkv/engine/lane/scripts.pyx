@@ -13,6 +13,7 @@ from cpython.object cimport PyObject, PyTypeObject
 from libc.limits cimport LLONG_MIN
 from libc.string cimport memcmp
 
+from ...keyspace.database import Database
 from ...keyspace.hash_slots cimport slot_of
 from ...resp.replies import OK
 from ...scripting.cache import Script
@@ -57,6 +58,7 @@ cdef int CROSSES_SLOTS = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_K
 cdef object NOT_SIMPLE = object(), ALL_SINKS = EVERYBODY
 cdef object SCRIPT_RUN = Running, FUNCTION_RUN = RunningFunction
 
+cdef Py_ssize_t INDEX = slot_offset(Database, b"index")
 cdef Py_ssize_t DB = slot_offset(Call, b"db"), EFFECTS = slot_offset(Call, b"effects")
 cdef Py_ssize_t SCRIPT_RESP3 = slot_offset(Call, b"script_resp3"), SESSION = slot_offset(Call, b"session")
 cdef Py_ssize_t SCRIPT_DEBUG = slot_offset(Session, b"script_debug"), KEPT = slot_offset(Script, b"kept")
@@ -202,7 +204,7 @@ cdef class Launcher:
         name = field(script, self.name_at)
         if self.source == BY_NAME:
             name = (<bytes>name).decode()
-        db = field(ctx, DB)
+        selected = field(field(ctx, DB), INDEX)
         slot_set(<PyObject *>ctx, EFFECTS, [])
         slot_set(<PyObject *>ctx, SCRIPT_RESP3, False)
         self.begin(name, words, session, declared, &launch)
@@ -215,8 +217,8 @@ cdef class Launcher:
             if not self.lane.calm:
                 self.scripts.overtime.end()
             self.lane.propagation.audience = ALL_SINKS
-            if field(ctx, DB) is not db:
-                ctx.db = session.db = db
+            if field(field(ctx, DB), INDEX) is not selected:
+                ctx.db = session.db = ctx.database(selected)
         return self.scripts.encoded_reply(ctx, reply) if type(reply) is tuple else reply
 
     cdef object find(self, name):

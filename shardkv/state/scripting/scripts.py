@@ -20,6 +20,7 @@ from ...scripting.shebang import ScriptFlags, checked_name, library_name, named_
 from ..batch_time import BatchTime
 from ..call import Call
 from ..dispatch import Commands
+from ..keys.databases import Databases
 from ..keys.maxmemory import MemoryLimit
 from ..ports import NestedCalls
 from ..readiness import NO_REPLICAS, READ_ONLY, Readiness
@@ -68,6 +69,7 @@ class Scripts:
         propagation: Propagation,
         store: ScriptStore,
         commands: Commands,
+        databases: Databases,
         memory: MemoryLimit,
         checks: ScriptChecks,
         calls: ScriptCalls,
@@ -82,6 +84,7 @@ class Scripts:
         self._sharding = sharding
         self._propagation = propagation
         self._commands = commands
+        self._databases = databases
         self._memory = memory
         self._calls = calls
         self.store = store
@@ -225,7 +228,7 @@ class Scripts:
 
     def _run(self, ctx: Call, run: Running, sandbox: Sandbox, function: Any, keys: int) -> Any:
         """Run a script or function, and return its reply. Raises ReplyError."""
-        session, db = ctx.session, ctx.db
+        session, selected = ctx.session, ctx.db.index
         if self._sharding.cluster is not None and keys:
             run.slot = key_slot(run.words[3])
         if sandbox.limit != self._config.lua_memory_limit:
@@ -243,8 +246,8 @@ class Scripts:
             if self._readiness.busy is not None:
                 self.overtime.end()
             self._propagation.audience = EVERYBODY
-            if ctx.db is not db:
-                ctx.db = session.db = db  # SELECT does not outlast the script
+            if ctx.db.index != selected:
+                ctx.db = session.db = self._databases.open(selected)  # SELECT does not outlast the script
         return self.encoded_reply(ctx, reply) if type(reply) is tuple else reply
 
     def encoded_reply(self, ctx: Call, result: tuple[bool, bytes, bytes | None]) -> Encoded:
