@@ -93,3 +93,14 @@ def test_a_writable_replica_tracks_expiries_set_in_a_transaction() -> None:
     kv("CONFIG", "SET", "replica-read-only", "no")
     kv.pipeline(["MULTI"], ["SET", "a", 1, "PX", 10], ["EXEC"])
     assert "slave_expires_tracked_keys:1\r\n" in kv.engine.info(["stats"])
+
+
+@pytest.mark.parametrize("request_", [b"SET a 2", b"EXEC"])
+def test_an_open_transaction_notices_that_memory_ran_out(request_: bytes) -> None:
+    kv = EngineClient()
+    lane = make_lane(kv.engine, None, lambda: 0.0)
+    kv.pipeline(["CONFIG", "SET", "maxmemory", "4mb"], ["MULTI"], ["SET", "a", 1])
+    kv.other()("SETRANGE", "b", 8_000_000, "x")
+    if lane is None or lane.feed(kv.session, wire.request(*request_.split())):
+        kv.send(*request_.split())
+    assert b"OOM command not allowed" in kv.taken()

@@ -39,6 +39,8 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
     cdef int i
     if turn.answered:
         lane.sync(turn)  # their last command is not the client's
+    if not lane.engine.readiness.calm:  # ``lane.calm`` stays set while maxmemory is exceeded
+        return lane.perform(turn, words)
     lane.served = PyByteArray_AS_STRING(slot_get(slot_get(turn.session, DB), SERVED))
     if known.queueable and known.fewest <= request.count <= known.most and lane.served_here(request, known, words):
         (<list>slot_get(turn.session, QUEUE)).append((known.command, words))
