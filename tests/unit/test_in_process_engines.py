@@ -39,7 +39,7 @@ def observed(client: Any) -> list[Any]:
     info = client.info("clients", "persistence", "stats", "replication", "keyspace", "errorstats")
     client.sadd("set", *range(100))
     return [
-        {name: value for name, value in info.items() if "cpu" not in name},
+        {name: value for name, value in info.items() if "cpu" not in name and "slowlog" not in name},
         sorted(client.info("commandstats")),
         client.client_id(),
         client.spop("set", 5),
