@@ -23,6 +23,8 @@ MOST_WAIT_MS: Final = 20.0
 #: Of the cost per document, with ten times the documents.
 MOST_GROWTH: Final = 1.5
 MOST_LOSS: Final = 1.05
+#: The writer waits for the index this often, or on a busy machine its last wait would outlast the socket's timeout.
+_LONGEST_BACKLOG: Final = 50_000
 _CREATE: Final = "FT.CREATE i PREFIX 1 d: SCHEMA t TEXT id TAG c TAG SORTABLE n NUMERIC SORTABLE s GEOSHAPE FLAT"
 _CPU: Final = re.compile(rb"used_cpu_(?:sys|user):([\d.]+)")
 
@@ -55,6 +57,8 @@ _QUERIES: Final = {
 def _documents(start: int, stop: int) -> Iterator[Request]:
     for n in range(start, stop):
         yield "HSET", f"d:{n}", "t", f"a{n % 7} b{n % 11}", "id", n, "c", f"c{n % 20}", "n", n * 7919 % 1_000_003
+        if n % _LONGEST_BACKLOG == 0:
+            yield _INDEXED
     yield _INDEXED
 
 

@@ -52,8 +52,8 @@ def _range(name: str, *options: str) -> Speed:
     return Speed(name, lambda n: ("TS.RANGE", f"sensor:{n % 10}", "-", "+", *options), _long_series, 1600)
 
 
-def _by_label(name: str, request: str, most: float = 1.5) -> Speed:
-    return Speed(name, lambda _: request.split(), _many_series, 100, most)
+def _by_label(name: str, request: str) -> Speed:
+    return Speed(name, lambda _: request.split(), _many_series, 100)
 
 
 CASES: Final = [

@@ -94,6 +94,7 @@ def test_paths_are_matched_alike(rng: Random) -> None:
 
 @pytest.mark.parametrize("sign", [b"<", b"<=", b">", b">=", b"==", b"!="])
 def test_scalars_are_compared_alike(sign: bytes) -> None:
+    left: object
     scalars = [*examples.SCALARS, 0.1, 0.30000000000000004, 0.3, 2**53 + 1, 2.0**53, -1e-7, "a b", "a\n", "é", "q"]
     for left in [*scalars, [], {}]:
         assert matched_alike(finish(parse(dumps([[left, right] for right in scalars]))), b"$[?@[0]%b@[1]]" % sign)
