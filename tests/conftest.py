@@ -156,8 +156,10 @@ def cluster_nodes() -> Iterator[Callable[..., list[Node]]]:
 
 
 def _empty(server: Server) -> None:
-    """Brings a shared server back to life if a test has ended it, and removes every key."""
+    """Brings a shared server back to life if a test has ended it, and removes every key and added user."""
     if server.process_ended():
         server.start()
     with server.client() as client:
         client.must("FLUSHALL")
+        for user in set(client.must("ACL", "USERS")) - {b"default"}:
+            client.must("ACL", "DELUSER", user)
