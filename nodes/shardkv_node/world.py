@@ -310,7 +310,7 @@ class NodeWorld:
         if self.cluster is None:
             raise ReplyError("ERR This instance has cluster support disabled")
         self.replication.client.unreachable = self.cluster.part_from(nodes)
-        self.replication.client.go_on()
+        self.replication.client.resume_stream()
 
     def delay_clients(self, seconds: float) -> None:
         """See World."""

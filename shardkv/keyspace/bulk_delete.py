@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from .table import KeyTable
 
 
-def give_up(database: Database, accounting: MemoryAccounting, keys: Iterable[bytes]) -> Sequence[bytes]:
+def evict_keys(database: Database, accounting: MemoryAccounting, keys: Iterable[bytes]) -> Sequence[bytes]:
     """Delete keys and return those that existed. The accounting must be complete."""
     database.make_dense()
     deleted, others, emptied, size, expiring = delete_embedded(database.values, list(keys))

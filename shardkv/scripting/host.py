@@ -71,10 +71,10 @@ class Sandbox:
         self._collect_above = COLLECT_ABOVE
         self.api = Api(port, self._lua.table_from, self, self._lua.get_memory_used)
         names = [name for name in NAMES if not (functions and name in EVAL_ONLY)]
-        self.short_way = port.short_way()
-        quicken = None if self.short_way is None else self.short_way.quickener(self._lua, lua51.__file__)
+        self.fast_path = port.fast_path()
+        quicken = None if self.fast_path is None else self.fast_path.quickener(self._lua, lua51.__file__)
         if quicken is None:
-            self.short_way = None
+            self.fast_path = None
         options = self._lua.table_from(
             {
                 b"depth": DEPTH_MAX,
@@ -114,8 +114,8 @@ class Sandbox:
         self._limit = max(limit, 4 * RESERVE) if limit else 0
         self._lua.set_max_memory(self._limit)
         self.api.ceiling = self._limit - RESERVE if self._limit else 1 << 62
-        if self.short_way is not None:
-            self.short_way.set_ceiling(self.api.ceiling)
+        if self.fast_path is not None:
+            self.fast_path.set_ceiling(self.api.ceiling)
 
     @property
     def memory(self) -> int:

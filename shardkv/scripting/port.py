@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Protocol
 
 
-class ShortWay(Protocol):
+class FastPath(Protocol):
     """The compiled fast path for redis.call, which bypasses Python."""
 
     def quickener(self, runtime: Any, library: str) -> Any:
@@ -18,7 +18,7 @@ class ShortWay(Protocol):
 class ScriptPort(Protocol):
     """The engine as a running script sees it."""
 
-    def short_way(self) -> ShortWay | None:
+    def fast_path(self) -> FastPath | None:
         """A compiled fast path for a new interpreter, if available."""
 
     def mind_the_time(self) -> None:

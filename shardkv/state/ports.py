@@ -10,7 +10,7 @@ from ..cluster.nodes import NodeId
 from ..cluster.proxy.remote_requests import Plan
 from ..declaration.spec import Command
 from ..errors import ReplyError
-from ..scripting.port import ShortWay
+from ..scripting.port import FastPath
 from .session import Session
 
 
@@ -157,7 +157,7 @@ class DataPlane(Protocol):
         """Hand the current round back to Python."""
 
 
-class NestedCalls(ShortWay, Protocol):
+class NestedCalls(FastPath, Protocol):
     """The lane's entry point for commands inside EXEC and scripts."""
 
     def execute(

@@ -136,7 +136,7 @@ class SimNode(EngineClient):
         if self.connection is not None:
             self.sim.end(self.connection)
 
-    def go_on(self) -> None:
+    def resume_stream(self) -> None:
         """See ``Transport``."""
         self.todo.append(Streamed(b""))
 

@@ -311,7 +311,7 @@ class ClusterNode:
         if node.ip and replication.address != address:
             replication.follow(*address)
         else:
-            replication.downstream.transport.go_on()  # its address may have only just been confirmed
+            replication.downstream.transport.resume_stream()  # its address may have only just been confirmed
 
     def may_copy(self) -> bool:
         """Whether this replica may sync from its primary's address."""

@@ -141,9 +141,9 @@ class ReplicationManager:
         """See ``Transport``."""
         self.client.break_link()
 
-    def go_on(self) -> None:
+    def resume_stream(self) -> None:
         """See ``Transport``."""
-        self.client.go_on()
+        self.client.resume_stream()
 
     def request_snapshot(self) -> None:
         """See ``Transport``."""

@@ -82,7 +82,7 @@ class ReplicaClient:
         """Whether a simulated partition separates this node from its primary."""
         return self._replication.address in self.unreachable
 
-    def go_on(self) -> None:
+    def resume_stream(self) -> None:
         """Process the buffered stream again, even without new data."""
         self._wait.cancel()
 

@@ -9,7 +9,7 @@ from ...errors import ReplyError
 from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int
 from ...state.context import Context
 from ..strings.options import invalid_expiry
-from .keys import glance
+from .keys import look_no_touch
 
 _KEY = key("key", KeyUse.RW | KeyUse.UPDATE)
 _CONDITION = maybe(one_of("condition", flag("NX"), flag("XX"), flag("GT"), flag("LT")))
@@ -144,7 +144,7 @@ def persist(ctx: Context, name: bytes) -> int:
 
 def _expiry(ctx: Context, name: bytes) -> int:
     """Unix milliseconds, or -1 without an expiry, -2 without a key."""
-    if glance(ctx, name) is None:
+    if look_no_touch(ctx, name) is None:
         return -2
     at = ctx.db.expiry(name)
     return -1 if at is None else at

@@ -25,7 +25,7 @@ _SUM = ("request_policy:multi_shard", "response_policy:agg_sum")
 _RANDOM_TRIES = 100
 
 
-def glance(ctx: Context, name: bytes) -> Any:
+def look_no_touch(ctx: Context, name: bytes) -> Any:
     """The unexpired value of any type, without updating the key's access time."""
     access, usage = ctx.db.access, ctx.db.usage
     slot = key_slot(name)
@@ -69,13 +69,13 @@ class Elsewhere:
 )
 def exists(ctx: Context, *names: bytes) -> int:
     """Counts how many of the keys exist; a key named twice counts twice."""
-    return sum(glance(ctx, name) is not None for name in names)
+    return sum(look_no_touch(ctx, name) is not None for name in names)
 
 
 @command("TYPE", key("key", KeyUse.RO), flags=Flags.READONLY | Flags.FAST, group="generic", since="1.0.0")
 def type_(ctx: Context, name: bytes) -> Simple:
     """Returns the type of the value at a key, or none if the key does not exist."""
-    held = glance(ctx, name)
+    held = look_no_touch(ctx, name)
     return Simple("none" if held is None else type_name(held))
 
 

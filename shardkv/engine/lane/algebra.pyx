@@ -12,10 +12,10 @@ from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
 from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, slot_get, slot_offset, type_of
 from .core cimport Lane
-from .doubles cimport parse_short_double, say_double
+from .doubles cimport add_reply_double, parse_short_double
 from .elements cimport THERE, UNKNOWN, Found, count_of, find_element
 from .keyspace cimport used
-from .output cimport DONE, LEFT, digits, say_bulk, say_integer, say_number
+from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .requests cimport Request, Word, integer, is_word, word
 
 cdef enum:
@@ -71,9 +71,9 @@ cdef int combine(Lane lane, Word *names, Query *query, PyObject *kind) except -1
         if (walked if query.operation == UNION else query.operands[0].size) > MAX_MEMBERS:
             return LEFT
         if kind == SET:
-            say_set(lane, query)
+            add_reply_set(lane, query)
         else:
-            say_sorted(lane, combined_scores(query), query.with_scores)
+            add_reply_sorted(lane, combined_scores(query), query.with_scores)
         lane.hits += query.count
         for i in range(query.count):
             used(lane, &keys[i])
@@ -125,7 +125,7 @@ cdef bint contains(PyObject *held, object probe, bytes member) except -1:
     return member in probe if found == UNKNOWN else found == THERE
 
 
-cdef int say_set(Lane lane, Query *query) except -1:
+cdef int add_reply_set(Lane lane, Query *query) except -1:
     cdef list members = members_of(<object>query.operands[0].value)
     cdef bint wanted = query.operation != DIFFERENCE
     cdef PyObject *other
@@ -138,12 +138,12 @@ cdef int say_set(Lane lane, Query *query) except -1:
             probe = (<object>other).probe()
             members = [member for member in members if contains(other, probe, member) == wanted]
     if query.operation == INTERSECTION_SIZE:
-        return say_integer(lane, len(members))
+        return add_reply_integer(lane, len(members))
     if query.operation == UNION:
         members = list(dict.fromkeys(members))
-    say_number(lane, c"~" if lane.resp3 else c"*", len(members))
+    add_reply_number(lane, c"~" if lane.resp3 else c"*", len(members))
     for member in members:
-        say_bulk(lane, <bytes>member, len(<bytes>member))
+        add_reply_bulk(lane, <bytes>member, len(<bytes>member))
     return DONE
 
 
@@ -228,7 +228,7 @@ cdef int compare_entries(const void *left, const void *right) noexcept:
 ctypedef int (*Comparison)(const void *, const void *) noexcept nogil
 
 
-cdef int say_sorted(Lane lane, dict scores, bint with_scores) except -1:
+cdef int add_reply_sorted(Lane lane, dict scores, bint with_scores) except -1:
     cdef Entry[MAX_MEMBERS] entries
     cdef int i, count = 0
     for member, score in scores.items():
@@ -236,13 +236,13 @@ cdef int say_sorted(Lane lane, dict scores, bint with_scores) except -1:
         entries[count].member = <PyObject *>member
         count += 1
     qsort(entries, count, sizeof(Entry), <Comparison><void *>compare_entries)
-    say_number(lane, c"*", count * 2 if with_scores and not lane.resp3 else count)
+    add_reply_number(lane, c"*", count * 2 if with_scores and not lane.resp3 else count)
     for i in range(count):
         if with_scores and lane.resp3:
-            say_number(lane, c"*", 2)
-        say_bulk(lane, PyBytes_AS_STRING(entries[i].member), PyBytes_GET_SIZE(entries[i].member))
+            add_reply_number(lane, c"*", 2)
+        add_reply_bulk(lane, PyBytes_AS_STRING(entries[i].member), PyBytes_GET_SIZE(entries[i].member))
         if with_scores:
-            say_double(lane, entries[i].score)
+            add_reply_double(lane, entries[i].score)
     return DONE
 
 

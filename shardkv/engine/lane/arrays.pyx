@@ -17,7 +17,7 @@ from .borrowed cimport (
 )
 from .core cimport Lane
 from .keyspace cimport used
-from .output cimport DONE, LEFT, say_bulk, say_integer, say_nil, say_number
+from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, is_word, word
 
 cdef extern from "string.h":
@@ -130,32 +130,32 @@ cdef inline int hit(Lane lane, Request *request) except -1:
     return DONE
 
 
-cdef int say_value(Lane lane, PyObject *value, size_t before) except -1:
+cdef int add_reply_value(Lane lane, PyObject *value, size_t before) except -1:
     """Write a value. If the reply gets too long, roll it back to ``before`` and return False."""
     if lane.size - before + PyBytes_GET_SIZE(value) > REPLY_MOST:
         lane.size = before
         return False
-    return say_bulk(lane, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
+    return add_reply_bulk(lane, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
 
 
-cdef int say_places(Lane lane, PyObject *held, long long start, long long count, size_t before) except -1:
+cdef int add_reply_places(Lane lane, PyObject *held, long long start, long long count, size_t before) except -1:
     cdef Place place = place_of(held, start)
     cdef long long offset
     for offset in range(count):
-        if not (say_value(lane, place.value, before) if step(&place, start + offset) else say_nil(lane)):
+        if not (add_reply_value(lane, place.value, before) if step(&place, start + offset) else add_reply_nil(lane)):
             return False
     return True
 
 
-cdef int say_elements(Lane lane, Place *found, long count, bint with_values) except -1:
+cdef int add_reply_elements(Lane lane, Place *found, long count, bint with_values) except -1:
     cdef size_t before = lane.size
     cdef long at
-    say_number(lane, c"*", count)
+    add_reply_number(lane, c"*", count)
     for at in range(count):
         if with_values:
-            say_number(lane, c"*", 2)
-        say_integer(lane, found[at].index)
-        if with_values and not say_value(lane, found[at].value, before):
+            add_reply_number(lane, c"*", 2)
+        add_reply_integer(lane, found[at].index)
+        if with_values and not add_reply_value(lane, found[at].value, before):
             return False
     return True
 
@@ -164,7 +164,7 @@ cdef int arget(Lane lane, Request *request) except -1:
     cdef long long index
     if not is_array(request) or not index_at(request, 2, &index):
         return LEFT
-    return say_places(lane, request.value, index, 1, lane.size) and hit(lane, request)
+    return add_reply_places(lane, request.value, index, 1, lane.size) and hit(lane, request)
 
 
 cdef int armget(Lane lane, Request *request) except -1:
@@ -173,28 +173,28 @@ cdef int armget(Lane lane, Request *request) except -1:
     cdef int at
     if not are_indexes(request, 1):
         return LEFT
-    say_number(lane, c"*", request.count - 2)
+    add_reply_number(lane, c"*", request.count - 2)
     for at in range(2, request.count):
         index_at(request, at, &index)
-        if not say_places(lane, request.value, index, 1, before):
+        if not add_reply_places(lane, request.value, index, 1, before):
             return LEFT
     return hit(lane, request)
 
 
-cdef inline int say_figure(Lane lane, Request *request, long long figure) except -1:
-    return figure >= 0 and say_integer(lane, figure) and hit(lane, request)
+cdef inline int add_reply_figure(Lane lane, Request *request, long long figure) except -1:
+    return figure >= 0 and add_reply_integer(lane, figure) and hit(lane, request)
 
 
 cdef int arlen(Lane lane, Request *request) except -1:
-    return is_array(request) and say_figure(lane, request, length_of(request.value))
+    return is_array(request) and add_reply_figure(lane, request, length_of(request.value))
 
 
 cdef int arcount(Lane lane, Request *request) except -1:
-    return is_array(request) and say_figure(lane, request, slot_int(request.value, COUNT))
+    return is_array(request) and add_reply_figure(lane, request, slot_int(request.value, COUNT))
 
 
 cdef int arnext(Lane lane, Request *request) except -1:
-    return is_array(request) and say_figure(lane, request, cursor_of(request.value))
+    return is_array(request) and add_reply_figure(lane, request, cursor_of(request.value))
 
 
 cdef int argetrange(Lane lane, Request *request) except -1:
@@ -202,8 +202,8 @@ cdef int argetrange(Lane lane, Request *request) except -1:
     cdef long long start = 0, end = 0
     if not forward_range(request, &start, &end) or end - start >= MANY:
         return LEFT
-    say_number(lane, c"*", end - start + 1)
-    return say_places(lane, request.value, start, end - start + 1, before) and hit(lane, request)
+    add_reply_number(lane, c"*", end - start + 1)
+    return add_reply_places(lane, request.value, start, end - start + 1, before) and hit(lane, request)
 
 
 cdef int arlastitems(Lane lane, Request *request) except -1:
@@ -217,10 +217,10 @@ cdef int arlastitems(Lane lane, Request *request) except -1:
     length = length_of(request.value)
     if not 0 < count <= MANY or cursor < 0 or length < 0:
         return LEFT
-    say_number(lane, c"*", count)
+    add_reply_number(lane, c"*", count)
     for at in range(count):
         index = cursor - 1 - at if backwards else cursor - count + at
-        if not say_places(lane, request.value, index + length if index < 0 else index, 1, before):
+        if not add_reply_places(lane, request.value, index + length if index < 0 else index, 1, before):
             return LEFT
     return hit(lane, request)
 
@@ -240,7 +240,7 @@ cdef int arscan(Lane lane, Request *request) except -1:
             return LEFT
         found[count] = place
         count += 1
-    return limit > 0 and say_elements(lane, found, count, True) and hit(lane, request)
+    return limit > 0 and add_reply_elements(lane, found, count, True) and hit(lane, request)
 
 
 cdef int argrep(Lane lane, Request *request) except -1:
@@ -278,7 +278,7 @@ cdef int argrep(Lane lane, Request *request) except -1:
         if fits:
             found[count] = place
             count += 1
-    return say_elements(lane, found, count, with_values) and hit(lane, request)
+    return add_reply_elements(lane, found, count, with_values) and hit(lane, request)
 
 
 cdef bint searches(object automaton, bytes text) except -1:
@@ -330,9 +330,9 @@ cdef int arop(Lane lane, Request *request) except -1:
         if not -PLAIN_MOST < result < PLAIN_MOST:
             return LEFT
     if counts:
-        return say_figure(lane, request, count)
+        return add_reply_figure(lane, request, count)
     cdef bytes shown = b"%d" % result
-    return (say_bulk(lane, shown, len(shown)) if count else say_nil(lane)) and hit(lane, request)
+    return (add_reply_bulk(lane, shown, len(shown)) if count else add_reply_nil(lane)) and hit(lane, request)
 
 
 # ---- writing
@@ -364,7 +364,7 @@ cdef int arset(Lane lane, Request *request) except -1:
     for at in range(3, request.count):
         added += put(request.value, <unsigned long long>index + at - 3, &request.word[at])
     lane.changed(request, request.count - 3)
-    return say_integer(lane, added)
+    return add_reply_integer(lane, added)
 
 
 cdef int armset(Lane lane, Request *request) except -1:
@@ -376,7 +376,7 @@ cdef int armset(Lane lane, Request *request) except -1:
         index_at(request, at, &index)
         added += put(request.value, index, &request.word[at + 1])
     lane.changed(request, request.count // 2 - 1)
-    return say_integer(lane, added)
+    return add_reply_integer(lane, added)
 
 
 cdef int write_at_cursor(Lane lane, Request *request, int first, long long size) except -1:
@@ -389,7 +389,7 @@ cdef int write_at_cursor(Lane lane, Request *request, int first, long long size)
         put(request.value, cursor - 1, &request.word[at])
     slot_set(request.value, CURSOR, cursor)
     lane.changed(request, request.count - first)
-    return say_integer(lane, cursor - 1)
+    return add_reply_integer(lane, cursor - 1)
 
 
 cdef int arinsert(Lane lane, Request *request) except -1:
@@ -413,7 +413,7 @@ cdef int arseek(Lane lane, Request *request) except -1:
         return LEFT
     slot_set(request.value, CURSOR, index)
     lane.changed(request, 1)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef long long delete_range(PyObject *held, long long start, long long end) except -1:
@@ -449,7 +449,7 @@ cdef int ardel(Lane lane, Request *request) except -1:
         lane.changed(request, deleted)
     else:
         used(lane, request)
-    return say_integer(lane, deleted)
+    return add_reply_integer(lane, deleted)
 
 
 cdef int ardelrange(Lane lane, Request *request) except -1:
@@ -464,7 +464,7 @@ cdef int ardelrange(Lane lane, Request *request) except -1:
         lane.changed(request, deleted)
     else:
         used(lane, request)
-    return say_integer(lane, deleted)
+    return add_reply_integer(lane, deleted)
 
 
 cdef int arinfo(Lane lane, Request *request) except -1:
@@ -484,10 +484,10 @@ cdef int arinfo(Lane lane, Request *request) except -1:
     while directory * size < length:
         directory *= 2
     figures = (slot_int(request.value, COUNT), length, cursor, slices, directory, 0, size)
-    say_number(lane, c"%" if lane.resp3 else c"*", len(INFO_FIELDS) * (1 if lane.resp3 else 2))
+    add_reply_number(lane, c"%" if lane.resp3 else c"*", len(INFO_FIELDS) * (1 if lane.resp3 else 2))
     for name, figure in zip(INFO_FIELDS, figures):
-        say_bulk(lane, name, len(name))
-        say_integer(lane, figure)
+        add_reply_bulk(lane, name, len(name))
+        add_reply_integer(lane, figure)
     return hit(lane, request)
 
 

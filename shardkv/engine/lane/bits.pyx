@@ -9,7 +9,7 @@ from ...values.kernels cimport popcount
 from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyLong_CheckExact
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport DONE, LEFT, say, say_integer
+from .output cimport DONE, LEFT, add_reply, add_reply_integer
 from .requests cimport Request, Word, integer, is_word, word
 from .parts cimport MOST, reach
 
@@ -25,12 +25,12 @@ cdef int getbit(Lane lane, Request *request) except -1:
     if not integer(&request.word[2], &offset) or offset < 0 or offset >> 3 >= MOST:
         return LEFT
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     if not reach(request.value, &text, &size):
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, offset >> 3 < size and text[offset >> 3] >> (7 - (offset & 7)) & 1)
+    return add_reply_integer(lane, offset >> 3 < size and text[offset >> 3] >> (7 - (offset & 7)) & 1)
 
 
 cdef int setbit(Lane lane, Request *request) except -1:
@@ -48,10 +48,10 @@ cdef int setbit(Lane lane, Request *request) except -1:
     mark = <char>(1 << (7 - (offset & 7)))
     if wanted == ((text[0] & mark) != 0):
         used(lane, request)
-        return say_integer(lane, wanted)
+        return add_reply_integer(lane, wanted)
     text[0] ^= mark
     lane.changed(request, 1)
-    return say_integer(lane, 1 - wanted)
+    return add_reply_integer(lane, 1 - wanted)
 
 
 cdef int bitcount(Lane lane, Request *request) except -1:
@@ -62,7 +62,7 @@ cdef int bitcount(Lane lane, Request *request) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, popcount(text, size))
+    return add_reply_integer(lane, popcount(text, size))
 
 
 cdef int bitpos(Lane lane, Request *request) except -1:
@@ -75,7 +75,7 @@ cdef int bitpos(Lane lane, Request *request) except -1:
         return LEFT
     bit = request.word[2].text[0] - c"0"
     if request.value == NULL:
-        return say_integer(lane, -bit) if miss(lane) else LEFT
+        return add_reply_integer(lane, -bit) if miss(lane) else LEFT
     if not reach(request.value, &text, &size) or size > MOST:
         return LEFT
     lane.hits += 1
@@ -84,11 +84,11 @@ cdef int bitpos(Lane lane, Request *request) except -1:
     while at < size and text[at] == other:
         at += 1
     if at == size:
-        return say_integer(lane, -1 if bit or not size else size * 8)
+        return add_reply_integer(lane, -1 if bit or not size else size * 8)
     at *= 8
     while text[at >> 3] >> (7 - (at & 7)) & 1 != bit:
         at += 1
-    return say_integer(lane, at)
+    return add_reply_integer(lane, at)
 
 
 # ---- numbers of any width
@@ -145,17 +145,17 @@ cdef int bitfield(Lane lane, Request *request) except -1:
     text = PyByteArray_AS_STRING(request.value)
     mask = ~0ULL >> (64 - width)
     before = read_field(text, offset, width)
-    say(lane, b"*1\r\n", 4)
+    add_reply(lane, b"*1\r\n", 4)
     if request.count == 5:
         lane.hits += 1
         used(lane, request)
-        return say_integer(lane, meant(before, width, negative))
+        return add_reply_integer(lane, meant(before, width, negative))
     if request.word[2].size == 3:
         after = number & mask
-        say_integer(lane, meant(before, width, negative))
+        add_reply_integer(lane, meant(before, width, negative))
     else:
         after = before + number & mask
-        say_integer(lane, meant(after, width, negative))
+        add_reply_integer(lane, meant(after, width, negative))
     if after == before:
         used(lane, request)
         return DONE
@@ -234,9 +234,9 @@ cdef int combine(Lane lane, Request *request, char operation, Request *keys, int
             used(lane, &keys[i])
     lane.put(&keys[0], result)
     used(lane, &keys[0])
-    lane.dirtied(1)
+    lane.add_dirty(1)
     lane.propagate(request.start, request.end - request.start)
-    return say_integer(lane, longest)
+    return add_reply_integer(lane, longest)
 
 
 cdef void merge(char operation, char *made, Py_ssize_t longest, const char *text, Py_ssize_t size) noexcept:

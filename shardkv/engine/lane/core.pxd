@@ -98,7 +98,7 @@ cdef class Lane(Keyspace):
     cdef int execute(self, Turn *turn, Request *request) except -1
     cdef int follow(self, Turn *turn, Request *request) except -1
     cdef int take(self, Request *request) except -1
-    cdef int book(self, Turn *turn, Request *request, size_t before) except -1
+    cdef int record_call(self, Turn *turn, Request *request, size_t before) except -1
     cdef list words_of(self, Request *request)
     cdef bint served_here(self, Request *request, Known known, list words) except -1
     cdef int perform(self, Turn *turn, list words) except -1

@@ -24,7 +24,7 @@ from .borrowed cimport (
     slot_add, slot_get, slot_offset, slot_set,
 )
 from .keyspace cimport DIRTY, VALUES, Keyspace
-from .output cimport DONE, LEFT, say, say_bulk, say_integer, say_nil, say_number
+from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport KEPT_MOST, Names, Request, Turn, Word, cut
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
@@ -405,10 +405,10 @@ cdef class Lane(Keyspace):
             return self.follow(turn, request)
         if self.reads_only:
             if (<Known>request.known).reads and self.take(request):
-                return self.book(turn, request, before)
+                return self.record_call(turn, request, before)
             return perform(self, turn, words_of(self, request))
         if self.take(request):
-            return self.book(turn, request, before)
+            return self.record_call(turn, request, before)
         return call_plain(self, turn, request)
 
     cdef int follow(self, Turn *turn, Request *request) except -1:
@@ -417,7 +417,7 @@ cdef class Lane(Keyspace):
         cdef size_t before = self.size
         if known.writes and self.take(request):
             self.size = before
-            return self.book(turn, request, before)
+            return self.record_call(turn, request, before)
         if not known.writes or not known.keyed or known.scripted or not known.fewest <= request.count <= known.most:
             self.refused = request.end
             return leave(self, turn, request.start)
@@ -450,7 +450,7 @@ cdef class Lane(Keyspace):
             self.settle(request)
         return DONE
 
-    cdef int book(self, Turn *turn, Request *request, size_t before) except -1:
+    cdef int record_call(self, Turn *turn, Request *request, size_t before) except -1:
         """Count a request that its path has answered."""
         cdef Known known = <Known>request.known
         self.stamped = False

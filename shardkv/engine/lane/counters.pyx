@@ -9,7 +9,7 @@ from ...keyspace.table.compact cimport AS_INTEGER, AS_TEXT, Entry, integer_of, v
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact
 from .core cimport Lane
 from .keyspace cimport used
-from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_number
+from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .requests cimport Request, Word, integer, is_word, word
 
 #: Numbers below this can be added without overflow.
@@ -34,7 +34,7 @@ cdef int count_by(Lane lane, Request *request, long long by) except -1:
     number += by
     lane.embed(request, AS_INTEGER, &number, sizeof(number), 0)
     lane.changed(request, 1)
-    return say_integer(lane, number)
+    return add_reply_integer(lane, number)
 
 
 cdef int incr(Lane lane, Request *request) except -1:
@@ -136,9 +136,9 @@ cdef int add_integer(Lane lane, Request *request, Bounded *asked) except -1:
         total = old
         if request.value != NULL:
             used(lane, request)
-    say_number(lane, c"*", 2)
-    say_integer(lane, total)
-    return say_integer(lane, total - old)
+    add_reply_number(lane, c"*", 2)
+    add_reply_integer(lane, total)
+    return add_reply_integer(lane, total - old)
 
 
 cdef inline bytes text_or_none(Word *given):
@@ -158,33 +158,33 @@ cdef int add_float(Lane lane, Request *request, Bounded *asked) except -1:
         store(lane, request, total, word(total, len(total)), asked.milliseconds)
     else:
         used(lane, request)
-    say_number(lane, c"*", 2)
+    add_reply_number(lane, c"*", 2)
     for shown in (total, applied):
         if lane.resp3:
-            say(lane, b",", 1)
-            say(lane, shown, len(shown))
-            say(lane, b"\r\n", 2)
+            add_reply(lane, b",", 1)
+            add_reply(lane, shown, len(shown))
+            add_reply(lane, b"\r\n", 2)
         else:
-            say_bulk(lane, shown, len(shown))
+            add_reply_bulk(lane, shown, len(shown))
     return DONE
 
 
 cdef int store(Lane lane, Request *request, object total, Word text, long long milliseconds) except -1:
     """Set a number and, unless ``milliseconds`` is 0, its expiry; both are propagated as a SET."""
     cdef char[24] moment
-    cdef Word[5] told
+    cdef Word[5] rewritten
     lane.put(request, total)
-    told[0] = word(b"SET", 3)
-    told[1] = request.word[1]
-    told[2] = text
-    told[3] = word(b"KEEPTTL", 7)
+    rewritten[0] = word(b"SET", 3)
+    rewritten[1] = request.word[1]
+    rewritten[2] = text
+    rewritten[3] = word(b"KEEPTTL", 7)
     if milliseconds:
         lane.expire_at(request, lane.now + milliseconds)
-        told[3] = word(b"PXAT", 4)
-        told[4] = word(moment, digits(moment, lane.now + milliseconds) - moment)
+        rewritten[3] = word(b"PXAT", 4)
+        rewritten[4] = word(moment, digits(moment, lane.now + milliseconds) - moment)
     used(lane, request)
-    lane.dirtied(1)
-    return lane.tell(told, 5 if milliseconds else 4)
+    lane.add_dirty(1)
+    return lane.propagate_words(rewritten, 5 if milliseconds else 4)
 
 
 cdef int incrbyfloat(Lane lane, Request *request) except -1:
@@ -194,7 +194,7 @@ cdef int incrbyfloat(Lane lane, Request *request) except -1:
     if total is None:
         return LEFT
     store(lane, request, total, word(total, len(total)), 0)
-    return say_bulk(lane, total, len(total))
+    return add_reply_bulk(lane, total, len(total))
 
 
 def install(Lane lane):

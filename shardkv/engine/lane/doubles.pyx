@@ -6,7 +6,7 @@ from libc.math cimport fabs, floor, frexp, isfinite, ldexp, signbit
 from libc.stdint cimport uint64_t
 from libc.string cimport memchr, memcpy, memmove
 
-from .output cimport digits, say, say_bulk
+from .output cimport add_reply, add_reply_bulk, digits
 
 from ...resp.numbers import format_double
 
@@ -101,7 +101,7 @@ cdef char *in_redis_notation(char *text, char *end) noexcept:
     return digits(end + 2, point - first - 1)
 
 
-cdef int say_double(Output output, double number) except -1:
+cdef int add_reply_double(Output output, double number) except -1:
     """A double in RESP3, a bulk string in RESP2."""
     cdef char[LONGEST] buffer
     cdef char *text = buffer
@@ -114,7 +114,7 @@ cdef int say_double(Output output, double number) except -1:
         text = written
         end = text + len(written)
     if not output.resp3:
-        return say_bulk(output, text, end - text)
-    say(output, b",", 1)
-    say(output, text, end - text)
-    return say(output, b"\r\n", 2)
+        return add_reply_bulk(output, text, end - text)
+    add_reply(output, b",", 1)
+    add_reply(output, text, end - text)
+    return add_reply(output, b"\r\n", 2)

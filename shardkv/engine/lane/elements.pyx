@@ -11,7 +11,7 @@ from .borrowed cimport (
     PyDict_GetItemWithError, PyDict_Next, PyList_GET_ITEM, PyList_GET_SIZE, type_of,
 )
 from .buckets cimport BUCKETS, bucket_of, dicts_of, draw, key_at, key_count
-from .output cimport DONE, LEFT, say_bulk, say_number
+from .output cimport DONE, LEFT, add_reply_bulk, add_reply_number
 from .requests cimport integer
 
 cdef long LARGE = random_picks.LARGE
@@ -129,7 +129,7 @@ cdef Found find_element(PyObject *data, Word *key, Word *value, bint pairs) exce
     return THERE
 
 
-cdef bint say_elements(Lane lane, PyObject *data, bint pairs, bint keys, bint values) except -1:
+cdef bint add_reply_elements(Lane lane, PyObject *data, bint pairs, bint keys, bint values) except -1:
     """Write all keys, all values, or both, without a header; a map is packed as ``pairs``.
 
     False, with nothing written, if Python must handle it.
@@ -151,27 +151,27 @@ cdef bint say_elements(Lane lane, PyObject *data, bint pairs, bint keys, bint va
                 lane.size = before
                 return False
             if keys:
-                say_bulk(lane, key.text, key.size)
+                add_reply_bulk(lane, key.text, key.size)
             if values:
-                say_bulk(lane, value.text, value.size)
+                add_reply_bulk(lane, value.text, value.size)
         return True
     if type_of(data) == BUCKETS:
         held = dicts_of(data)
         for i in range(PyList_GET_SIZE(held)):
-            say_elements(lane, PyList_GET_ITEM(held, i), pairs, keys, values)
+            add_reply_elements(lane, PyList_GET_ITEM(held, i), pairs, keys, values)
         return True
     if not PyDict_CheckExact(data):
         return False
     place = 0
     while PyDict_Next(data, &place, &name, &text):
         if keys:
-            say_bulk(lane, PyBytes_AS_STRING(name), PyBytes_GET_SIZE(name))
+            add_reply_bulk(lane, PyBytes_AS_STRING(name), PyBytes_GET_SIZE(name))
         if values:
-            say_bulk(lane, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
+            add_reply_bulk(lane, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
     return True
 
 
-cdef int say_random(Lane lane, PyObject *data, Word *wanted) except -1:
+cdef int add_reply_random(Lane lane, PyObject *data, Word *wanted) except -1:
     """Write a random key, or ``wanted`` distinct ones if they are a small part of the collection."""
     cdef PyObject *held
     cdef PyObject *key
@@ -185,14 +185,14 @@ cdef int say_random(Lane lane, PyObject *data, Word *wanted) except -1:
             key = draw(data, rng, &held)
         else:
             return LEFT
-        return say_bulk(lane, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
+        return add_reply_bulk(lane, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
     if type_of(data) != BUCKETS or not integer(wanted, &count):
         return LEFT
     if not 0 < count <= DRAWN or key_count(data) <= LARGE or count * SPARSE > key_count(data):
         return LEFT
     while PyDict_GET_SIZE(<PyObject *>found) < count:
         found[<object>draw(data, rng, &held)] = None
-    say_number(lane, c"*", count)
+    add_reply_number(lane, c"*", count)
     for name in found:
-        say_bulk(lane, PyBytes_AS_STRING(<PyObject *>name), PyBytes_GET_SIZE(<PyObject *>name))
+        add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>name), PyBytes_GET_SIZE(<PyObject *>name))
     return DONE

@@ -13,9 +13,9 @@ from ...values.kernels cimport distance, locate
 from ...values.kernels import score_ranges
 from ...values.zsets import ZSetValue
 from .core cimport Lane
-from .doubles cimport parse_double, say_double
+from .doubles cimport add_reply_double, parse_double
 from .keyspace cimport used
-from .output cimport DONE, LEFT, say_bulk, say_integer, say_number
+from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_number
 from .requests cimport Request, Word, integer, is_word
 
 cdef enum:
@@ -70,16 +70,16 @@ cdef double parse_unit(Word *name) noexcept:
     return 1609.34 if is_word(name, b"MI", 2) else 0.0
 
 
-cdef int say_point(Lane lane, Point point) except -1:
-    say_number(lane, c"*", 2)
-    say_double(lane, point.x)
-    return say_double(lane, point.y)
+cdef int add_reply_point(Lane lane, Point point) except -1:
+    add_reply_number(lane, c"*", 2)
+    add_reply_double(lane, point.x)
+    return add_reply_double(lane, point.y)
 
 
-cdef int say_length(Lane lane, double length) except -1:
+cdef int add_reply_length(Lane lane, double length) except -1:
     cdef char *text = PyOS_double_to_string(length, c"f", 4, 0, NULL)
     try:
-        return say_bulk(lane, text, strlen(text))
+        return add_reply_bulk(lane, text, strlen(text))
     finally:
         PyMem_Free(text)
 
@@ -90,12 +90,12 @@ cdef int geopos(Lane lane, Request *request) except -1:
     cdef int i
     if not is_sorted_set(request):
         return LEFT
-    say_number(lane, c"*", request.count - 2)
+    add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
         if not find_member(request, &request.word[i], &point):
             lane.size = before
             return LEFT
-        say_point(lane, point)
+        add_reply_point(lane, point)
     return hit(lane, request)
 
 
@@ -106,7 +106,7 @@ cdef int geodist(Lane lane, Request *request) except -1:
         return LEFT
     if not find_member(request, &request.word[2], &one) or not find_member(request, &request.word[3], &other):
         return LEFT
-    say_length(lane, distance(one.x, one.y, other.x, other.y) / unit)
+    add_reply_length(lane, distance(one.x, one.y, other.x, other.y) / unit)
     return hit(lane, request)
 
 
@@ -225,17 +225,17 @@ cdef int geosearch(Lane lane, Request *request) except -1:
     if search.count:
         del found[search.count:]
     details = search.with_distance + search.with_hash + search.with_point
-    say_number(lane, c"*", len(found))
+    add_reply_number(lane, c"*", len(found))
     for away, score, member in found:
         if details:
-            say_number(lane, c"*", 1 + details)
-        say_bulk(lane, <bytes>member, len(<bytes>member))
+            add_reply_number(lane, c"*", 1 + details)
+        add_reply_bulk(lane, <bytes>member, len(<bytes>member))
         if search.with_distance:
-            say_length(lane, <double>away / search.unit)
+            add_reply_length(lane, <double>away / search.unit)
         if search.with_hash:
-            say_integer(lane, <long long><double>score)
+            add_reply_integer(lane, <long long><double>score)
         if search.with_point and decode(score, &point):
-            say_point(lane, point)
+            add_reply_point(lane, point)
     return hit(lane, request)
 
 

@@ -15,10 +15,12 @@ from .borrowed cimport (
 from .buckets cimport BUCKETS, put_element
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil, say_number
+from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .requests cimport Request, Word, integer, word
-from .packing cimport AT_ONCE, bear, distinct, pack_words, write_count, write_word
-from .elements cimport MISSING, THERE, UNKNOWN, Found, count_of, find_element, next_element, say_elements, say_random
+from .packing cimport AT_ONCE, add_collection, distinct, pack_words, write_count, write_word
+from .elements cimport (
+    Found, MISSING, THERE, UNKNOWN, add_reply_elements, add_reply_random, count_of, find_element, next_element,
+)
 
 cdef PyObject *HASH = <PyObject *>HashValue
 cdef Py_ssize_t DATA = slot_offset(HashValue, b"_data")
@@ -51,7 +53,7 @@ cdef int hget(Lane lane, Request *request) except -1:
     cdef Word value
     cdef Found found
     if request.value == NULL:
-        return say_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else LEFT
     data = fields_of(lane, request)
     if data == NULL:
         return LEFT
@@ -60,7 +62,7 @@ cdef int hget(Lane lane, Request *request) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_bulk(lane, value.text, value.size) if found == THERE else say_nil(lane)
+    return add_reply_bulk(lane, value.text, value.size) if found == THERE else add_reply_nil(lane)
 
 
 cdef int hexists(Lane lane, Request *request) except -1:
@@ -68,7 +70,7 @@ cdef int hexists(Lane lane, Request *request) except -1:
     cdef Word value
     cdef Found found
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     data = fields_of(lane, request)
     if data == NULL:
         return LEFT
@@ -77,7 +79,7 @@ cdef int hexists(Lane lane, Request *request) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, found == THERE)
+    return add_reply_integer(lane, found == THERE)
 
 
 cdef int hstrlen(Lane lane, Request *request) except -1:
@@ -85,7 +87,7 @@ cdef int hstrlen(Lane lane, Request *request) except -1:
     cdef Word value
     cdef Found found
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     data = fields_of(lane, request)
     if data == NULL:
         return LEFT
@@ -94,19 +96,19 @@ cdef int hstrlen(Lane lane, Request *request) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, value.size if found == THERE else 0)
+    return add_reply_integer(lane, value.size if found == THERE else 0)
 
 
 cdef int hlen(Lane lane, Request *request) except -1:
     cdef PyObject *data
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     data = fields_of(lane, request)
     if data == NULL:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, count_of(data) if PyBytes_CheckExact(data) else len(<object>request.value))
+    return add_reply_integer(lane, count_of(data) if PyBytes_CheckExact(data) else len(<object>request.value))
 
 
 cdef int hmget(Lane lane, Request *request) except -1:
@@ -122,23 +124,23 @@ cdef int hmget(Lane lane, Request *request) except -1:
         data = fields_of(lane, request)
         if data == NULL:
             return LEFT
-    say_number(lane, c"*", request.count - 2)
+    add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
         found = MISSING if data == NULL else find_element(data, &request.word[i], &value, True)
         if found == UNKNOWN:
             lane.size = before
             return LEFT
         if found == THERE:
-            say_bulk(lane, value.text, value.size)
+            add_reply_bulk(lane, value.text, value.size)
         else:
-            say_nil(lane)
+            add_reply_nil(lane)
     if data != NULL:
         lane.hits += 1
         used(lane, request)
     return DONE
 
 
-cdef int say_hash(Lane lane, Request *request, bint keys, bint values) except -1:
+cdef int add_reply_hash(Lane lane, Request *request, bint keys, bint values) except -1:
     cdef PyObject *data
     cdef Py_ssize_t count
     cdef size_t before = lane.size
@@ -146,7 +148,7 @@ cdef int say_hash(Lane lane, Request *request, bint keys, bint values) except -1
     if request.value == NULL:
         if not miss(lane):
             return LEFT
-        return say_number(lane, c"%" if both and lane.resp3 else c"*", 0)
+        return add_reply_number(lane, c"%" if both and lane.resp3 else c"*", 0)
     data = fields_of(lane, request)
     if data == NULL or not (PyBytes_CheckExact(data) or PyDict_CheckExact(data) or type_of(data) == BUCKETS):
         return LEFT
@@ -154,10 +156,10 @@ cdef int say_hash(Lane lane, Request *request, bint keys, bint values) except -1
     if count > MANY:
         return LEFT
     if both and lane.resp3:
-        say_number(lane, c"%", count)
+        add_reply_number(lane, c"%", count)
     else:
-        say_number(lane, c"*", 2 * count if both else count)
-    if not say_elements(lane, data, True, keys, values):
+        add_reply_number(lane, c"*", 2 * count if both else count)
+    if not add_reply_elements(lane, data, True, keys, values):
         lane.size = before
         return LEFT
     lane.hits += 1
@@ -166,15 +168,15 @@ cdef int say_hash(Lane lane, Request *request, bint keys, bint values) except -1
 
 
 cdef int hgetall(Lane lane, Request *request) except -1:
-    return say_hash(lane, request, True, True)
+    return add_reply_hash(lane, request, True, True)
 
 
 cdef int hkeys(Lane lane, Request *request) except -1:
-    return say_hash(lane, request, True, False)
+    return add_reply_hash(lane, request, True, False)
 
 
 cdef int hvals(Lane lane, Request *request) except -1:
-    return say_hash(lane, request, False, True)
+    return add_reply_hash(lane, request, False, True)
 
 
 # ---- writing
@@ -231,7 +233,7 @@ cdef bint make_of(Lane lane, Request *request, Word *pairs, int count) except -1
         return False
     made = HashValue()
     slot_set(<PyObject *>made, DATA, pack_words(pairs, count, True, False))
-    bear(lane, request, made)
+    add_collection(lane, request, made)
     return True
 
 
@@ -240,35 +242,35 @@ cdef int make(Lane lane, Request *request) except -1:
     if not make_of(lane, request, &request.word[2], count):
         return LEFT
     lane.changed(request, count // 2)
-    return say_integer(lane, count // 2)
+    return add_reply_integer(lane, count // 2)
 
 
 cdef int himport_set(Lane lane, Request *request) except -1:
     """HIMPORT SET of a new key, propagated as HSET."""
     cdef Request other = request[0]
-    cdef Word[2 * AT_ONCE + 2] told
+    cdef Word[2 * AT_ONCE + 2] rewritten
     cdef int i, count = request.count - 4
     cdef tuple fields = (<object>lane.session).fieldsets.get(request.word[3].text[: request.word[3].size])
     if lane.attended or fields is None or len(fields) != count or count > AT_ONCE:
         return LEFT
-    told[0] = word(b"HSET", 4)
-    told[1] = request.word[2]
+    rewritten[0] = word(b"HSET", 4)
+    rewritten[1] = request.word[2]
     for i in range(count):
-        told[2 * i + 2] = word(<bytes>fields[i], len(<bytes>fields[i]))
-        told[2 * i + 3] = request.word[i + 4]
+        rewritten[2 * i + 2] = word(<bytes>fields[i], len(<bytes>fields[i]))
+        rewritten[2 * i + 3] = request.word[i + 4]
     other.key = NULL
     lane.writing = True  # not set automatically for a subcommand
     try:
-        if not lane.seek(&other, &told[1]) or other.value != NULL or not make_of(lane, &other, &told[2], 2 * count):
+        if not lane.seek(&other, &rewritten[1]) or other.value != NULL or not make_of(lane, &other, &rewritten[2], 2 * count):
             return LEFT
         used(lane, &other)
-        lane.dirtied(count)
-        lane.tell(told, 2 * count + 2)
+        lane.add_dirty(count)
+        lane.propagate_words(rewritten, 2 * count + 2)
         if lane.accounting != NULL:
             lane.settle(&other)
     finally:
         Py_XDECREF(other.key)
-    return say(lane, b"+OK\r\n", 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 cdef int hset(Lane lane, Request *request) except -1:
@@ -279,7 +281,7 @@ cdef int hset(Lane lane, Request *request) except -1:
         return make(lane, request)
     if set_embedded(lane, request, &request.word[2], request.count - 2, &created, False):
         lane.changed(request, (request.count - 2) // 2)
-        return say_integer(lane, created)
+        return add_reply_integer(lane, created)
     if request.count & 1 or request.count > 64 or request.count - 2 > 2 * lane.hash_most:
         return LEFT
     data = fields_of(lane, request)
@@ -294,7 +296,7 @@ cdef int hset(Lane lane, Request *request) except -1:
     for i in range(2, request.count, 2):
         created += put_field(lane, request, data, &request.word[i], &request.word[i + 1])
     lane.changed(request, (request.count - 2) // 2)
-    return say_integer(lane, created)
+    return add_reply_integer(lane, created)
 
 
 cdef int hmset(Lane lane, Request *request) except -1:
@@ -302,7 +304,7 @@ cdef int hmset(Lane lane, Request *request) except -1:
     if not hset(lane, request):
         return LEFT
     lane.size = before
-    return say(lane, b"+OK\r\n", 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 cdef int hsetnx(Lane lane, Request *request) except -1:
@@ -319,11 +321,11 @@ cdef int hsetnx(Lane lane, Request *request) except -1:
         return LEFT
     if found == THERE:
         used(lane, request)
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     if not set_field(lane, request, request.word[3]):
         return LEFT
     lane.changed(request, 1)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef int hincrby(Lane lane, Request *request) except -1:
@@ -349,7 +351,7 @@ cdef int hincrby(Lane lane, Request *request) except -1:
     if not set_field(lane, request, value):
         return LEFT
     lane.changed(request, 1)
-    return say_integer(lane, number)
+    return add_reply_integer(lane, number)
 
 
 cdef int hdel(Lane lane, Request *request) except -1:
@@ -360,7 +362,7 @@ cdef int hdel(Lane lane, Request *request) except -1:
     if request.count != 3:
         return LEFT
     if request.value == NULL:
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     data = fields_of(lane, request)
     if data == NULL:
         return LEFT
@@ -369,7 +371,7 @@ cdef int hdel(Lane lane, Request *request) except -1:
         return LEFT
     if found == MISSING:
         used(lane, request)
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     if not delete_embedded(lane, request, &request.word[2]):
         data = live_fields(lane, request)
         if data == NULL or not PyDict_CheckExact(data) or PyDict_GET_SIZE(data) == 1:
@@ -377,7 +379,7 @@ cdef int hdel(Lane lane, Request *request) except -1:
         name = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
         PyDict_DelItem(data, <PyObject *>name)
     lane.changed(request, 1)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef int hrandfield(Lane lane, Request *request) except -1:
@@ -385,7 +387,7 @@ cdef int hrandfield(Lane lane, Request *request) except -1:
     if request.value == NULL or request.count > 3:
         return LEFT
     data = fields_of(lane, request)
-    if data == NULL or not say_random(lane, data, &request.word[2] if request.count == 3 else NULL):
+    if data == NULL or not add_reply_random(lane, data, &request.word[2] if request.count == 3 else NULL):
         return LEFT
     lane.hits += 1
     used(lane, request)

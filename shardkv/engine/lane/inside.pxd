@@ -45,8 +45,8 @@ cdef class Inside:
     cdef Spelling *spelled(self, const char *text, Py_ssize_t size) except NULL
     cdef bint enter(self) except -1
     cdef int answer(self, Word *words, int count, bint resp3) except -1
-    cdef int tell(self, Word *words, int count) except -1
-    cdef int book(self) except -1
+    cdef int propagate_words(self, Word *words, int count) except -1
+    cdef int record_call(self) except -1
     cdef int count_up(self) except -1
     cpdef begin(self, run, bint free, bint reads_only)
     cpdef end(self)

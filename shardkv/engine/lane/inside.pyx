@@ -131,7 +131,7 @@ cdef class Inside:
                     if self.run is not None:
                         self.run.wrote = True
                 if lane.logged:
-                    self.tell(words, count)
+                    self.propagate_words(words, count)
                 self.call.reply = lane.out + before
                 self.call.size = lane.size - before
         finally:
@@ -140,7 +140,7 @@ cdef class Inside:
             lane.size = before
         return done
 
-    cdef int tell(self, Word *words, int count) except -1:
+    cdef int propagate_words(self, Word *words, int count) except -1:
         """Queue a write for propagation with the enclosing script or transaction."""
         cdef Lane lane = self.lane
         cdef int i
@@ -151,11 +151,11 @@ cdef class Inside:
             return 0
         reader = Reader()
         reader.feed(PyBytes_FromStringAndSize(lane.log, lane.log_size))
-        while told := reader.gets():
-            lane.propagation.add(<object>lane.db, told)
+        while effect := reader.gets():
+            lane.propagation.add(<object>lane.db, effect)
         return 0
 
-    cdef int book(self) except -1:
+    cdef int record_call(self) except -1:
         """Count the last command's calls before another command runs or reads the statistics. Their time is sampled."""
         self.count_up()
         return self.lane.book_calls() if self.lane.counted else 0
@@ -199,11 +199,11 @@ cdef class Inside:
                 if done:
                     replies.append(PyBytes_FromStringAndSize(self.call.reply, self.call.size))
                 else:
-                    self.book()
+                    self.record_call()
                     self.call.astray = True
                     replies.append(plain(session, command, request))
         finally:
-            self.book()
+            self.record_call()
             self.lane.stale = True
         return replies
 
@@ -226,7 +226,7 @@ cdef class Inside:
         """End the script."""
         self.count_up()
         if self.lane.turns == NULL:
-            self.book()
+            self.record_call()
         self.call.open = False
         self.run = None
         self.only_slot = ANY_SLOT

@@ -17,8 +17,8 @@ from ..cluster.restore_asking import ordinary_value
 from .borrowed cimport PyByteArray_AS_STRING, PyDict_GET_SIZE, PyList_GET_ITEM, slot_get, slot_offset
 from .core cimport Lane
 from .keyspace cimport used
-from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_number
-from .packing cimport bear
+from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
+from .packing cimport add_collection
 from .requests cimport Request, Word, integer, is_word, word
 
 cdef Py_ssize_t FOOTER = 10  #: the version and the checksum of a DUMP payload
@@ -32,7 +32,7 @@ cdef enum:
     PASSED = 4096  #: maximum slots that it visits
 
 
-cdef inline int glance(Lane lane, Request *request) except -1:
+cdef inline int count_lookup(Lane lane, Request *request) except -1:
     """Count a lookup without updating the key's access time."""
     if request.value != NULL:
         lane.hits += 1
@@ -44,46 +44,46 @@ cdef inline int glance(Lane lane, Request *request) except -1:
 
 
 cdef int exists(Lane lane, Request *request) except -1:
-    if request.count != 2 or not glance(lane, request):
+    if request.count != 2 or not count_lookup(lane, request):
         return LEFT
-    return say_integer(lane, request.value != NULL)
+    return add_reply_integer(lane, request.value != NULL)
 
 
 cdef int touch(Lane lane, Request *request) except -1:
-    if request.count != 2 or not glance(lane, request):
+    if request.count != 2 or not count_lookup(lane, request):
         return LEFT
     if request.value != NULL:
         used(lane, request)
-    return say_integer(lane, request.value != NULL)
+    return add_reply_integer(lane, request.value != NULL)
 
 
 cdef int type_(Lane lane, Request *request) except -1:
-    if not glance(lane, request):
+    if not count_lookup(lane, request):
         return LEFT
     if request.value == NULL:
-        return say(lane, b"+none\r\n", 7)
+        return add_reply(lane, b"+none\r\n", 7)
     if request.entry.kind < AS_OBJECT:
-        return say(lane, b"+string\r\n", 9)
+        return add_reply(lane, b"+string\r\n", 9)
     if request.entry.kind > AS_OBJECT:
-        return say(lane, b"+hash\r\n", 7)
+        return add_reply(lane, b"+hash\r\n", 7)
     text = b"+%b\r\n" % type_name(<object>request.value).encode()
-    return say(lane, text, len(text))
+    return add_reply(lane, text, len(text))
 
 
 cdef int pttl(Lane lane, Request *request) except -1:
-    if not lane.now or not glance(lane, request):
+    if not lane.now or not count_lookup(lane, request):
         return LEFT
     if request.value == NULL:
-        return say_integer(lane, -2)
-    return say_integer(lane, lane.expiry(request) - lane.now if request.timed else -1)
+        return add_reply_integer(lane, -2)
+    return add_reply_integer(lane, lane.expiry(request) - lane.now if request.timed else -1)
 
 
 cdef int ttl(Lane lane, Request *request) except -1:
-    if not lane.now or not glance(lane, request):
+    if not lane.now or not count_lookup(lane, request):
         return LEFT
     if request.value == NULL:
-        return say_integer(lane, -2)
-    return say_integer(lane, (lane.expiry(request) - lane.now + 500) // 1000 if request.timed else -1)
+        return add_reply_integer(lane, -2)
+    return add_reply_integer(lane, (lane.expiry(request) - lane.now + 500) // 1000 if request.timed else -1)
 
 
 cdef int delete(Lane lane, Request *request) except -1:
@@ -91,31 +91,31 @@ cdef int delete(Lane lane, Request *request) except -1:
     if request.count != 2:
         return LEFT
     if request.value == NULL:
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     lane.remove(request)
-    lane.dirtied(1)
+    lane.add_dirty(1)
     lane.propagate(request.start, request.end - request.start)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef int expire_in(Lane lane, Request *request, long long unit) except -1:
     cdef long long number
     cdef char[24] moment
-    cdef Word[3] told
+    cdef Word[3] rewritten
     if request.count != 3 or not lane.now or not integer(&request.word[2], &number):
         return LEFT
     if number <= 0 or number > LATEST // unit:
         return LEFT
     if request.value == NULL:
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     number = lane.now + number * unit
     lane.expire_at(request, number)
-    lane.dirtied(1)
-    told[0] = word(b"PEXPIREAT", 9)
-    told[1] = request.word[1]
-    told[2] = word(moment, digits(moment, number) - moment)
-    lane.tell(told, 3)
-    return say_integer(lane, 1)
+    lane.add_dirty(1)
+    rewritten[0] = word(b"PEXPIREAT", 9)
+    rewritten[1] = request.word[1]
+    rewritten[2] = word(moment, digits(moment, number) - moment)
+    lane.propagate_words(rewritten, 3)
+    return add_reply_integer(lane, 1)
 
 
 cdef int expire(Lane lane, Request *request) except -1:
@@ -128,11 +128,11 @@ cdef int pexpire(Lane lane, Request *request) except -1:
 
 cdef int persist(Lane lane, Request *request) except -1:
     if not request.timed:
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     lane.persist(request)
-    lane.dirtied(1)
+    lane.add_dirty(1)
     lane.propagate(request.start, request.end - request.start)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef object restored_value(Lane lane, bytes payload):
@@ -157,9 +157,9 @@ cdef int restore_asking(Lane lane, Request *request) except -1:
     if type(value) is bytes or type(value) is int:
         lane.put(request, value)
     else:
-        bear(lane, request, value)
+        add_collection(lane, request, value)
     lane.changed(request, 1)
-    return say(lane, b"+OK\r\n", 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 cdef bint none_due(Lane lane, Bucket *bucket) noexcept:
@@ -207,14 +207,14 @@ cdef int scan(Lane lane, Request *request) except -1:
         if slot == SLOTS:
             slot = 0
             break
-    say(lane, b"*2\r\n", 4)
-    say_bulk(lane, cursor, digits(cursor, slot) - cursor)
-    say_number(lane, c"*", met)
+    add_reply(lane, b"*2\r\n", 4)
+    add_reply_bulk(lane, cursor, digits(cursor, slot) - cursor)
+    add_reply_number(lane, c"*", met)
     for i in range(passed):
         for place in range(buckets[i].capacity):
             entry = entry_of(buckets[i].cells[place])
             if entry != NULL:
-                say_bulk(lane, key_of(entry), key_size_of(entry))
+                add_reply_bulk(lane, key_of(entry), key_size_of(entry))
     return DONE
 
 
@@ -235,7 +235,7 @@ cdef int randomkey(Lane lane, Request *request) except -1:
             break
     cdef bytes key = table.sample(rng, 1, False)[0]
     drawn.key = <PyObject *>key
-    return lane.locate(&drawn) and say_bulk(lane, key, len(key))
+    return lane.locate(&drawn) and add_reply_bulk(lane, key, len(key))
 
 
 def install(Lane lane):

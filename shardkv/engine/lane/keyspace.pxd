@@ -9,7 +9,7 @@ from .requests cimport Request, Word
 
 
 cdef enum:
-    SOUGHT_MOST = 64  #: maximum keys that a path looks up per request
+    KEYS_MAX = 64  #: maximum keys that a path looks up per request
 
 cdef Py_ssize_t VALUES, DIRTY  #: fields of a Database
 
@@ -54,7 +54,7 @@ cdef class Keyspace(Output):
     cdef int remove(self, Request *request) except -1
     cdef int changed(self, Request *request, long changes) except -1
     cdef int feed_key(self, Request *request) except -1
-    cdef int dirtied(self, long changes) except -1
+    cdef int add_dirty(self, long changes) except -1
     cdef int use(self, Request *request) except -1
     cdef long long expiry(self, Request *request) except? -1
     cdef int expire_at(self, Request *request, long long at) except -1

@@ -81,7 +81,7 @@ cdef class Keyspace(Output):
     """See ``keyspace.pxd``."""
 
     def __cinit__(self):
-        self.copies = [None] * 256  # all values of ``next_copy``: four times SOUGHT_MOST
+        self.copies = [None] * 256  # all values of ``next_copy``: four times KEYS_MAX
 
     cdef bint open(self, PyObject *db) except -1:
         """Select a database. False if Python must handle its memory accounting."""
@@ -153,7 +153,7 @@ cdef class Keyspace(Output):
 
     cdef int fetch_ahead(self, Request *others, Word *keys, int step, int count) except -1:
         """Prefetch the second and later keys of a request, and set them in ``others``."""
-        cdef Lookup[SOUGHT_MOST] lookups
+        cdef Lookup[KEYS_MAX] lookups
         cdef int i
         for i in range(1, count):
             set_key(&others[i], &keys[i * step])
@@ -261,7 +261,7 @@ cdef class Keyspace(Output):
                 break
         return 0
 
-    cdef int dirtied(self, long changes) except -1:
+    cdef int add_dirty(self, long changes) except -1:
         """Add to the dirty counter."""
         return slot_add(self.db, DIRTY, changes)
 

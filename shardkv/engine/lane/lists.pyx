@@ -13,10 +13,10 @@ from .borrowed cimport (
 )
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport DONE, LEFT, say, say_bulk, say_integer, say_nil, say_number
+from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, is_word, word
 from .elements cimport next_element, packed_elements
-from .packing cimport AT_ONCE, bear, pack_words
+from .packing cimport AT_ONCE, add_collection, pack_words
 
 cdef PyObject *LIST = <PyObject *>ListValue
 cdef Py_ssize_t FRONT = slot_offset(ListValue, b"_front")
@@ -33,7 +33,7 @@ cdef enum:
 
 cdef long LIVE_MOST = LIVE
 cdef long HEAD = HEADER, PACKED_MOST = PACKED_MAX
-cdef object NOBODY = EMPTY
+cdef object NO_ELEMENTS = EMPTY
 cdef long NODE_SIZE = NODE
 cdef long SAFE = SAFETY
 cdef long[6] SIZE_MOST
@@ -110,7 +110,7 @@ cdef int push(Lane lane, Request *request, bint left) except -1:
     if not measure(request, &entries, &added):
         return LEFT
     if new:
-        bear(lane, request, made)
+        add_collection(lane, request, made)
     elif slot_get(held, PACKED) != Py_None:
         (<object>held)._wake()
     size = slot_int(held, SIZE)
@@ -129,7 +129,7 @@ cdef int push(Lane lane, Request *request, bint left) except -1:
             (<object>held)._give_right(size - NODE_SIZE)
         slot_set(held, SIZE, -1)
     lane.changed(request, request.count - 2)
-    return say_integer(lane, length(held))
+    return add_reply_integer(lane, length(held))
 
 
 cdef int push_many(Lane lane, Request *request, bint left) except -1:
@@ -140,14 +140,14 @@ cdef int push_many(Lane lane, Request *request, bint left) except -1:
         return LEFT
     made = ListValue()
     slot_set(<PyObject *>made, PACKED, pack_words(&request.word[2], count, False, left))
-    slot_set(<PyObject *>made, FRONT, NOBODY)
-    slot_set(<PyObject *>made, BACK, NOBODY)
+    slot_set(<PyObject *>made, FRONT, NO_ELEMENTS)
+    slot_set(<PyObject *>made, BACK, NO_ELEMENTS)
     slot_set(<PyObject *>made, INNER, count)
     slot_set(<PyObject *>made, WHOLE, fits(lane, HEAD + added, count))
     slot_set(<PyObject *>made, SIZE, HEAD + entries)
-    bear(lane, request, made)
+    add_collection(lane, request, made)
     lane.changed(request, count)
-    return say_integer(lane, count)
+    return add_reply_integer(lane, count)
 
 
 cdef inline bint fits(Lane lane, long size, long count) noexcept:
@@ -201,11 +201,11 @@ cdef int pop(Lane lane, Request *request, bint left) except -1:
     if request.count != 2:
         return LEFT
     if held == NULL:
-        return say_nil(lane)
+        return add_reply_nil(lane)
     if not is_list(held):
         return LEFT
     element = take_end(lane, held, left)
-    say_bulk(lane, element, len(element))
+    add_reply_bulk(lane, element, len(element))
     lane.changed(request, 1)
     if not length(held):
         (<object>lane.db).remove(<object>request.key)
@@ -237,7 +237,7 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
         if not lane.seek(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
             return LEFT
         if request.value == NULL:
-            return say_nil(lane)
+            return add_reply_nil(lane)
         if not is_list(request.value) or lane.accounting != NULL:
             return LEFT
         source = <object>request.value
@@ -257,13 +257,13 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
                 return LEFT
             element = take_end(lane, request.value, from_left)
             if made:
-                bear(lane, &other, target)
+                add_collection(lane, &other, target)
             add_end(lane, <PyObject *>target, element, to_left)
         used(lane, &other)
         lane.changed(request, 2)
         if not length(request.value):
             (<object>lane.db).remove(<object>request.key)
-        return say_bulk(lane, PyBytes_AS_STRING(<PyObject *>element), PyBytes_GET_SIZE(<PyObject *>element))
+        return add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>element), PyBytes_GET_SIZE(<PyObject *>element))
     finally:
         Py_XDECREF(other.key)
 
@@ -285,15 +285,15 @@ cdef int rpoplpush(Lane lane, Request *request) except -1:
 
 cdef int llen(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     if not is_list(request.value):
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, length(request.value))
+    return add_reply_integer(lane, length(request.value))
 
 
-cdef bint say_node(Lane lane, PyObject *node, long first, long count) except -1:
+cdef bint add_reply_node(Lane lane, PyObject *node, long first, long count) except -1:
     """Write elements of a node. False if only Python can read its form."""
     cdef const unsigned char *at
     cdef Word element
@@ -303,7 +303,7 @@ cdef bint say_node(Lane lane, PyObject *node, long first, long count) except -1:
     if PyList_CheckExact(node):
         for i in range(first, first + count):
             item = PyList_GET_ITEM(node, i)
-            say_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
+            add_reply_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
         return True
     if not PyBytes_CheckExact(node):
         return False
@@ -313,21 +313,21 @@ cdef bint say_node(Lane lane, PyObject *node, long first, long count) except -1:
         if at == NULL:
             return False
         if i >= first:
-            say_bulk(lane, element.text, element.size)
+            add_reply_bulk(lane, element.text, element.size)
     return True
 
 
-cdef bint say_range(Lane lane, PyObject *held, long start, long end) except -1:
+cdef bint add_reply_range(Lane lane, PyObject *held, long start, long end) except -1:
     """Write the elements from ``start`` to before ``end``."""
     cdef PyObject *front = slot_get(held, FRONT)
     cdef PyObject *back = slot_get(held, BACK)
     cdef PyObject *item
     cdef long size = PyList_GET_SIZE(front), inner = slot_int(held, INNER), at = start, first, last, count
     if slot_get(held, PACKED) != Py_None:
-        return say_node(lane, slot_get(held, PACKED), start, end - start)
+        return add_reply_node(lane, slot_get(held, PACKED), start, end - start)
     while at < end and at < size:
         item = PyList_GET_ITEM(front, size - 1 - at)
-        say_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
+        add_reply_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
         at += 1
     if at < end and at < size + inner:
         first = size
@@ -335,7 +335,7 @@ cdef bint say_range(Lane lane, PyObject *held, long start, long end) except -1:
             count = many
             if at < first + count:
                 last = min(end, first + count)
-                if not say_node(lane, <PyObject *>node, at - first, last - at):
+                if not add_reply_node(lane, <PyObject *>node, at - first, last - at):
                     return False
                 at = last
                 if at == end:
@@ -343,7 +343,7 @@ cdef bint say_range(Lane lane, PyObject *held, long start, long end) except -1:
             first += count
     while at < end:
         item = PyList_GET_ITEM(back, at - size - inner)
-        say_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
+        add_reply_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
         at += 1
     return True
 
@@ -355,7 +355,7 @@ cdef int lrange(Lane lane, Request *request) except -1:
     if not integer(&request.word[2], &start) or not integer(&request.word[3], &stop):
         return LEFT
     if request.value == NULL:
-        return say(lane, b"*0\r\n", 4) if miss(lane) else LEFT
+        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else LEFT
     if not is_list(request.value):
         return LEFT
     size = length(request.value)
@@ -364,8 +364,8 @@ cdef int lrange(Lane lane, Request *request) except -1:
     stop = min(stop + size if stop < 0 else stop, size - 1) + 1
     if stop - start > MANY or start > NODE_SIZE * 64:  # Python has an index for deep offsets
         return LEFT
-    say_number(lane, c"*", max(0, stop - start))
-    if start < stop and not say_range(lane, request.value, start, stop):
+    add_reply_number(lane, c"*", max(0, stop - start))
+    if start < stop and not add_reply_range(lane, request.value, start, stop):
         lane.size = before
         return LEFT
     lane.hits += 1
@@ -380,7 +380,7 @@ cdef int lindex(Lane lane, Request *request) except -1:
     if not integer(&request.word[2], &index):
         return LEFT
     if request.value == NULL:
-        return say_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else LEFT
     if not is_list(request.value):
         return LEFT
     size = length(request.value)
@@ -389,8 +389,8 @@ cdef int lindex(Lane lane, Request *request) except -1:
     if index > NODE_SIZE * 64:
         return LEFT
     if not 0 <= index < size:
-        say_nil(lane)
-    elif not say_range(lane, request.value, index, index + 1):
+        add_reply_nil(lane)
+    elif not add_reply_range(lane, request.value, index, index + 1):
         lane.size = before
         return LEFT
     lane.hits += 1
@@ -405,7 +405,7 @@ cdef int ltrim(Lane lane, Request *request) except -1:
     if not integer(&request.word[2], &start) or not integer(&request.word[3], &stop):
         return LEFT
     if request.value == NULL:
-        return say(lane, b"+OK\r\n", 5)
+        return add_reply(lane, b"+OK\r\n", 5)
     if not is_list(request.value) or (
         slot_get(request.value, NODES) == Py_None and slot_get(request.value, WHOLE) != Py_True
     ):
@@ -414,7 +414,7 @@ cdef int ltrim(Lane lane, Request *request) except -1:
     if (start and start + size > 0) or (stop + size if stop < 0 else stop) < size - 1:
         return LEFT
     used(lane, request)
-    return say(lane, b"+OK\r\n", 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 cdef inline list end_holding(PyObject *held, long long *index):
@@ -446,7 +446,7 @@ cdef int lset(Lane lane, Request *request) except -1:
     end[index] = new.text[: new.size]
     slot_add(held, SIZE, added - removed)
     lane.changed(request, 1)
-    return say(lane, b"+OK\r\n", 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 cdef int lpos(Lane lane, Request *request) except -1:
@@ -464,8 +464,8 @@ cdef int lpos(Lane lane, Request *request) except -1:
         end = end_holding(held, &place)
         element = end[place]
         if len(element) == wanted.size and memcmp(<char *>element, wanted.text, wanted.size) == 0:
-            return say_integer(lane, index)
-    return say_nil(lane)
+            return add_reply_integer(lane, index)
+    return add_reply_nil(lane)
 
 
 def install(Lane lane):

@@ -7,7 +7,7 @@ from ...values.stored import encoding
 from .borrowed cimport Py_XDECREF, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_CheckExact
 from .core cimport Lane
 from .keyspace cimport used
-from .output cimport DONE, LEFT, say, say_bulk, say_integer, say_nil
+from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
 from .requests cimport Request, is_word
 
 cdef enum:
@@ -32,28 +32,28 @@ cdef int inspect(Lane lane, Request *request, Inspection inspection) except -1:
     try:
         if not lane.seek(&key, &request.word[2]):
             return LEFT
-        return say_nil(lane) if key.value == NULL else inspection(lane, &key)
+        return add_reply_nil(lane) if key.value == NULL else inspection(lane, &key)
     finally:
         Py_XDECREF(key.key)
 
 
-cdef int say_encoding(Lane lane, Request *key) except -1:
+cdef int add_reply_encoding(Lane lane, Request *key) except -1:
     cdef bytes name = (<str>encoding(<object>key.value)).encode()
-    return say_bulk(lane, name, len(name))
+    return add_reply_bulk(lane, name, len(name))
 
 
-cdef int say_frequency(Lane lane, Request *key) except -1:
+cdef int add_reply_frequency(Lane lane, Request *key) except -1:
     if not lane.engine.config.maxmemory_policy.endswith("lfu"):
         return LEFT
-    return say_integer(lane, (<object>lane.db).frequency(<object>key.key))
+    return add_reply_integer(lane, (<object>lane.db).frequency(<object>key.key))
 
 
 cdef int object_encoding(Lane lane, Request *request) except -1:
-    return inspect(lane, request, say_encoding)
+    return inspect(lane, request, add_reply_encoding)
 
 
 cdef int object_freq(Lane lane, Request *request) except -1:
-    return inspect(lane, request, say_frequency)
+    return inspect(lane, request, add_reply_frequency)
 
 
 # ---- strings
@@ -71,7 +71,7 @@ cdef int dump_(Lane lane, Request *request) except -1:
     payload += footer[:8]
     lane.hits += 1
     used(lane, request)
-    return say_bulk(lane, payload, len(payload))
+    return add_reply_bulk(lane, payload, len(payload))
 
 
 cdef int duplicate(Lane lane, Request *request, bint replace) except -1:
@@ -96,7 +96,7 @@ cdef int duplicate(Lane lane, Request *request, bint replace) except -1:
         used(lane, &target)
     finally:
         Py_XDECREF(target.key)
-    lane.dirtied(1)
+    lane.add_dirty(1)
     lane.propagate(request.start, request.end - request.start)
     return DONE
 
@@ -107,14 +107,14 @@ cdef int copy(Lane lane, Request *request) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef int rename(Lane lane, Request *request) except -1:
     if not duplicate(lane, request, True):
         return LEFT
     lane.remove(request)
-    return say(lane, b"+OK\r\n", 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 def install(Lane lane):

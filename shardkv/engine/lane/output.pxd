@@ -31,7 +31,7 @@ cdef class Output:
     cdef int begin_replies(self) noexcept
     cdef int grow_out(self, size_t more) except -1
     cdef int propagate(self, const char *text, size_t size) except -1
-    cdef int tell(self, Word *words, int count) except -1
+    cdef int propagate_words(self, Word *words, int count) except -1
     cdef int log_room(self, size_t more) except -1
     cdef int flush_log(self) except -1
 
@@ -42,7 +42,7 @@ cdef inline char *room(Output output, size_t more) except NULL:
     return output.out + output.size
 
 
-cdef inline int say(Output output, const char *text, size_t size) except -1:
+cdef inline int add_reply(Output output, const char *text, size_t size) except -1:
     """Append raw bytes."""
     memcpy(room(output, size), text, size)
     output.size += size
@@ -63,7 +63,7 @@ cdef inline char *digits(char *at, unsigned long long number) noexcept nogil:
     return at + 20 - first
 
 
-cdef inline int say_number(Output output, char sign, long long number) except -1:
+cdef inline int add_reply_number(Output output, char sign, long long number) except -1:
     """An integer (``:``), or a header (``*``, ``$``)."""
     cdef char *start = room(output, 32)
     cdef char *at = start
@@ -80,11 +80,11 @@ cdef inline int say_number(Output output, char sign, long long number) except -1
     return DONE
 
 
-cdef inline int say_integer(Output output, long long number) except -1:
-    return say_number(output, c":", number)
+cdef inline int add_reply_integer(Output output, long long number) except -1:
+    return add_reply_number(output, c":", number)
 
 
-cdef inline int say_bulk(Output output, const char *text, size_t size) except -1:
+cdef inline int add_reply_bulk(Output output, const char *text, size_t size) except -1:
     """A bulk string."""
     cdef char *start = room(output, size + 32)
     cdef char *at = start
@@ -100,7 +100,7 @@ cdef inline int say_bulk(Output output, const char *text, size_t size) except -1
     return DONE
 
 
-cdef inline int say_nil(Output output) except -1:
-    return say(output, b"_\r\n", 3) if output.resp3 else say(output, b"$-1\r\n", 5)
+cdef inline int add_reply_nil(Output output) except -1:
+    return add_reply(output, b"_\r\n", 3) if output.resp3 else add_reply(output, b"$-1\r\n", 5)
 
 

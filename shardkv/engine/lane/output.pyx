@@ -65,7 +65,7 @@ cdef class Output:
             self.log_size += size
         return 0
 
-    cdef int tell(self, Word *words, int count) except -1:
+    cdef int propagate_words(self, Word *words, int count) except -1:
         """Propagate a request given as words."""
         cdef char *at
         cdef size_t size = 32

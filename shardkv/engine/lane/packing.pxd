@@ -12,4 +12,4 @@ cdef char *write_count(char *at, bint pairs, int count) noexcept
 cdef char *write_word(char *at, Word *word) noexcept
 cdef object pack_words(Word *words, int count, bint pairs, bint backwards)
 cdef object pack_scores(Word *members, double *scores, int count)
-cdef int bear(Lane lane, Request *request, object value) except -1
+cdef int add_collection(Lane lane, Request *request, object value) except -1

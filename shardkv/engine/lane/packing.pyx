@@ -12,7 +12,7 @@ from .borrowed cimport PyBytes_AS_STRING
 cdef double SHORT = 4294967296.0  #: integral scores below this magnitude are packed as integers
 
 
-cdef int bear(Lane lane, Request *request, object value) except -1:
+cdef int add_collection(Lane lane, Request *request, object value) except -1:
     """Store a new collection at the first key, which must not exist."""
     lane.put(request, value)
     (<object>lane.db).to_pack.append(<object>request.key)

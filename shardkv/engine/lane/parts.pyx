@@ -12,7 +12,7 @@ from ...values.kernels import common_subsequence
 from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport LEFT, say_bulk, say_integer
+from .output cimport LEFT, add_reply_bulk, add_reply_integer
 from .requests cimport Request, integer
 cdef enum:
     MAX_LCS = 255  #: bytes of each string that LCS compares here
@@ -38,17 +38,17 @@ cdef int getrange(Lane lane, Request *request) except -1:
     if not integer(&request.word[2], &start) or not integer(&request.word[3], &end):
         return LEFT
     if request.value == NULL:
-        return say_bulk(lane, b"", 0) if miss(lane) else LEFT
+        return add_reply_bulk(lane, b"", 0) if miss(lane) else LEFT
     if not reach(request.value, &text, &size) or size > MOST:
         return LEFT
     lane.hits += 1
     used(lane, request)
     if start < 0 and end < 0 and start > end:
-        return say_bulk(lane, b"", 0)
+        return add_reply_bulk(lane, b"", 0)
     start = max(0, start + size) if start < 0 else start
     end = max(0, end + size) if end < 0 else end
     end = min(end, size - 1)
-    return say_bulk(lane, text + start, end - start + 1) if start <= end else say_bulk(lane, b"", 0)
+    return add_reply_bulk(lane, text + start, end - start + 1) if start <= end else add_reply_bulk(lane, b"", 0)
 
 
 cdef int setrange(Lane lane, Request *request) except -1:
@@ -63,7 +63,7 @@ cdef int setrange(Lane lane, Request *request) except -1:
         return LEFT
     memcpy(PyByteArray_AS_STRING(request.value) + offset, request.word[3].text, request.word[3].size)
     lane.changed(request, 1)
-    return say_integer(lane, size)
+    return add_reply_integer(lane, size)
 
 
 cdef int append(Lane lane, Request *request) except -1:
@@ -76,7 +76,7 @@ cdef int append(Lane lane, Request *request) except -1:
     PyByteArray_Resize(<object>request.value, size + request.word[2].size)
     memcpy(PyByteArray_AS_STRING(request.value) + size, request.word[2].text, request.word[2].size)
     lane.changed(request, 1)
-    return say_integer(lane, size + request.word[2].size)
+    return add_reply_integer(lane, size + request.word[2].size)
 
 
 cdef inline bint fits_lcs(Request *key) noexcept:
@@ -100,7 +100,7 @@ cdef int lcs(Lane lane, Request *request) except -1:
         lane.hits += 2
         used(lane, request)
         used(lane, &other)
-        return say_bulk(lane, common, len(common))
+        return add_reply_bulk(lane, common, len(common))
     finally:
         Py_XDECREF(other.key)
 

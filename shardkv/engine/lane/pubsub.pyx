@@ -13,7 +13,7 @@ from .borrowed cimport (
     Py_True, PyBytes_AS_STRING, PyDict_GET_SIZE, PyDict_GetItemWithError, PyDict_Next, PyList_GET_SIZE, slot_get, slot_offset,
 )
 from .core cimport Lane
-from .output cimport LEFT, digits, say_integer
+from .output cimport LEFT, add_reply_integer, digits
 from .requests cimport Request, Word
 
 cdef Py_ssize_t CHANNELS = slot_offset(Messages, b"channels")
@@ -62,7 +62,7 @@ cdef int publish(Lane lane, Request *request) except -1:
         name = PyBytes_FromStringAndSize(request.word[1].text, request.word[1].size)
         sessions = PyDict_GetItemWithError(exact, <PyObject *>name)
     if sessions == NULL:
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     if PyDict_GetItemWithError(sessions, lane.session) != NULL:
         return LEFT  # its own message comes after the reply
     old = new = None
@@ -80,7 +80,7 @@ cdef int publish(Lane lane, Request *request) except -1:
                 old = data
         (<list>slot_get(session, OUT)).append(data)
         wake(<object>session)
-    return say_integer(lane, PyDict_GET_SIZE(sessions))
+    return add_reply_integer(lane, PyDict_GET_SIZE(sessions))
 
 
 def install(Lane lane):

@@ -7,7 +7,7 @@ from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
 from .core cimport Lane
 from .keyspace cimport used
-from .output cimport DONE, LEFT, digits, say, say_bulk, say_number
+from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_number, digits
 from .requests cimport Request, integer, is_word
 
 cdef enum:
@@ -25,21 +25,21 @@ cdef bint parse(Request *request, object kind, long long *cursor, long long *cou
     return integer(&request.word[2], cursor) and cursor[0] >= 0 and 0 < count[0] <= MAX_COUNT
 
 
-cdef inline int say_text(Lane lane, bytes text) except -1:
-    return say_bulk(lane, text, len(text))
+cdef inline int add_reply_text(Lane lane, bytes text) except -1:
+    return add_reply_bulk(lane, text, len(text))
 
 
-cdef int say_digits(Lane lane, unsigned long long number) except -1:
+cdef int add_reply_digits(Lane lane, unsigned long long number) except -1:
     cdef char[24] text
-    return say_bulk(lane, text, digits(text, number) - text)
+    return add_reply_bulk(lane, text, digits(text, number) - text)
 
 
 cdef int begin_page(Lane lane, Request *request, unsigned long long cursor, Py_ssize_t size) except -1:
     lane.hits += 1
     used(lane, request)
-    say(lane, b"*2\r\n", 4)
-    say_digits(lane, cursor)
-    return say_number(lane, c"*", size)
+    add_reply(lane, b"*2\r\n", 4)
+    add_reply_digits(lane, cursor)
+    return add_reply_number(lane, c"*", size)
 
 
 cdef int sscan(Lane lane, Request *request) except -1:
@@ -49,7 +49,7 @@ cdef int sscan(Lane lane, Request *request) except -1:
     after, members = (<object>request.value).scan(cursor, count)
     begin_page(lane, request, after, len(members))
     for member in members:
-        say_text(lane, member)
+        add_reply_text(lane, member)
     return DONE
 
 
@@ -60,8 +60,8 @@ cdef int hscan(Lane lane, Request *request) except -1:
     after, fields = (<object>request.value).scan(cursor, count)
     begin_page(lane, request, after, 2 * len(fields))
     for field, value in fields.items():
-        say_text(lane, field)
-        say_text(lane, value)
+        add_reply_text(lane, field)
+        add_reply_text(lane, value)
     return DONE
 
 
@@ -74,11 +74,11 @@ cdef int zscan(Lane lane, Request *request) except -1:
     cdef bint skiplist = (<object>request.value).encoding == "skiplist"
     begin_page(lane, request, after, 2 * len(scores))
     for member, score in scores.items():
-        say_text(lane, member)
+        add_reply_text(lane, member)
         if 0 < score < 1e15 and score == <long long>score:
-            say_digits(lane, <long long>score)
+            add_reply_digits(lane, <long long>score)
         else:
-            say_text(lane, b"%.17g" % score if skiplist else format_double(score))
+            add_reply_text(lane, b"%.17g" % score if skiplist else format_double(score))
     return DONE
 
 

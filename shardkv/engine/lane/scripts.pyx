@@ -234,7 +234,7 @@ cdef class Launcher:
         """Attach to the interpreter, which exists once a script does. False if its C API is not available."""
         self.sandbox = self.scripts._for_functions if self.source == BY_NAME else self.scripts._for_eval
         self.api = self.sandbox.api
-        cdef Inside inside = self.sandbox.short_way
+        cdef Inside inside = self.sandbox.fast_path
         if inside is None or inside.lane is not self.lane or inside.call.state == NULL:
             return False
         if not lua_symbols(inside.library):
@@ -275,7 +275,7 @@ cdef class Launcher:
         )
         for i in range(len(fields)):
             slot_set(<PyObject *>run, RUNNING_FIELDS[i], fields[i])
-        self.calls.running, self.calls.urged = run, self.sandbox
+        self.calls.running, self.calls.interpreter = run, self.sandbox
         self.api.resp3 = False
         self.inside.begin(run, direct, read_only)
         if not anywhere:

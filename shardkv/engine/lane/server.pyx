@@ -4,7 +4,7 @@
 from ...state.clients.client_info import flags_of
 from ...state.session import SESSION_BYTES
 from .core cimport Lane
-from .output cimport LEFT, digits, say, say_bulk, say_integer, say_number
+from .output cimport LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .requests cimport Request, Word, integer
 
 
@@ -15,17 +15,17 @@ cdef inline bytes encoded(str text):
 cdef int time(Lane lane, Request *request) except -1:
     cdef char[24] text
     cdef unsigned long long now = lane.engine.world.microseconds()
-    say(lane, b"*2\r\n", 4)
-    say_bulk(lane, text, digits(text, now // 1000000) - text)
-    return say_bulk(lane, text, digits(text, now % 1000000) - text)
+    add_reply(lane, b"*2\r\n", 4)
+    add_reply_bulk(lane, text, digits(text, now // 1000000) - text)
+    return add_reply_bulk(lane, text, digits(text, now % 1000000) - text)
 
 
 cdef int dbsize(Lane lane, Request *request) except -1:
-    return LEFT if lane.routing else say_integer(lane, (<object>lane.db).shown)
+    return LEFT if lane.routing else add_reply_integer(lane, (<object>lane.db).shown)
 
 
 cdef int client_id(Lane lane, Request *request) except -1:
-    return say_integer(lane, (<object>lane.session).id)
+    return add_reply_integer(lane, (<object>lane.session).id)
 
 
 cdef int client_info(Lane lane, Request *request) except -1:
@@ -49,15 +49,15 @@ cdef int client_info(Lane lane, Request *request) except -1:
         session.user.name, 2 + lane.resp3, session.library_name, session.library_version,
     )
     if not lane.resp3:
-        return say_bulk(lane, line, len(line))
-    say_number(lane, c"=", len(line) + 4)
-    say(lane, b"txt:", 4)
-    say(lane, line, len(line))
-    return say(lane, b"\r\n", 2)
+        return add_reply_bulk(lane, line, len(line))
+    add_reply_number(lane, c"=", len(line) + 4)
+    add_reply(lane, b"txt:", 4)
+    add_reply(lane, line, len(line))
+    return add_reply(lane, b"\r\n", 2)
 
 
 cdef int command_count(Lane lane, Request *request) except -1:
-    return say_integer(lane, len(lane.engine.commands.names.table.top))
+    return add_reply_integer(lane, len(lane.engine.commands.names.table.top))
 
 
 cdef int config_get(Lane lane, Request *request) except -1:
@@ -68,9 +68,9 @@ cdef int config_get(Lane lane, Request *request) except -1:
     if request.count != 3 or option is None or option.file_only:
         return LEFT
     cdef bytes value = encoded(config.shown(option))
-    say(lane, b"%1\r\n" if lane.resp3 else b"*2\r\n", 4)
-    say_bulk(lane, name.text, name.size)
-    return say_bulk(lane, value, len(value))
+    add_reply(lane, b"%1\r\n" if lane.resp3 else b"*2\r\n", 4)
+    add_reply_bulk(lane, name.text, name.size)
+    return add_reply_bulk(lane, value, len(value))
 
 
 cdef int wait(Lane lane, Request *request) except -1:
@@ -82,7 +82,7 @@ cdef int wait(Lane lane, Request *request) except -1:
     if lane.routing or lane.logged or replication.following:  # ``logged``: the session's offset is not final yet
         return LEFT
     reached = replication.acks.reached(<object>lane.session)
-    return reached >= wanted and say_integer(lane, reached)
+    return reached >= wanted and add_reply_integer(lane, reached)
 
 
 def install(Lane lane):

@@ -13,10 +13,10 @@ from .borrowed cimport (
 from .buckets cimport BUCKETS, pop_random, put_element
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport DONE, LEFT, say_bulk, say_integer, say_nil, say_number
+from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, word
-from .packing cimport AT_ONCE, bear, distinct, pack_words
-from .elements cimport MISSING, THERE, UNKNOWN, Found, count_of, find_element, say_elements, say_random
+from .packing cimport AT_ONCE, add_collection, distinct, pack_words
+from .elements cimport Found, MISSING, THERE, UNKNOWN, add_reply_elements, add_reply_random, count_of, find_element
 
 cdef PyObject *SET = <PyObject *>SetValue
 cdef Py_ssize_t DATA = slot_offset(SetValue, b"_data")
@@ -36,7 +36,7 @@ cdef inline Found has(Request *request, Word *member) except *:
 cdef int sismember(Lane lane, Request *request) except -1:
     cdef Found found
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     if type_of(request.value) != SET:
         return LEFT
     found = has(request, &request.word[2])
@@ -44,12 +44,12 @@ cdef int sismember(Lane lane, Request *request) except -1:
         found = THERE if PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size) in <object>request.value else MISSING
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, found == THERE)
+    return add_reply_integer(lane, found == THERE)
 
 
 cdef int smismember(Lane lane, Request *request) except -1:
     cdef Found found
-    cdef Found[FEW] told
+    cdef Found[FEW] results
     cdef int i, count = request.count - 2
     if request.value == NULL or type_of(request.value) != SET or count > FEW:
         return LEFT
@@ -57,23 +57,23 @@ cdef int smismember(Lane lane, Request *request) except -1:
         found = has(request, &request.word[i + 2])
         if found == UNKNOWN:
             return LEFT
-        told[i] = found
+        results[i] = found
     lane.hits += 1
     used(lane, request)
-    say_number(lane, c"*", count)
+    add_reply_number(lane, c"*", count)
     for i in range(count):
-        say_integer(lane, told[i] == THERE)
+        add_reply_integer(lane, results[i] == THERE)
     return DONE
 
 
 cdef int scard(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     if type_of(request.value) != SET:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, count_of(slot_get(request.value, DATA)))
+    return add_reply_integer(lane, count_of(slot_get(request.value, DATA)))
 
 
 cdef int smembers(Lane lane, Request *request) except -1:
@@ -81,18 +81,18 @@ cdef int smembers(Lane lane, Request *request) except -1:
     cdef Py_ssize_t count
     cdef size_t before = lane.size
     if request.value == NULL:
-        return say_number(lane, c"~" if lane.resp3 else c"*", 0) if miss(lane) else LEFT
+        return add_reply_number(lane, c"~" if lane.resp3 else c"*", 0) if miss(lane) else LEFT
     if type_of(request.value) != SET:
         return LEFT
     data = slot_get(request.value, DATA)
     count = count_of(data)
     if count > MANY:
         return LEFT
-    say_number(lane, c"~" if lane.resp3 else c"*", count)
-    if not say_elements(lane, data, False, True, False):
+    add_reply_number(lane, c"~" if lane.resp3 else c"*", count)
+    if not add_reply_elements(lane, data, False, True, False):
         for number in <object>data:  # integers
             text = b"%d" % number
-            say_bulk(lane, PyBytes_AS_STRING(<PyObject *>text), PyBytes_GET_SIZE(<PyObject *>text))
+            add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>text), PyBytes_GET_SIZE(<PyObject *>text))
     lane.hits += 1
     used(lane, request)
     return DONE
@@ -119,9 +119,9 @@ cdef int make(Lane lane, Request *request) except -1:
         data = pack_words(&request.word[2], count, False, False)
     made = SetValue()
     slot_set(<PyObject *>made, DATA, data)
-    bear(lane, request, made)
+    add_collection(lane, request, made)
     lane.changed(request, count)
-    return say_integer(lane, count)
+    return add_reply_integer(lane, count)
 
 
 cdef inline bint may_be_long_integer(Word *member) noexcept:
@@ -149,7 +149,7 @@ cdef int sadd(Lane lane, Request *request) except -1:
             return LEFT
         if has(request, &request.word[2]) == THERE:
             used(lane, request)
-            return say_integer(lane, 0)
+            return add_reply_integer(lane, 0)
         member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
         added = (<object>held).add(member, lane.engine.config)
     else:
@@ -165,7 +165,7 @@ cdef int sadd(Lane lane, Request *request) except -1:
         lane.changed(request, added)
     else:
         used(lane, request)
-    return say_integer(lane, added)
+    return add_reply_integer(lane, added)
 
 
 cdef int srem(Lane lane, Request *request) except -1:
@@ -175,20 +175,20 @@ cdef int srem(Lane lane, Request *request) except -1:
     if request.count != 3:
         return LEFT
     if request.value == NULL:
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     if type_of(request.value) != SET:
         return LEFT
     found = has(request, &request.word[2])
     if found == MISSING:
         used(lane, request)
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     data = slot_get(request.value, DATA)
     if found == UNKNOWN or not PyDict_CheckExact(data) or PyDict_GET_SIZE(data) == 1:
         return LEFT
     member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
     PyDict_DelItem(data, <PyObject *>member)
     lane.changed(request, 1)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef int smove(Lane lane, Request *request) except -1:
@@ -199,7 +199,7 @@ cdef int smove(Lane lane, Request *request) except -1:
         if not lane.seek(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
             return LEFT
         if request.value == NULL:
-            return say_integer(lane, 0)
+            return add_reply_integer(lane, 0)
         if type_of(request.value) != SET or other.value == NULL or type_of(other.value) != SET:
             return LEFT
         if lane.accounting != NULL:
@@ -218,7 +218,7 @@ cdef int move(Lane lane, Request *request, Request *target) except -1:
     if found == MISSING or source == data:
         used(lane, request)
         used(lane, target)
-        return say_integer(lane, found == THERE)
+        return add_reply_integer(lane, found == THERE)
     if not (PyDict_CheckExact(source) and PyDict_CheckExact(data)) or PyDict_GET_SIZE(source) == 1:
         return LEFT
     if PyDict_GET_SIZE(data) >= min(LIVE, lane.set_most) or request.word[3].size > lane.set_longest:
@@ -227,35 +227,35 @@ cdef int move(Lane lane, Request *request, Request *target) except -1:
     PyDict_DelItem(source, <PyObject *>member)
     used(lane, target)
     lane.changed(request, 1 + put_element(data, <PyObject *>member, Py_True))
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef int spop(Lane lane, Request *request) except -1:
-    cdef Word[3] told
+    cdef Word[3] rewritten
     cdef PyObject *data
     if request.count != 2:
         return LEFT
     if request.value == NULL:
-        return say_nil(lane)
+        return add_reply_nil(lane)
     if type_of(request.value) != SET:
         return LEFT
     data = slot_get(request.value, DATA)
     member = pop_random(data, lane.engine.rng) if type_of(data) == BUCKETS else (<object>request.value).pop(lane.engine.rng)
     used(lane, request)
-    lane.dirtied(1)
+    lane.add_dirty(1)
     if not count_of(slot_get(request.value, DATA)):
         (<object>lane.db).remove(<object>request.key)
-    told[0] = word(b"SREM", 4)
-    told[1] = request.word[1]
-    told[2] = word(PyBytes_AS_STRING(<PyObject *>member), PyBytes_GET_SIZE(<PyObject *>member))
-    lane.tell(told, 3)
-    return say_bulk(lane, told[2].text, told[2].size)
+    rewritten[0] = word(b"SREM", 4)
+    rewritten[1] = request.word[1]
+    rewritten[2] = word(PyBytes_AS_STRING(<PyObject *>member), PyBytes_GET_SIZE(<PyObject *>member))
+    lane.propagate_words(rewritten, 3)
+    return add_reply_bulk(lane, rewritten[2].text, rewritten[2].size)
 
 
 cdef int srandmember(Lane lane, Request *request) except -1:
     if request.value == NULL or type_of(request.value) != SET or request.count > 3:
         return LEFT
-    if not say_random(lane, slot_get(request.value, DATA), &request.word[2] if request.count == 3 else NULL):
+    if not add_reply_random(lane, slot_get(request.value, DATA), &request.word[2] if request.count == 3 else NULL):
         return LEFT
     lane.hits += 1
     used(lane, request)

@@ -8,7 +8,7 @@ from libc.string cimport memcmp, memcpy
 from ...values.hyperloglog import pattern
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport LEFT, say_integer
+from .output cimport LEFT, add_reply_integer
 from .requests cimport Request
 from .parts cimport reach
 
@@ -35,7 +35,7 @@ cdef int pfadd(Lane lane, Request *request) except -1:
         if (registers[index >> 3] | (registers[(index >> 3) + (index & 7 > 2)]) << 8) >> (index & 7) & 63 < rank:
             return LEFT
     used(lane, request)
-    return say_integer(lane, 0)
+    return add_reply_integer(lane, 0)
 
 
 cdef int pfcount(Lane lane, Request *request) except -1:
@@ -45,7 +45,7 @@ cdef int pfcount(Lane lane, Request *request) except -1:
     if request.count != 2:
         return LEFT
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     if not reach(request.value, &text, &size) or size < HEADER or memcmp(text, b"HYLL", 4) != 0:
         return LEFT
     if text[4] != 1 and (text[4] != 0 or size != DENSE):
@@ -55,7 +55,7 @@ cdef int pfcount(Lane lane, Request *request) except -1:
         return LEFT  # the cached count is stale
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, count)
+    return add_reply_integer(lane, count)
 
 
 def install(Lane lane):

@@ -8,8 +8,8 @@ from libc.string cimport memcmp
 from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT, EMBEDDED_MAX, Entry, integer_of, value_of
 from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
 from .core cimport Lane
-from .keyspace cimport SOUGHT_MOST, miss, used
-from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil, say_number
+from .keyspace cimport KEYS_MAX, miss, used
+from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .requests cimport Request, Word, integer, is_word, word
 
 cdef enum:
@@ -44,10 +44,10 @@ cdef inline Word string_at(Request *request, char *buffer) noexcept:
     return word(buffer, digits(buffer + 1, -<unsigned long long>number) - buffer)
 
 
-cdef inline int say_string(Lane lane, Request *request) except -1:
+cdef inline int add_reply_string(Lane lane, Request *request) except -1:
     cdef char[24] buffer
     cdef Word text = string_at(request, buffer)
-    return say_bulk(lane, text.text, text.size)
+    return add_reply_bulk(lane, text.text, text.size)
 
 
 cdef inline object text_of(Word *word):
@@ -63,11 +63,11 @@ cdef inline int put_text(Lane lane, Request *request, Word *text, long long at) 
 
 
 cdef int ping(Lane lane, Request *request) except -1:
-    return say(lane, b"+PONG\r\n", 7) if request.count == 1 else LEFT
+    return add_reply(lane, b"+PONG\r\n", 7) if request.count == 1 else LEFT
 
 
 cdef int echo(Lane lane, Request *request) except -1:
-    return say_bulk(lane, request.word[1].text, request.word[1].size)
+    return add_reply_bulk(lane, request.word[1].text, request.word[1].size)
 
 
 # ---- reading
@@ -75,30 +75,30 @@ cdef int echo(Lane lane, Request *request) except -1:
 
 cdef int get(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return say_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else LEFT
     if not is_small(request):
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_string(lane, request)
+    return add_reply_string(lane, request)
 
 
 cdef int strlen(Lane lane, Request *request) except -1:
     cdef char[24] buffer
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     if not (is_small(request) or PyBytes_CheckExact(request.value)):
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, string_at(request, buffer).size)
+    return add_reply_integer(lane, string_at(request, buffer).size)
 
 
 cdef int mget(Lane lane, Request *request) except -1:
-    cdef Request[SOUGHT_MOST] others
+    cdef Request[KEYS_MAX] others
     cdef int i, count = request.count - 1
     cdef bint fine = True
-    if count > SOUGHT_MOST or (lane.clustered and count > 1):
+    if count > KEYS_MAX or (lane.clustered and count > 1):
         return LEFT
     others[0] = request[0]
     for i in range(1, count):
@@ -112,15 +112,15 @@ cdef int mget(Lane lane, Request *request) except -1:
             fine = fine and is_small(&others[i]) and not (others[i].value == NULL and lane.attended)
         if not fine:
             return LEFT
-        say_number(lane, c"*", count)
+        add_reply_number(lane, c"*", count)
         for i in range(count):
             if others[i].value == NULL:
                 lane.misses += 1
-                say_nil(lane)
+                add_reply_nil(lane)
             else:
                 lane.hits += 1
                 used(lane, &others[i])
-                say_string(lane, &others[i])
+                add_reply_string(lane, &others[i])
     finally:
         for i in range(1, count):
             Py_XDECREF(others[i].key)
@@ -150,7 +150,7 @@ cdef int set_(Lane lane, Request *request) except -1:
     cdef bint unless = False, only = False, keeps = False
     cdef Word *option
     cdef char[24] moment
-    cdef Word[5] told
+    cdef Word[5] rewritten
     if not is_replaceable(request):
         return LEFT
     cdef bint compares = request.count > 4 and is_comparison(&request.word[3])
@@ -190,35 +190,35 @@ cdef int set_(Lane lane, Request *request) except -1:
         i += 1
     if compares and not passes(request, &request.word[3]):
         used(lane, request)
-        return say_nil(lane)
+        return add_reply_nil(lane)
     if (unless and request.value != NULL) or (only and request.value == NULL):
-        return say_nil(lane)
+        return add_reply_nil(lane)
     put_text(lane, request, &request.word[2], at)
     if at:
         used(lane, request)
-        lane.dirtied(1)
-        told[0] = word(b"SET", 3)
-        told[1] = request.word[1]
-        told[2] = request.word[2]
-        told[3] = word(b"PXAT", 4)
-        told[4] = word(moment, digits(moment, at) - moment)
-        lane.tell(told, 5)
+        lane.add_dirty(1)
+        rewritten[0] = word(b"SET", 3)
+        rewritten[1] = request.word[1]
+        rewritten[2] = request.word[2]
+        rewritten[3] = word(b"PXAT", 4)
+        rewritten[4] = word(moment, digits(moment, at) - moment)
+        lane.propagate_words(rewritten, 5)
     else:
         if request.timed and not keeps:
             lane.persist(request)
         if compares:  # propagated without the comparison
             used(lane, request)
-            lane.dirtied(1)
-            lane.tell(request.word, 3)
+            lane.add_dirty(1)
+            lane.propagate_words(request.word, 3)
         else:
             lane.changed(request, 1)
-    return say(lane, b"+OK\r\n", 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 cdef int set_for(Lane lane, Request *request, long long unit) except -1:
     cdef long long number
     cdef char[24] moment
-    cdef Word[5] told
+    cdef Word[5] rewritten
     if not is_small(request) or not lane.now or not integer(&request.word[2], &number):
         return LEFT
     if number <= 0 or number > LATEST // unit:
@@ -226,14 +226,14 @@ cdef int set_for(Lane lane, Request *request, long long unit) except -1:
     number = lane.now + number * unit
     put_text(lane, request, &request.word[3], number)
     used(lane, request)
-    lane.dirtied(1)
-    told[0] = word(b"SET", 3)
-    told[1] = request.word[1]
-    told[2] = request.word[3]
-    told[3] = word(b"PXAT", 4)
-    told[4] = word(moment, digits(moment, number) - moment)
-    lane.tell(told, 5)
-    return say(lane, b"+OK\r\n", 5)
+    lane.add_dirty(1)
+    rewritten[0] = word(b"SET", 3)
+    rewritten[1] = request.word[1]
+    rewritten[2] = request.word[3]
+    rewritten[3] = word(b"PXAT", 4)
+    rewritten[4] = word(moment, digits(moment, number) - moment)
+    lane.propagate_words(rewritten, 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 cdef int setex(Lane lane, Request *request) except -1:
@@ -246,16 +246,16 @@ cdef int psetex(Lane lane, Request *request) except -1:
 
 cdef int setnx(Lane lane, Request *request) except -1:
     if request.value != NULL:
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     put_text(lane, request, &request.word[2], 0)
     lane.changed(request, 1)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef int mset(Lane lane, Request *request) except -1:
-    cdef Request[SOUGHT_MOST] others
+    cdef Request[KEYS_MAX] others
     cdef int i, count = request.count // 2
-    if not request.count & 1 or count > SOUGHT_MOST or (lane.clustered and count > 1):
+    if not request.count & 1 or count > KEYS_MAX or (lane.clustered and count > 1):
         return LEFT
     others[0] = request[0]
     for i in range(1, count):
@@ -276,16 +276,16 @@ cdef int mset(Lane lane, Request *request) except -1:
     finally:
         for i in range(1, count):
             Py_XDECREF(others[i].key)
-    return say(lane, b"+OK\r\n", 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 cdef int msetex(Lane lane, Request *request) except -1:
     """MSETEX with EX or PX and no condition."""
-    cdef Request[SOUGHT_MOST] others
+    cdef Request[KEYS_MAX] others
     cdef Word *expiry = &request.word[request.count - 2]
     cdef long long count, at, unit = 1000 if is_word(expiry, b"EX", 2) else is_word(expiry, b"PX", 2)
     cdef int i
-    if lane.attended or not lane.now or not integer(&request.word[1], &count) or not 0 < count <= SOUGHT_MOST:
+    if lane.attended or not lane.now or not integer(&request.word[1], &count) or not 0 < count <= KEYS_MAX:
         return LEFT
     if request.count != 2 * count + 4 or not unit or not integer(expiry + 1, &at) or not 0 < at < LATEST // unit:
         return LEFT
@@ -302,13 +302,13 @@ cdef int msetex(Lane lane, Request *request) except -1:
             lane.locate(&others[i])  # as in MSET
             put_text(lane, &others[i], &request.word[2 * i + 3], at)
             used(lane, &others[i])
-        lane.dirtied(count)
+        lane.add_dirty(count)
     finally:
         for i in range(count):
             Py_XDECREF(others[i].key)
     if lane.sinks:
         propagate_sets(lane, &request.word[2], count, b"%d" % at)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef int propagate_sets(Lane lane, Word *pairs, int count, bytes at) except -1:
@@ -328,7 +328,7 @@ cdef int propagate_sets(Lane lane, Word *pairs, int count, bytes at) except -1:
 
 cdef int delex(Lane lane, Request *request) except -1:
     """DELEX with IFEQ or IFNE."""
-    cdef Word[2] told
+    cdef Word[2] rewritten
     if request.count != 4 or request.value == NULL or not is_small(request):
         return LEFT
     if not is_comparison(&request.word[2]):
@@ -336,32 +336,32 @@ cdef int delex(Lane lane, Request *request) except -1:
     lane.hits += 1
     used(lane, request)
     if not passes(request, &request.word[2]):
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     lane.remove(request)
-    lane.dirtied(1)
-    told[0] = word(b"DEL", 3)
-    told[1] = request.word[1]
-    lane.tell(told, 2)
-    return say_integer(lane, 1)
+    lane.add_dirty(1)
+    rewritten[0] = word(b"DEL", 3)
+    rewritten[1] = request.word[1]
+    lane.propagate_words(rewritten, 2)
+    return add_reply_integer(lane, 1)
 
 
 cdef int getset(Lane lane, Request *request) except -1:
-    cdef Word[3] told
+    cdef Word[3] rewritten
     if not is_small(request) or request.timed:
         return LEFT
     if request.value == NULL:
         lane.misses += 1
-        say_nil(lane)
+        add_reply_nil(lane)
     else:
         lane.hits += 1
-        say_string(lane, request)
+        add_reply_string(lane, request)
     put_text(lane, request, &request.word[2], 0)
     used(lane, request)
-    lane.dirtied(1)
-    told[0] = word(b"SET", 3)
-    told[1] = request.word[1]
-    told[2] = request.word[2]
-    lane.tell(told, 3)
+    lane.add_dirty(1)
+    rewritten[0] = word(b"SET", 3)
+    rewritten[1] = request.word[1]
+    rewritten[2] = request.word[2]
+    lane.propagate_words(rewritten, 3)
     return DONE
 
 
@@ -369,7 +369,7 @@ cdef int getex(Lane lane, Request *request) except -1:
     """GETEX without an option, or with EX or PX."""
     cdef long long number
     cdef char[24] moment
-    cdef Word[3] told
+    cdef Word[3] rewritten
     if request.count == 2:
         return get(lane, request)
     if request.value == NULL or request.count != 4 or not is_small(request) or not lane.now:
@@ -384,11 +384,11 @@ cdef int getex(Lane lane, Request *request) except -1:
     number += lane.now
     lane.expire_at(request, number)
     used(lane, request)
-    lane.dirtied(1)
-    told[0] = word(b"PEXPIREAT", 9)
-    told[1] = request.word[1]
-    told[2] = word(moment, digits(moment, number) - moment)
-    lane.tell(told, 3)
+    lane.add_dirty(1)
+    rewritten[0] = word(b"PEXPIREAT", 9)
+    rewritten[1] = request.word[1]
+    rewritten[2] = word(moment, digits(moment, number) - moment)
+    lane.propagate_words(rewritten, 3)
     return DONE
 
 

@@ -8,7 +8,7 @@ from ...commands import TABLE
 from ...keyspace.database import Database
 from .borrowed cimport Py_None, PyByteArray_AS_STRING, slot_get, slot_offset, slot_set
 from .core cimport Known, Lane
-from .output cimport LEFT, say
+from .output cimport LEFT, add_reply
 from .requests cimport Request, Turn
 
 cdef Py_ssize_t DB = slot_offset(Session, b"db")
@@ -29,7 +29,7 @@ cdef int multi(Lane lane, Request *request) except -1:
     slot_set(lane.session, PLAIN, False)
     slot_set(lane.session, READER, False)
     lane.stale = True
-    return say(lane, b"+OK\r\n", 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
@@ -47,7 +47,7 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
         for i in range(request.count):
             lane.queued += request.word[i].size
         slot_set(turn.session, LAST_COMMAND, known.name)
-        return say(lane, b"+QUEUED\r\n", 9)
+        return add_reply(lane, b"+QUEUED\r\n", 9)
     if known.command is EXEC and request.count == 1 and not lane.routing:
         lane.queued = 0  # it is not kept
         lane.ended = <object>slot_get(turn.session, QUEUE)

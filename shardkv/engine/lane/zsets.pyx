@@ -19,10 +19,10 @@ from .borrowed cimport (
 )
 from .buckets cimport bucket_of, put_element
 from .core cimport Lane
-from .doubles cimport parse_short_double, say_double
+from .doubles cimport add_reply_double, parse_short_double
 from .keyspace cimport miss, used
-from .output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil, say_number
-from .packing cimport AT_ONCE, bear, distinct, pack_scores
+from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
+from .packing cimport AT_ONCE, add_collection, distinct, pack_scores
 from .requests cimport Request, Word, integer, is_word, word
 
 cdef extern from "Python.h":
@@ -107,7 +107,7 @@ cdef int leave_order(PyObject *order, double score, PyObject *member) except -1:
     return 0
 
 
-cdef int say_entries(Lane lane, PyObject *order, Py_ssize_t start, Py_ssize_t end, bint backwards, bint scored) except -1:
+cdef int add_reply_entries(Lane lane, PyObject *order, Py_ssize_t start, Py_ssize_t end, bint backwards, bint scored) except -1:
     """Write the entries from ``start`` to before ``end``, the last first if ``backwards``."""
     cdef Py_ssize_t left = end - start
     cdef PyObject *entry
@@ -136,20 +136,20 @@ cdef int say_entries(Lane lane, PyObject *order, Py_ssize_t start, Py_ssize_t en
                     at += 1
                     place = 0
         if scored and lane.resp3:
-            say_number(lane, c"*", 2)
-        say_bulk(lane, PyBytes_AS_STRING(member), PyBytes_GET_SIZE(member))
+            add_reply_number(lane, c"*", 2)
+        add_reply_bulk(lane, PyBytes_AS_STRING(member), PyBytes_GET_SIZE(member))
         if scored:
-            say_double(lane, score)
+            add_reply_double(lane, score)
     return DONE
 
 
-cdef int say_places(Lane lane, Request *request, Py_ssize_t start, Py_ssize_t end, bint backwards, bint scored) except -1:
+cdef int add_reply_places(Lane lane, Request *request, Py_ssize_t start, Py_ssize_t end, bint backwards, bint scored) except -1:
     """Reply with a rank range, and count the keyspace hit."""
     end = max(start, end)
     if end - start > MANY:
         return LEFT
-    say_number(lane, c"*", (end - start) * (2 if scored and not lane.resp3 else 1))
-    say_entries(lane, slot_get(request.value, ORDERED), start, end, backwards, scored)
+    add_reply_number(lane, c"*", (end - start) * (2 if scored and not lane.resp3 else 1))
+    add_reply_entries(lane, slot_get(request.value, ORDERED), start, end, backwards, scored)
     lane.hits += 1
     used(lane, request)
     return DONE
@@ -159,25 +159,25 @@ cdef int say_places(Lane lane, Request *request, Py_ssize_t start, Py_ssize_t en
 
 cdef int zcard(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     if type_of(request.value) != ZSET:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, len(<object>request.value))
+    return add_reply_integer(lane, len(<object>request.value))
 
 
 cdef int zscore(Lane lane, Request *request) except -1:
     cdef PyObject *score
     if request.value == NULL:
-        return say_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else LEFT
     if not wake(request.value):
         return LEFT
     member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
     score = score_of(request.value, <PyObject *>member)
     lane.hits += 1
     used(lane, request)
-    return say_nil(lane) if score == NULL else say_double(lane, PyFloat_AS_DOUBLE(score))
+    return add_reply_nil(lane) if score == NULL else add_reply_double(lane, PyFloat_AS_DOUBLE(score))
 
 
 cdef int zmscore(Lane lane, Request *request) except -1:
@@ -187,14 +187,14 @@ cdef int zmscore(Lane lane, Request *request) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    say_number(lane, c"*", request.count - 2)
+    add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
         member = PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size)
         score = score_of(request.value, <PyObject *>member)
         if score == NULL:
-            say_nil(lane)
+            add_reply_nil(lane)
         else:
-            say_double(lane, PyFloat_AS_DOUBLE(score))
+            add_reply_double(lane, PyFloat_AS_DOUBLE(score))
     return DONE
 
 
@@ -205,7 +205,7 @@ cdef int rank(Lane lane, Request *request, bint backwards) except -1:
     if request.count != 3:
         return LEFT
     if request.value == NULL:
-        return say_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else LEFT
     if not wake(request.value):
         return LEFT
     member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
@@ -213,10 +213,10 @@ cdef int rank(Lane lane, Request *request, bint backwards) except -1:
     lane.hits += 1
     used(lane, request)
     if score == NULL:
-        return say_nil(lane)
+        return add_reply_nil(lane)
     order = slot_get(request.value, ORDERED)
     found = rank_of(order, PyFloat_AS_DOUBLE(score), request.word[2].text, request.word[2].size)
-    return say_integer(lane, size_of(order) - 1 - found if backwards else found)
+    return add_reply_integer(lane, size_of(order) - 1 - found if backwards else found)
 
 
 cdef int zrank(Lane lane, Request *request) except -1:
@@ -272,7 +272,7 @@ cdef int zcount(Lane lane, Request *request) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, max(0, end - start))
+    return add_reply_integer(lane, max(0, end - start))
 
 
 cdef int by_place(Lane lane, Request *request, bint backwards, bint scored) except -1:
@@ -281,7 +281,7 @@ cdef int by_place(Lane lane, Request *request, bint backwards, bint scored) exce
     if not integer(&request.word[2], &start) or not integer(&request.word[3], &stop):
         return LEFT
     if request.value == NULL:
-        return say(lane, b"*0\r\n", 4) if miss(lane) else LEFT
+        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else LEFT
     if not wake(request.value):
         return LEFT
     size = size_of(slot_get(request.value, ORDERED))
@@ -292,7 +292,7 @@ cdef int by_place(Lane lane, Request *request, bint backwards, bint scored) exce
         start = stop = 0
     if backwards:
         start, stop = size - stop, size - start
-    return say_places(lane, request, start, stop, backwards, scored)
+    return add_reply_places(lane, request, start, stop, backwards, scored)
 
 
 cdef int by_score(Lane lane, Request *request, bint backwards, bint scored, int limit) except -1:
@@ -315,7 +315,7 @@ cdef int by_score(Lane lane, Request *request, bint backwards, bint scored, int 
     else:
         start += offset
         end = min(end, start + count)
-    return say_places(lane, request, start, end, backwards, scored)
+    return add_reply_places(lane, request, start, end, backwards, scored)
 
 
 cdef int zrange(Lane lane, Request *request) except -1:
@@ -405,7 +405,7 @@ cdef PyObject *at_hand(Lane lane, Request *request) except? NULL:
     if request.value != NULL:
         return request.value if wake(request.value) and is_roomy(request.value) else NULL
     made = ZSetValue()
-    bear(lane, request, made)
+    add_collection(lane, request, made)
     return <PyObject *>made  # the keyspace keeps it alive
 
 
@@ -452,9 +452,9 @@ cdef int zadd_many(Lane lane, Request *request) except -1:
     slot_set(<PyObject *>made, COUNT, count)
     slot_set(<PyObject *>made, SCORES, NO_SCORES)
     slot_set(<PyObject *>made, ORDERED, NO_ORDER)
-    bear(lane, request, made)
+    add_collection(lane, request, made)
     lane.changed(request, count)
-    return say_integer(lane, count)
+    return add_reply_integer(lane, count)
 
 
 cdef inline bint is_before(Word *one, Word *other) noexcept:
@@ -479,12 +479,12 @@ cdef int zadd(Lane lane, Request *request) except -1:
         used(lane, request)
     else:
         lane.changed(request, 1)
-    return say_integer(lane, given == NEW)
+    return add_reply_integer(lane, given == NEW)
 
 
 cdef int geoadd(Lane lane, Request *request) except -1:
     """GEOADD of one member."""
-    cdef Word[4] told
+    cdef Word[4] rewritten
     cdef char[24] text
     cdef PyObject *held
     cdef Given given
@@ -502,14 +502,14 @@ cdef int geoadd(Lane lane, Request *request) except -1:
     given = give(lane, held, &request.word[4], score)
     used(lane, request)
     if given == SAME:
-        return say_integer(lane, 0)
-    lane.dirtied(1)
-    told[0] = word(b"zadd", 4)
-    told[1] = request.word[1]
-    told[2] = word(text, digits(text, <unsigned long long>score) - text)
-    told[3] = request.word[4]
-    lane.tell(told, 4)
-    return say_integer(lane, given == NEW)
+        return add_reply_integer(lane, 0)
+    lane.add_dirty(1)
+    rewritten[0] = word(b"zadd", 4)
+    rewritten[1] = request.word[1]
+    rewritten[2] = word(text, digits(text, <unsigned long long>score) - text)
+    rewritten[3] = request.word[4]
+    lane.propagate_words(rewritten, 4)
+    return add_reply_integer(lane, given == NEW)
 
 
 cdef int zincrby(Lane lane, Request *request) except -1:
@@ -529,7 +529,7 @@ cdef int zincrby(Lane lane, Request *request) except -1:
             return LEFT
     put(lane, held, <PyObject *>member, old, score)
     lane.changed(request, 1)
-    return say_double(lane, score)
+    return add_reply_double(lane, score)
 
 
 cdef int zrem(Lane lane, Request *request) except -1:
@@ -539,14 +539,14 @@ cdef int zrem(Lane lane, Request *request) except -1:
     if request.count != 3:
         return LEFT
     if request.value == NULL:
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     if not wake(request.value):
         return LEFT
     member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
     old = score_of(request.value, <PyObject *>member)
     if old == NULL:
         used(lane, request)
-        return say_integer(lane, 0)
+        return add_reply_integer(lane, 0)
     if size_of(slot_get(request.value, ORDERED)) == 1:
         return LEFT
     leave_order(slot_get(request.value, ORDERED), PyFloat_AS_DOUBLE(old), <PyObject *>member)
@@ -556,7 +556,7 @@ cdef int zrem(Lane lane, Request *request) except -1:
     else:
         del (<object>scores)[member]
     lane.changed(request, 1)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef int zpopmin(Lane lane, Request *request) except -1:
@@ -564,14 +564,14 @@ cdef int zpopmin(Lane lane, Request *request) except -1:
     if request.count != 2:
         return LEFT
     if request.value == NULL:
-        return say(lane, b"*0\r\n", 4)
+        return add_reply(lane, b"*0\r\n", 4)
     if not wake(request.value):
         return LEFT
     order = slot_get(request.value, ORDERED)
-    say_number(lane, c"*", 2)
+    add_reply_number(lane, c"*", 2)
     score, member = (<object>request.value).cut(0, 1)[0]
-    say_bulk(lane, PyBytes_AS_STRING(<PyObject *>member), PyBytes_GET_SIZE(<PyObject *>member))
-    say_double(lane, score)
+    add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>member), PyBytes_GET_SIZE(<PyObject *>member))
+    add_reply_double(lane, score)
     lane.changed(request, 1)
     if not size_of(order):
         (<object>lane.db).remove(<object>request.key)
@@ -594,9 +594,9 @@ cdef int zrandmember(Lane lane, Request *request) except -1:
     random = lane.engine.rng.random
     while len(places) < count:
         places[<Py_ssize_t>(<double>random() * size_of(order))] = None
-    say_number(lane, c"*", count * (2 if scored and not lane.resp3 else 1))
+    add_reply_number(lane, c"*", count * (2 if scored and not lane.resp3 else 1))
     for place in places:
-        say_entries(lane, order, place, place + 1, False, scored)
+        add_reply_entries(lane, order, place, place + 1, False, scored)
     lane.hits += 1
     used(lane, request)
     return DONE

@@ -7,7 +7,7 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from ...config import Config
-from ...keyspace.bulk_delete import give_up
+from ...keyspace.bulk_delete import evict_keys
 from ...keyspace.eviction import Policy, eviction
 from ..batch_time import BatchTime
 from ..observers.observers import Observers
@@ -84,21 +84,21 @@ class Evicting:
         for database, chosen in self._eviction.choose(
             self._databases.opened, samples, min(wanted, -(-LOOKED_AT // samples))
         ):
-            gone = self._give_up(database, accounting, chosen)
+            gone = self._evict_keys(database, accounting, chosen)
             if gone:
                 self._tell(database, gone)
                 found += len(gone)
         return found
 
-    def _give_up(self, database: Database, accounting: MemoryAccounting, keys: Sequence[bytes]) -> Sequence[bytes]:
+    def _evict_keys(self, database: Database, accounting: MemoryAccounting, keys: Sequence[bytes]) -> Sequence[bytes]:
         """Delete keys. Returns those that existed."""
         observer = self._statistics.instruments
         if not observer.watches_latency:
-            return give_up(database, accounting, keys)
+            return evict_keys(database, accounting, keys)
         gone: list[bytes] = []
         for key in keys:
             started = self._time.stopwatch()
-            gone += give_up(database, accounting, (key,))
+            gone += evict_keys(database, accounting, (key,))
             observer.held_up("eviction-del", self._time.stopwatch() - started)
         return gone
 

@@ -104,7 +104,7 @@ class Replication:
 
     def _unpaused(self) -> None:
         if self.following:
-            self.downstream.transport.go_on()
+            self.downstream.transport.resume_stream()
 
     def pass_on(self, data: bytes) -> None:
         """Append applied bytes of the primary to the backlog, and send them unchanged to sub-replicas."""

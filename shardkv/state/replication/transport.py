@@ -20,7 +20,7 @@ class Transport(Protocol):
     def break_link(self) -> None:
         """Close the connection to the primary, and reconnect."""
 
-    def go_on(self) -> None:
+    def resume_stream(self) -> None:
         """Apply the stream that arrived during a pause."""
 
     def request_snapshot(self) -> None:
@@ -48,7 +48,7 @@ class NoTransport:
     def break_link(self) -> None:
         """There is no link."""
 
-    def go_on(self) -> None:
+    def resume_stream(self) -> None:
         """There is no stream."""
 
     def request_snapshot(self) -> None:

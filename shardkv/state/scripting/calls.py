@@ -16,10 +16,10 @@ from .checks import ScriptChecks
 from .running import Running
 
 
-class Urged(Protocol):
+class Interpreter(Protocol):
     """A Lua interpreter that can be made to check its time limit."""
 
-    short_way: Any  #: its ``Inside``, None where no data plane is compiled
+    fast_path: Any  #: its ``Inside``, None where no data plane is compiled
 
     def urge(self) -> None:
         """Check the time limit as soon as possible."""
@@ -52,42 +52,42 @@ class ScriptCalls:
         self._commands = commands
         self._checks = checks
         self.running: Running | None = None
-        self.urged: Urged | None = None  #: the interpreter that is running
+        self.interpreter: Interpreter | None = None  #: the interpreter that is running
         self.last_refusal: ReplyError | None = None  #: the error of the last refused command
 
-    def begin(self, run: Running, urged: Urged) -> None:
+    def begin(self, run: Running, interpreter: Interpreter) -> None:
         """A script begins to run."""
         self.running = run
-        self.urged = urged
+        self.interpreter = interpreter
         self._call.script_resp3 = False
-        if urged.short_way is not None:
-            urged.short_way.begin(run, run.direct, run.read_only)
+        if interpreter.fast_path is not None:
+            interpreter.fast_path.begin(run, run.direct, run.read_only)
 
     def speak(self, resp3: bool) -> None:
         """The protocol in which the script is answered; the lane answers scripts in RESP2 only."""
         self._call.script_resp3 = resp3
         run = self.running
-        if run is not None and self.urged is not None and self.urged.short_way is not None:
-            self.urged.short_way.speak(run.direct and not resp3)
+        if run is not None and self.interpreter is not None and self.interpreter.fast_path is not None:
+            self.interpreter.fast_path.speak(run.direct and not resp3)
 
     def end(self) -> None:
         """The script has ended."""
         self.running = self._call.script_resp3 = None
-        if self.urged is not None and self.urged.short_way is not None:
-            self.urged.short_way.end()
+        if self.interpreter is not None and self.interpreter.fast_path is not None:
+            self.interpreter.fast_path.end()
 
     def stray(self) -> None:
         """Other clients were served during the script, so the lane's cached state is invalid."""
-        if self.urged is not None and self.urged.short_way is not None:
-            self.urged.short_way.stray()
+        if self.interpreter is not None and self.interpreter.fast_path is not None:
+            self.interpreter.fast_path.stray()
 
     def mind_the_time(self) -> None:
         """Check the time limit after a command, since Lua's instruction hook does not count those."""
         run = self.running
         threshold = self._config.busy_reply_threshold
         if run is not None and threshold and (self._time.stopwatch() - run.started) * 1000 > threshold:
-            assert self.urged is not None
-            self.urged.urge()
+            assert self.interpreter is not None
+            self.interpreter.urge()
 
     def call(self, words: list[bytes]) -> Any:
         """Run a command for the running script; its reply, a ReplyError instance for an error."""

@@ -89,7 +89,7 @@ class _DebuggedPort:
         self.register = port.register
         self.mind_the_time = port.mind_the_time
 
-    def short_way(self) -> None:
+    def fast_path(self) -> None:
         """The lane would bypass the debugger."""
 
     def speak(self, resp3: bool) -> None:

@@ -127,7 +127,7 @@ class Scripts:
 
     # ---- callbacks of a running script
 
-    def short_way(self) -> NestedCalls | None:
+    def fast_path(self) -> NestedCalls | None:
         """The lane's entry point for a new interpreter, if there is a lane."""
         return self._commands.nested_calls()
 

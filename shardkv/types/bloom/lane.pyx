@@ -11,9 +11,11 @@ from libc.stdint cimport INT64_MAX, UINT32_MAX, uint64_t
 
 from ...engine.lane.borrowed cimport type_of
 from ...engine.lane.core cimport Lane
-from ...engine.lane.doubles cimport parse_double, say_double
+from ...engine.lane.doubles cimport add_reply_double, parse_double
 from ...engine.lane.keyspace cimport used
-from ...engine.lane.output cimport DONE, LEFT, say, say_bulk, say_integer, say_nil, say_number
+from ...engine.lane.output cimport (
+    DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number,
+)
 from ...engine.lane.requests cimport Request, integer
 
 from . import kernels
@@ -40,10 +42,10 @@ cdef inline bytes item_at(Request *request, int index):
     return PyBytes_FromStringAndSize(request.word[index].text, request.word[index].size)
 
 
-cdef inline int say_boolean(Lane lane, bint true) except -1:
+cdef inline int add_reply_boolean(Lane lane, bint true) except -1:
     if not lane.resp3:
-        return say_integer(lane, true)
-    return say(lane, b"#t\r\n", 4) if true else say(lane, b"#f\r\n", 4)
+        return add_reply_integer(lane, true)
+    return add_reply(lane, b"#t\r\n", 4) if true else add_reply(lane, b"#f\r\n", 4)
 
 
 cdef inline int was_read(Lane lane, Request *request) except -1:
@@ -71,7 +73,7 @@ cdef int bf_add(Lane lane, Request *request) except -1:
     added = bloom_add((<object>request.value).layers, item_at(request, 2))
     if added is None:
         return LEFT
-    say_boolean(lane, added)
+    add_reply_boolean(lane, added)
     return was_written(lane, request)
 
 
@@ -83,9 +85,9 @@ cdef int bf_madd(Lane lane, Request *request) except -1:
     last = layers[len(layers) - 1]
     if <long long>last.capacity - <long long>last.items < request.count - 2:
         return LEFT
-    say_number(lane, c"*", request.count - 2)
+    add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
-        say_boolean(lane, bloom_add(layers, item_at(request, i)))
+        add_reply_boolean(lane, bloom_add(layers, item_at(request, i)))
     return was_written(lane, request)
 
 
@@ -95,14 +97,14 @@ cdef int bf_exists(Lane lane, Request *request) except -1:
         return LEFT
     layers = (<object>request.value).layers
     for i in range(2, request.count):
-        say_boolean(lane, bloom_contains(layers, item_at(request, i)))
+        add_reply_boolean(lane, bloom_contains(layers, item_at(request, i)))
     return was_read(lane, request)
 
 
 cdef int bf_mexists(Lane lane, Request *request) except -1:
     if not holds(request, BLOOM):
         return LEFT
-    say_number(lane, c"*", request.count - 2)
+    add_reply_number(lane, c"*", request.count - 2)
     return bf_exists(lane, request)
 
 
@@ -115,7 +117,7 @@ cdef int cf_add(Lane lane, Request *request) except -1:
     if not cuckoo_insert(cuckoo.tables, cuckoo.bucket_size, cuckoo.iterations, item_at(request, 2)):
         return LEFT
     cuckoo.items += 1
-    say_boolean(lane, True)
+    add_reply_boolean(lane, True)
     return was_written(lane, request)
 
 
@@ -123,7 +125,7 @@ cdef int cf_exists(Lane lane, Request *request) except -1:
     if not holds(request, CUCKOO):
         return LEFT
     cuckoo = <object>request.value
-    say_boolean(lane, cuckoo_count(cuckoo.tables, cuckoo.bucket_size, item_at(request, 2)))
+    add_reply_boolean(lane, cuckoo_count(cuckoo.tables, cuckoo.bucket_size, item_at(request, 2)))
     return was_read(lane, request)
 
 
@@ -141,9 +143,9 @@ cdef int cms_incrby(Lane lane, Request *request) except -1:
         added += increments[i]
         if added + <uint64_t>cms_add(counters, width, item_at(request, i), 0) >= UINT32_MAX:
             return LEFT  # it may overflow, and a path never replies with an error
-    say_number(lane, c"*", request.count // 2 - 1)
+    add_reply_number(lane, c"*", request.count // 2 - 1)
     for i in range(2, request.count, 2):
-        say_integer(lane, cms_add(counters, width, item_at(request, i), increments[i]))
+        add_reply_integer(lane, cms_add(counters, width, item_at(request, i), increments[i]))
     sketch.total = <uint64_t>sketch.total + added
     return was_written(lane, request)
 
@@ -153,9 +155,9 @@ cdef int cms_query(Lane lane, Request *request) except -1:
     if not holds(request, CMS):
         return LEFT
     sketch = <object>request.value
-    say_number(lane, c"*", request.count - 2)
+    add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
-        say_integer(lane, cms_add(sketch.counters, sketch.width, item_at(request, i), 0))
+        add_reply_integer(lane, cms_add(sketch.counters, sketch.width, item_at(request, i), 0))
     return was_read(lane, request)
 
 
@@ -164,13 +166,13 @@ cdef int topk_add_items(Lane lane, Request *request) except -1:
     cdef int i
     if not holds(request, TOPK):
         return LEFT
-    say_number(lane, c"*", request.count - 2)
+    add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
         expelled = topk_add(<object>request.value, item_at(request, i), 1)
         if expelled is None:
-            say_nil(lane)
+            add_reply_nil(lane)
         else:
-            say_bulk(lane, expelled, len(expelled))
+            add_reply_bulk(lane, expelled, len(expelled))
     return was_written(lane, request)
 
 
@@ -196,7 +198,7 @@ cdef int tdigest_add(Lane lane, Request *request) except -1:
         if values[i] > <double>digest.maximum:
             digest.maximum = values[i]
     digest.nodes, digest.weight = nodes, weight + count
-    say(lane, b"+OK\r\n", 5)
+    add_reply(lane, b"+OK\r\n", 5)
     return was_written(lane, request)
 
 
@@ -212,9 +214,9 @@ cdef int tdigest_quantile(Lane lane, Request *request) except -1:
             return LEFT
     if digest.merged != digest.nodes:
         digest.compress()
-    say_number(lane, c"*", count)
+    add_reply_number(lane, c"*", count)
     for i in range(count):
-        say_double(lane, tdigest_value(digest.means, digest.weights, digest.nodes, fractions[i] * weight))
+        add_reply_double(lane, tdigest_value(digest.means, digest.weights, digest.nodes, fractions[i] * weight))
     return was_read(lane, request)
 
 

@@ -9,8 +9,10 @@ from libc.string cimport memcpy
 
 from ...engine.lane.borrowed cimport slot_get, slot_offset, slot_set
 from ...engine.lane.core cimport Lane
-from ...engine.lane.keyspace cimport SOUGHT_MOST, miss, used
-from ...engine.lane.output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil, say_number
+from ...engine.lane.keyspace cimport KEYS_MAX, miss, used
+from ...engine.lane.output cimport (
+    DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits,
+)
 from ...engine.lane.requests cimport Request, Word, integer, is_word, word
 from . import nodes
 from .document import Document
@@ -107,13 +109,13 @@ cdef bytes small_value(Word *text):
     return compacted(text.text[:text.size], MAX_VALUE_DEPTH) if text.size <= PAGE else None
 
 
-cdef int say_match(Lane lane, bytes text, bint legacy) except -1:
+cdef int add_reply_match(Lane lane, bytes text, bint legacy) except -1:
     if legacy:
-        return say_bulk(lane, text, len(text))
-    say_number(lane, c"$", len(text) + 2)
-    say(lane, b"[", 1)
-    say(lane, text, len(text))
-    return say(lane, b"]\r\n", 3)
+        return add_reply_bulk(lane, text, len(text))
+    add_reply_number(lane, c"$", len(text) + 2)
+    add_reply(lane, b"[", 1)
+    add_reply(lane, text, len(text))
+    return add_reply(lane, b"]\r\n", 3)
 
 
 cdef bint stored(Lane lane, Request *request, object root) except -1:
@@ -143,7 +145,7 @@ cdef int get_matches(Lane lane, Request *request, Word *path) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_bulk(lane, text, len(text))
+    return add_reply_bulk(lane, text, len(text))
 
 
 cdef int get(Lane lane, Request *request) except -1:
@@ -154,13 +156,13 @@ cdef int get(Lane lane, Request *request) except -1:
     if location is None:
         return get_matches(lane, request, &path)
     if request.value == NULL:
-        return say_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else LEFT
     text = match_text(request, location)
     if text is None:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_match(lane, text, is_legacy(&path))
+    return add_reply_match(lane, text, is_legacy(&path))
 
 
 cdef list matches_at_keys(Lane lane, Request *request, Request *others, int count):
@@ -182,9 +184,9 @@ cdef list matches_at_keys(Lane lane, Request *request, Request *others, int coun
 
 
 cdef int mget(Lane lane, Request *request) except -1:
-    cdef Request[SOUGHT_MOST] others
+    cdef Request[KEYS_MAX] others
     cdef int i, count = request.count - 2
-    if not 0 < count <= SOUGHT_MOST:
+    if not 0 < count <= KEYS_MAX:
         return LEFT
     others[0] = request[0]
     for i in range(1, count):
@@ -193,15 +195,15 @@ cdef int mget(Lane lane, Request *request) except -1:
         texts = matches_at_keys(lane, request, others, count)
         if texts is None:
             return LEFT
-        say_number(lane, c"*", count)
+        add_reply_number(lane, c"*", count)
         for i in range(count):
             if texts[i] is None:
                 lane.misses += 1
-                say_nil(lane)
+                add_reply_nil(lane)
             else:
                 lane.hits += 1
                 used(lane, &others[i])
-                say_match(lane, texts[i], is_legacy(&request.word[count + 1]))
+                add_reply_match(lane, texts[i], is_legacy(&request.word[count + 1]))
     finally:
         for i in range(1, count):
             Py_XDECREF(others[i].key)
@@ -246,7 +248,7 @@ cdef int set_(Lane lane, Request *request) except -1:
         return LEFT
     if not (set_member(lane, request, location) if location else set_document(lane, request, &request.word[3])):
         return LEFT
-    return say(lane, b"+OK\r\n", 5)
+    return add_reply(lane, b"+OK\r\n", 5)
 
 
 cdef object sum_of(bytes old, Word *increment):
@@ -279,7 +281,7 @@ cdef int numincrby(Lane lane, Request *request) except -1:
     text = decimal[:digits(decimal, total) - decimal] if type(total) is int and total >= 0 else dumps(total)
     if not stored(lane, request, rebuilt(page, start, end, text, trail, len(trail))):
         return LEFT
-    return lane.respond([total]) if lane.resp3 else say_match(lane, text, is_legacy(&request.word[2]))
+    return lane.respond([total]) if lane.resp3 else add_reply_match(lane, text, is_legacy(&request.word[2]))
 
 
 cdef int arrappend(Lane lane, Request *request) except -1:
@@ -296,8 +298,8 @@ cdef int arrappend(Lane lane, Request *request) except -1:
     if not stored(lane, request, root):
         return LEFT
     if not is_legacy(&request.word[2]):
-        say_number(lane, c"*", 1)
-    return say_integer(lane, length)
+        add_reply_number(lane, c"*", 1)
+    return add_reply_integer(lane, length)
 
 
 def install(Lane lane):

@@ -11,7 +11,7 @@ from ...engine.lane.borrowed cimport (
 from ...engine.lane.core cimport Lane
 from ...engine.lane.doubles cimport parse_double
 from ...engine.lane.keyspace cimport used
-from ...engine.lane.output cimport DONE, LEFT, digits, room, say, say_integer, say_number
+from ...engine.lane.output cimport DONE, LEFT, add_reply, add_reply_integer, add_reply_number, digits, room
 from ...engine.lane.requests cimport Request, Word, integer, is_word, word
 from .aggregation_kernels cimport Aggregator
 from .chunk_kernels cimport Chunk
@@ -96,7 +96,7 @@ cdef int append(Lane lane, Addition *addition) except -1:
     while PyDict_Next(slot_get(series, RULES), &position, NULL, &rule):
         (<Aggregator>rule).add(addition.time, addition.value)
     used(lane, &addition.target)
-    return say_integer(lane, addition.time)
+    return add_reply_integer(lane, addition.time)
 
 
 cdef int propagate(Lane lane, Request *request, Word name, int samples) except -1:
@@ -109,13 +109,13 @@ cdef int propagate(Lane lane, Request *request, Word name, int samples) except -
             request.word[2 + 3 * i] = word(now, digits(now, lane.now) - now)
     request.word[0] = name
     try:
-        lane.tell(request.word, request.count)
+        lane.propagate_words(request.word, request.count)
     finally:  # the slow log reads the words afterwards
         request.word[0] = given
         for i in range(samples):
             if request.word[2 + 3 * i].text == <const char *>now:
                 request.word[2 + 3 * i] = word(b"*", 1)
-    lane.dirtied(samples)
+    lane.add_dirty(samples)
     return DONE
 
 
@@ -163,7 +163,7 @@ cdef int madd(Lane lane, Request *request) except -1:
     try:
         if not plan_all(lane, request, additions, count):
             return LEFT
-        say_number(lane, c"*", count)
+        add_reply_number(lane, c"*", count)
         for i in range(count):
             append(lane, &additions[i])
         return propagate(lane, request, word(b"TS.MADD", 7), count)
@@ -182,7 +182,7 @@ cdef int get(Lane lane, Request *request) except -1:
     lane.hits += 1
     used(lane, request)
     if not tail.count:
-        return say(lane, b"*0\r\n", 4)
+        return add_reply(lane, b"*0\r\n", 4)
     start = room(lane, RENDERED_MOST)
     lane.size += write_sample(start, tail.last_time, tail.last_value, lane.resp3) - start
     return DONE

@@ -25,7 +25,7 @@ cdef int call_plain(Lane lane, Turn *turn, Request *request) except -1:
         if has_path and known.fewest <= request.count <= known.most:
             request.known = <PyObject *>known  # the path of a subcommand looks up its key itself
             if run_path(lane, known, request):
-                return lane.book(turn, request, before)
+                return lane.record_call(turn, request, before)
     if known is None or not known.fewest <= request.count <= known.most or not served_here(lane, request, known, words):
         return perform(lane, turn, words)
     return invoke(lane, turn, known, words)
@@ -52,14 +52,14 @@ cdef bint served_here(Lane lane, Request *request, Known known, list words) exce
 
 
 cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
-    """Call the plain command, with timing, propagation and reply. This mirrors ``Engine.call``."""
+    """Call the plain command, with timing, propagation and reply. This mirrors ``Commands.call``."""
     cdef PyObject *session = turn.session
     cdef PyObject *context = <PyObject *>lane.context
     cdef PyObject *db
     cdef PyObject *changes
     cdef double started, ended, seconds
     cdef size_t before = lane.size
-    cdef Py_ssize_t told
+    cdef Py_ssize_t first_reply
     cdef bint failed = False, silent
     if known is not lane.last or known.keyless:
         close_run(lane)
@@ -81,7 +81,7 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
     slot_add(session, SESSION.commands, 1)
     if known.scripted:
         slot_set(context, IN_SCRIPT, True)
-    told = PyList_GET_SIZE(slot_get(session, SESSION.out))
+    first_reply = PyList_GET_SIZE(slot_get(session, SESSION.out))
     started = read_clock(lane)
     try:
         reply = known.run(lane.context, words)
@@ -127,10 +127,10 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
     if PyDict_GET_SIZE(slot_get(<PyObject *>lane.waiting, READY)):
         close_run(lane)
         lane.waiting.serve()
-    if PyList_GET_SIZE(slot_get(session, SESSION.out)) > told:
+    if PyList_GET_SIZE(slot_get(session, SESSION.out)) > first_reply:
         # The command has queued output itself; the earlier replies must precede it.
         out = <object>slot_get(session, SESSION.out)
-        out.insert(told, PyBytes_FromStringAndSize(lane.out + turn.first, lane.size - turn.first))
+        out.insert(first_reply, PyBytes_FromStringAndSize(lane.out + turn.first, lane.size - turn.first))
         before = lane.size = turn.first
         turn.spilled = True
     # CLIENT REPLY, alone or in a transaction, applies to this reply already.
@@ -140,9 +140,9 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
         if is_large(<PyObject *>reply):
             spill(lane, turn)
             out = <object>slot_get(session, SESSION.out)
-            told = PyList_GET_SIZE(<PyObject *>out)
+            first_reply = PyList_GET_SIZE(<PyObject *>out)
             respond(out, reply, lane.resp3)
-            before = sum(map(len, out[told:]))
+            before = sum(map(len, out[first_reply:]))
         else:
             write_reply(lane, reply)
             before = lane.size - before
@@ -162,25 +162,25 @@ cdef int write_reply(Lane lane, object reply) except -1:
     cdef PyObject *item
     cdef Py_ssize_t i, count
     if type(reply) is bytes:
-        return say_bulk(lane, PyBytes_AS_STRING(<PyObject *>reply), PyBytes_GET_SIZE(<PyObject *>reply))
+        return add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>reply), PyBytes_GET_SIZE(<PyObject *>reply))
     if type(reply) is int:
-        return say_integer(lane, reply)
+        return add_reply_integer(lane, reply)
     if reply is None:
-        return say_nil(lane)
+        return add_reply_nil(lane)
     if reply is OK:
-        return say(lane, b"+OK\r\n", 5)
+        return add_reply(lane, b"+OK\r\n", 5)
     if type(reply) is list:
         count = PyList_GET_SIZE(<PyObject *>reply)
-        say_number(lane, c"*", count)
+        add_reply_number(lane, c"*", count)
         for i in range(count):
             item = PyList_GET_ITEM(<PyObject *>reply, i)
             if PyBytes_CheckExact(item):
-                say_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
+                add_reply_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
             else:
                 write_reply(lane, <object>item)
         return DONE
     text = encode(reply, lane.resp3)
-    return say(lane, PyBytes_AS_STRING(<PyObject *>text), PyBytes_GET_SIZE(<PyObject *>text))
+    return add_reply(lane, PyBytes_AS_STRING(<PyObject *>text), PyBytes_GET_SIZE(<PyObject *>text))
 
 
 cdef bint is_large(PyObject *reply) noexcept:

@@ -16,8 +16,8 @@ from ..borrowed cimport (
 )
 from ..core cimport Lane
 from ..keyspace cimport used
-from ..packing cimport bear
-from ..output cimport LEFT, digits, say_bulk
+from ..packing cimport add_collection
+from ..output cimport LEFT, add_reply_bulk, digits
 from ..requests cimport Request, Word, integer, is_word, word
 from .entries cimport (
     ADDED, FIRST_ID, HELD, Id, LAST_ID, LENGTH, NODE, NODES, PRODUCERS, PyByteArray_CheckExact, PyByteArray_Resize,
@@ -26,7 +26,7 @@ from .entries cimport (
 
 
 cdef enum:
-    TOLD = 64  #: maximum words of an XADD that is rewritten for propagation
+    REWRITTEN_MAX = 64  #: maximum words of an XADD that is rewritten for propagation
     PACKED_MOST = 1 << 15  #: bytes of an entry that is packed here
 
 cdef long long LARGEST_ENTRY = ENTRY_BYTES_MAX
@@ -222,7 +222,7 @@ cdef int xadd(Lane lane, Request *request) except -1:
     """XADD with ``*`` or a whole id; before it IDMP or IDMPAUTO, then MAXLEN without LIMIT."""
     cdef PyObject *held = request.value
     cdef PyObject *nodes
-    cdef Word[TOLD] told
+    cdef Word[REWRITTEN_MAX] rewritten
     cdef char[48] text
     cdef char[24] length
     cdef Id id, last
@@ -248,7 +248,7 @@ cdef int xadd(Lane lane, Request *request) except -1:
         at += 1
     star = at
     at += 1
-    if at >= count or (count - at) & 1 or (count > TOLD and PyList_GET_SIZE(<PyObject *>lane.sinks)):
+    if at >= count or (count - at) & 1 or (count > REWRITTEN_MAX and PyList_GET_SIZE(<PyObject *>lane.sinks)):
         return LEFT
     last.ms = last.seq = 0
     if held != NULL:
@@ -267,11 +267,11 @@ cdef int xadd(Lane lane, Request *request) except -1:
             return LEFT
     if idempotent and is_duplicate(lane, request, named, at, &id):
         used(lane, request)
-        return say_bulk(lane, text, write_id(text, id) - text)
+        return add_reply_bulk(lane, text, write_id(text, id) - text)
     if held == NULL:
         made = StreamValue()
         held = <PyObject *>made
-        bear(lane, request, made)
+        add_collection(lane, request, made)
     append(lane, held, id, &request.word[at], count - at)
     if 0 <= most < slot_int(held, LENGTH):
         nodes = slot_get(held, NODES)
@@ -280,18 +280,18 @@ cdef int xadd(Lane lane, Request *request) except -1:
         elif slot_int(held, LENGTH) - slot_int(PyList_GET_ITEM(nodes, 0), NODE.count) >= most:
             (<object>held).trim_length(most, approximately=True, limit=limit_of(lane.engine.config))
     used(lane, request)
-    lane.dirtied(1)
+    lane.add_dirty(1)
     at = write_id(text, id) - text
     if PyList_GET_SIZE(<PyObject *>lane.sinks):
         for i in range(count):
-            told[i] = request.word[i]
+            rewritten[i] = request.word[i]
         if request.word[star].text[0] == c"*":
-            told[star] = word(text, at)
+            rewritten[star] = word(text, at)
         if roughly:
-            told[threshold - 1] = word(b"=", 1)
-            told[threshold] = word(length, digits(length, slot_int(held, LENGTH)) - length)
-        lane.tell(told, count)
-    return say_bulk(lane, text, at)
+            rewritten[threshold - 1] = word(b"=", 1)
+            rewritten[threshold] = word(length, digits(length, slot_int(held, LENGTH)) - length)
+        lane.propagate_words(rewritten, count)
+    return add_reply_bulk(lane, text, at)
 
 
 def install(Lane lane):

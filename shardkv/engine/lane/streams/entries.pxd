@@ -3,7 +3,7 @@
 from cpython.object cimport PyObject, PyTypeObject
 
 from ..core cimport Lane
-from ..output cimport digits, say_bulk
+from ..output cimport add_reply_bulk, digits
 from ..requests cimport Word
 
 
@@ -77,9 +77,9 @@ cdef inline char *write_id(char *at, Id id) noexcept:
     return digits(at + 1, id.seq)
 
 
-cdef inline int say_id(Lane lane, Id id) except -1:
+cdef inline int add_reply_id(Lane lane, Id id) except -1:
     cdef char[48] text
-    return say_bulk(lane, text, write_id(text, id) - text)
+    return add_reply_bulk(lane, text, write_id(text, id) - text)
 
 
 cdef inline object text_of(Word *text):
@@ -89,6 +89,6 @@ cdef inline object text_of(Word *text):
 cdef object shown_id(Id id)
 cdef bint parse_id(Word *text, Id *id, unsigned long long sequence) noexcept
 cdef bint parse_end(Word *text, Id *id, bint last) noexcept
-cdef long say_forwards(Lane lane, PyObject *held, Id start, Id end, long most, Id *found) except -2
-cdef long say_backwards(Lane lane, PyObject *held, Id start, Id end, long most) except -2
+cdef long add_reply_forwards(Lane lane, PyObject *held, Id start, Id end, long most, Id *found) except -2
+cdef long add_reply_backwards(Lane lane, PyObject *held, Id start, Id end, long most) except -2
 cdef int lead(Lane lane, size_t before, char sign, long count) except -1

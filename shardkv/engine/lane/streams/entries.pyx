@@ -11,7 +11,7 @@ from ..borrowed cimport (
     slot_get, slot_int, slot_offset,
 )
 from ..core cimport Lane
-from ..output cimport DONE, digits, room, say, say_bulk, say_number
+from ..output cimport DONE, add_reply, add_reply_bulk, add_reply_number, digits, room
 from ..requests cimport Word, integer, word
 
 
@@ -149,25 +149,25 @@ cdef const unsigned char *read_entry(const unsigned char *at, Id first, Entry *e
     return at
 
 
-cdef int say_entry(Lane lane, PyObject *fields, Entry *entry) except -1:
+cdef int add_reply_entry(Lane lane, PyObject *fields, Entry *entry) except -1:
     """``[id, [field, value, ...]]``; ``fields`` are the node's."""
     cdef const unsigned char *own = entry.own
     cdef const unsigned char *at = entry.values
     cdef Word text
     cdef PyObject *field
     cdef long i
-    say(lane, b"*2\r\n", 4)
-    say_id(lane, entry.id)
-    say_number(lane, c"*", 2 * entry.count)
+    add_reply(lane, b"*2\r\n", 4)
+    add_reply_id(lane, entry.id)
+    add_reply_number(lane, c"*", 2 * entry.count)
     for i in range(entry.count):
         if own != NULL:
             own = read_text(own, &text)
-            say_bulk(lane, text.text, text.size)
+            add_reply_bulk(lane, text.text, text.size)
         else:
             field = PyTuple_GET_ITEM(fields, i)
-            say_bulk(lane, PyBytes_AS_STRING(field), PyBytes_GET_SIZE(field))
+            add_reply_bulk(lane, PyBytes_AS_STRING(field), PyBytes_GET_SIZE(field))
         at = read_text(at, &text)
-        say_bulk(lane, text.text, text.size)
+        add_reply_bulk(lane, text.text, text.size)
     return DONE
 
 
@@ -196,7 +196,7 @@ cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
     return low
 
 
-cdef long say_forwards(Lane lane, PyObject *held, Id start, Id end, long most, Id *found) except -2:
+cdef long add_reply_forwards(Lane lane, PyObject *held, Id start, Id end, long most, Id *found) except -2:
     """Write up to ``most`` entries from ``start`` to ``end``, without a header.
 
     Returns their number, or -1 (with partial output) if Python must handle it. ``found`` receives their IDs unless it
@@ -227,7 +227,7 @@ cdef long say_forwards(Lane lane, PyObject *held, Id start, Id end, long most, I
                 return count
             if count == MANY:
                 return -1
-            say_entry(lane, slot_get(node, NODE.fields), &entry)
+            add_reply_entry(lane, slot_get(node, NODE.fields), &entry)
             if found != NULL:
                 found[count] = entry.id
             count += 1
@@ -236,7 +236,7 @@ cdef long say_forwards(Lane lane, PyObject *held, Id start, Id end, long most, I
     return count
 
 
-cdef long say_backwards(Lane lane, PyObject *held, Id start, Id end, long most) except -2:
+cdef long add_reply_backwards(Lane lane, PyObject *held, Id start, Id end, long most) except -2:
     """The same, the last ones first."""
     cdef PyObject *nodes = slot_get(held, NODES)
     cdef PyObject *node
@@ -270,7 +270,7 @@ cdef long say_backwards(Lane lane, PyObject *held, Id start, Id end, long most) 
                 return count
             if count == MANY:
                 return -1
-            say_entry(lane, slot_get(node, NODE.fields), &entry)
+            add_reply_entry(lane, slot_get(node, NODE.fields), &entry)
             count += 1
             if count == most:
                 return count

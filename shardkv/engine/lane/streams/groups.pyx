@@ -13,13 +13,13 @@ from ..borrowed cimport (
 )
 from ..core cimport Lane
 from ..keyspace cimport used
-from ..output cimport DONE, LEFT, digits, say, say_bulk, say_integer, say_nil
+from ..output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, digits
 from ..requests cimport Request, Word, integer, is_word, word
 from .entries cimport (
     FIRST_ID, GROUPS, Id, MANY, MAX_DELETED, PyType_GenericAlloc, STREAM, TOP, below, lead, make_id, next_id, parse_id,
-    read_id, say_forwards, say_id, shown_id, text_of,
+    read_id, add_reply_forwards, add_reply_id, shown_id, text_of,
 )
-from .reading cimport Reading, parse_reading, say_nothing, say_stream
+from .reading cimport Reading, add_reply_nothing, add_reply_stream, parse_reading
 
 
 cdef enum:
@@ -50,7 +50,7 @@ cdef Py_ssize_t COUNT = slot_offset(Delivery, b"count")
 
 cdef long NOT_KNOWN = UNKNOWN
 cdef object ONE = 1
-cdef object NOBODY = NO_CONSUMER
+cdef object UNOWNED = NO_CONSUMER
 #: The maximum size of a SortedList sublist, and the size below which it is merged.
 cdef Py_ssize_t PART_MOST = 2 * SortedList.DEFAULT_LOAD_FACTOR
 cdef Py_ssize_t PART_FEWEST = SortedList.DEFAULT_LOAD_FACTOR // 2
@@ -164,31 +164,31 @@ cdef int read_group(Lane lane, Request *request, Reading *reading) except -1:
     if reading.id.size != 1 or reading.id.text[0] != c">":
         if not parse_id(reading.id, &start, 0):
             return LEFT
-        say_stream(lane, reading.key)
-        if not say_history(lane, held, group, consumer, now, next_id(start), reading.most):
+        add_reply_stream(lane, reading.key)
+        if not add_reply_history(lane, held, group, consumer, now, next_id(start), reading.most):
             lane.size = before
             return LEFT
     elif below(start, last):
-        say_stream(lane, reading.key)
+        add_reply_stream(lane, reading.key)
         begin = lane.size
-        count = say_forwards(lane, held, next_id(start), last, reading.most, ids)
+        count = add_reply_forwards(lane, held, next_id(start), last, reading.most, ids)
         if count < 0:
             lane.size = before
             return LEFT
         lead(lane, begin, c"*", count)
         deliver(lane, reading, held, group, consumer, now, ids, count)
-        lane.dirtied(1)
+        lane.add_dirty(1)
     elif reading.waits:
         return LEFT
     else:
-        say_nothing(lane)
+        add_reply_nothing(lane)
     slot_set(consumer, CONSUMER.seen, now)
     lane.hits += 1
     used(lane, request)
     return DONE
 
 
-cdef int say_history(
+cdef int add_reply_history(
     Lane lane, PyObject *held, PyObject *group, PyObject *consumer, object now, Id start, long most
 ) except -1:
     """Redeliver a consumer's pending entries from an ID on. False if Python must handle it."""
@@ -212,16 +212,16 @@ cdef int say_history(
         if count == MANY:
             return False
         read_id(PyList_GET_ITEM(<PyObject *>part, at), &id)
-        written = say_forwards(lane, held, id, id, 1, NULL)
+        written = add_reply_forwards(lane, held, id, id, 1, NULL)
         if written < 0:
             return False
         if written:
             found[there] = id
             there += 1
         else:  # it was deleted meanwhile
-            say(lane, b"*2\r\n", 4)
-            say_id(lane, id)
-            say_nothing(lane)
+            add_reply(lane, b"*2\r\n", 4)
+            add_reply_id(lane, id)
+            add_reply_nothing(lane)
         count += 1
         at += 1
     lead(lane, begin, c"*", count)
@@ -240,13 +240,13 @@ cdef int deliver(
     """Advance a group past these entries, and make them pending for a consumer."""
     cdef PyObject *pending = slot_get(group, GROUP.pending)
     cdef Id deleted, first, last
-    cdef bint gap, told = PyList_GET_SIZE(<PyObject *>lane.sinks) > 0
+    cdef bint gap, propagates = PyList_GET_SIZE(<PyObject *>lane.sinks) > 0
     cdef object id, delivery
     cdef long i
     read_id(slot_get(held, MAX_DELETED), &deleted)
     read_id(slot_get(held, FIRST_ID), &first)
     gap = deleted.ms or deleted.seq
-    effects = [] if told else None
+    effects = [] if propagates else None
     for i in range(count):
         id = make_id(ids[i])
         read_id(slot_get(group, GROUP.last_id), &last)
@@ -267,11 +267,11 @@ cdef int deliver(
             PyDict_SetItem(pending, <PyObject *>id, <PyObject *>delivery)
             add_last(<object>slot_get(group, GROUP.ids), id, ids[i])
             add_last(<object>slot_get(consumer, CONSUMER.ids), id, ids[i])
-        if told:
+        if propagates:
             effects.append(claim_words(text_of(reading.key), text_of(reading.group), <object>group, shown_id(ids[i]), delivery))
     if not reading.noack:
         slot_set(consumer, CONSUMER.active, now)
-    if told:
+    if propagates:
         effects.append(position_words(text_of(reading.key), text_of(reading.group), <object>group))
         if lane.log_size:
             lane.flush_log()
@@ -284,7 +284,7 @@ cdef int deliver(
 
 cdef int disown(PyObject *group, PyObject *delivery, object id, Id place) except -1:
     """Take a pending entry from its consumer, or from the released ones."""
-    if slot_get(delivery, OWNER) != <PyObject *>NOBODY:
+    if slot_get(delivery, OWNER) != <PyObject *>UNOWNED:
         return take_out(<object>slot_get(slot_get(delivery, OWNER), CONSUMER.ids), id, place)
     del (<object>slot_get(group, GROUP.released))[id]
     return 0
@@ -309,11 +309,11 @@ cdef int xnack(Lane lane, Request *request) except -1:
     if delivery == NULL or not PyDict_GET_SIZE(slot_get(group, GROUP.released)):
         return LEFT  # the first release changes the stream's RDB version, which the plain command handles
     disown(group, delivery, id, place)
-    slot_set(delivery, OWNER, NOBODY)
+    slot_set(delivery, OWNER, UNOWNED)
     slot_set(delivery, TIME, 0)
     (<object>slot_get(group, GROUP.released))[id] = None
     lane.changed(request, 1)
-    return say_integer(lane, 1)
+    return add_reply_integer(lane, 1)
 
 
 cdef int xack(Lane lane, Request *request) except -1:
@@ -348,7 +348,7 @@ cdef int xack(Lane lane, Request *request) except -1:
         lane.changed(request, count)
     else:
         used(lane, request)
-    return say_integer(lane, count)
+    return add_reply_integer(lane, count)
 
 
 cdef int xpending(Lane lane, Request *request) except -1:
@@ -367,27 +367,27 @@ cdef int xpending(Lane lane, Request *request) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    say(lane, b"*4\r\n", 4)
-    say_integer(lane, PyDict_GET_SIZE(slot_get(group, GROUP.pending)))
+    add_reply(lane, b"*4\r\n", 4)
+    add_reply_integer(lane, PyDict_GET_SIZE(slot_get(group, GROUP.pending)))
     if not PyDict_GET_SIZE(slot_get(group, GROUP.pending)):
-        say_nil(lane)
-        say_nil(lane)
-        return say_nothing(lane)
+        add_reply_nil(lane)
+        add_reply_nil(lane)
+        return add_reply_nothing(lane)
     ids = <object>slot_get(group, GROUP.ids)
     parts = ids._lists
     read_id(PyList_GET_ITEM(PyList_GET_ITEM(<PyObject *>parts, 0), 0), &id)
-    say_id(lane, id)
+    add_reply_id(lane, id)
     greatests = ids._maxes
     read_id(PyList_GET_ITEM(<PyObject *>greatests, PyList_GET_SIZE(<PyObject *>greatests) - 1), &id)
-    say_id(lane, id)
+    add_reply_id(lane, id)
     before = lane.size
     consumers = <object>slot_get(group, GROUP.consumers)
     for name in sorted(consumers):
         owned = (<object>slot_get(PyDict_GetItemWithError(<PyObject *>consumers, <PyObject *>name), CONSUMER.ids))._len
         if owned:
-            say(lane, b"*2\r\n", 4)
-            say_bulk(lane, PyBytes_AS_STRING(<PyObject *>name), PyBytes_GET_SIZE(<PyObject *>name))
-            say_bulk(lane, text, digits(text, owned) - text)
+            add_reply(lane, b"*2\r\n", 4)
+            add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>name), PyBytes_GET_SIZE(<PyObject *>name))
+            add_reply_bulk(lane, text, digits(text, owned) - text)
             count += 1
     return lead(lane, before, c"*", count)
 

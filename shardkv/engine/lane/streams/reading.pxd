@@ -1,7 +1,7 @@
 """What XREAD and XREADGROUP share."""
 
 from ..core cimport Lane
-from ..output cimport say, say_bulk
+from ..output cimport add_reply, add_reply_bulk
 from ..requests cimport Request, Word
 
 
@@ -15,17 +15,17 @@ cdef struct Reading:
     Word *id
 
 
-cdef inline int say_nothing(Lane lane) except -1:
-    return say(lane, b"_\r\n", 3) if lane.resp3 else say(lane, b"*-1\r\n", 5)
+cdef inline int add_reply_nothing(Lane lane) except -1:
+    return add_reply(lane, b"_\r\n", 3) if lane.resp3 else add_reply(lane, b"*-1\r\n", 5)
 
 
-cdef inline int say_stream(Lane lane, Word *key) except -1:
+cdef inline int add_reply_stream(Lane lane, Word *key) except -1:
     """Write the header of a reply with one stream."""
     if lane.resp3:
-        say(lane, b"%1\r\n", 4)
+        add_reply(lane, b"%1\r\n", 4)
     else:
-        say(lane, b"*1\r\n*2\r\n", 8)
-    return say_bulk(lane, key.text, key.size)
+        add_reply(lane, b"*1\r\n*2\r\n", 8)
+    return add_reply_bulk(lane, key.text, key.size)
 
 
 cdef bint parse_reading(Request *request, Reading *reading) noexcept

@@ -6,25 +6,25 @@ from cpython.object cimport PyObject
 from ..borrowed cimport Py_None, Py_XDECREF, PyDict_GET_SIZE, PyList_GET_SIZE, slot_get, slot_int, type_of
 from ..core cimport Lane
 from ..keyspace cimport miss, used
-from ..output cimport DONE, LEFT, say, say_bulk, say_integer, say_nil
+from ..output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
 from ..requests cimport Request, integer, is_word, word
 from .entries cimport (
     ADDED, FIRST_ID, GROUPS, Id, LAST_ID, LENGTH, MAX_DELETED, NODES, PRODUCERS, STREAM, TOP, below, lead, next_id,
-    parse_end, parse_id, read_id, say_backwards, say_forwards, say_id,
+    parse_end, parse_id, read_id, add_reply_backwards, add_reply_forwards, add_reply_id,
 )
 
 
 cdef int xlen(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return say_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     if type_of(request.value) != STREAM:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return say_integer(lane, slot_int(request.value, LENGTH))
+    return add_reply_integer(lane, slot_int(request.value, LENGTH))
 
 
-cdef int say_range(Lane lane, Request *request, bint backwards) except -1:
+cdef int add_reply_range(Lane lane, Request *request, bint backwards) except -1:
     cdef size_t before = lane.size
     cdef long long most = -1
     cdef long count
@@ -39,13 +39,13 @@ cdef int say_range(Lane lane, Request *request, bint backwards) except -1:
     if not parse_end(&request.word[2 if backwards else 3], &end, True):
         return LEFT
     if request.value == NULL:
-        return say(lane, b"*0\r\n", 4) if miss(lane) else LEFT
+        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else LEFT
     if type_of(request.value) != STREAM:
         return LEFT
     if backwards:
-        count = say_backwards(lane, request.value, start, end, most)
+        count = add_reply_backwards(lane, request.value, start, end, most)
     else:
-        count = say_forwards(lane, request.value, start, end, most, NULL)
+        count = add_reply_forwards(lane, request.value, start, end, most, NULL)
     if count < 0:
         lane.size = before
         return LEFT
@@ -55,11 +55,11 @@ cdef int say_range(Lane lane, Request *request, bint backwards) except -1:
 
 
 cdef int xrange(Lane lane, Request *request) except -1:
-    return say_range(lane, request, False)
+    return add_reply_range(lane, request, False)
 
 
 cdef int xrevrange(Lane lane, Request *request) except -1:
-    return say_range(lane, request, True)
+    return add_reply_range(lane, request, True)
 
 
 cdef bint parse_reading(Request *request, Reading *reading) noexcept:
@@ -126,9 +126,9 @@ cdef int read_stream(Lane lane, Request *request, Reading *reading) except -1:
         return LEFT
     read_id(top, &last)
     if slot_int(held, LENGTH) and below(id, last):
-        say_stream(lane, reading.key)
+        add_reply_stream(lane, reading.key)
         begin = lane.size
-        count = say_forwards(lane, held, next_id(id), last, reading.most, NULL)
+        count = add_reply_forwards(lane, held, next_id(id), last, reading.most, NULL)
         if count < 0:
             lane.size = before
             return LEFT
@@ -136,7 +136,7 @@ cdef int read_stream(Lane lane, Request *request, Reading *reading) except -1:
     elif reading.waits:
         return LEFT
     else:
-        say_nothing(lane)
+        add_reply_nothing(lane)
     lane.hits += 2  # once for the position, once for the entries
     used(lane, request)
     return DONE
@@ -160,44 +160,44 @@ cdef int tell_stream(Lane lane, Request *request) except -1:
     cdef Id first, last
     if held == NULL or type_of(held) != STREAM or slot_get(held, PRODUCERS) != Py_None:
         return LEFT
-    say(lane, b"%16\r\n" if lane.resp3 else b"*32\r\n", 5)
-    say_bulk(lane, b"length", 6)
-    say_integer(lane, slot_int(held, LENGTH))
-    say_bulk(lane, b"radix-tree-keys", 15)
-    say_integer(lane, PyList_GET_SIZE(slot_get(held, NODES)))
-    say_bulk(lane, b"radix-tree-nodes", 16)
-    say_integer(lane, (<object>held).radix_nodes)
-    say_bulk(lane, b"last-generated-id", 17)
+    add_reply(lane, b"%16\r\n" if lane.resp3 else b"*32\r\n", 5)
+    add_reply_bulk(lane, b"length", 6)
+    add_reply_integer(lane, slot_int(held, LENGTH))
+    add_reply_bulk(lane, b"radix-tree-keys", 15)
+    add_reply_integer(lane, PyList_GET_SIZE(slot_get(held, NODES)))
+    add_reply_bulk(lane, b"radix-tree-nodes", 16)
+    add_reply_integer(lane, (<object>held).radix_nodes)
+    add_reply_bulk(lane, b"last-generated-id", 17)
     read_id(slot_get(held, LAST_ID), &last)
-    say_id(lane, last)
-    say_bulk(lane, b"max-deleted-entry-id", 20)
+    add_reply_id(lane, last)
+    add_reply_bulk(lane, b"max-deleted-entry-id", 20)
     read_id(slot_get(held, MAX_DELETED), &first)
-    say_id(lane, first)
-    say_bulk(lane, b"entries-added", 13)
-    say_integer(lane, slot_int(held, ADDED))
-    say_bulk(lane, b"recorded-first-entry-id", 23)
+    add_reply_id(lane, first)
+    add_reply_bulk(lane, b"entries-added", 13)
+    add_reply_integer(lane, slot_int(held, ADDED))
+    add_reply_bulk(lane, b"recorded-first-entry-id", 23)
     read_id(slot_get(held, FIRST_ID), &first)
-    say_id(lane, first)
+    add_reply_id(lane, first)
     config = lane.engine.config
-    say_bulk(lane, b"idmp-duration", 13)
-    say_integer(lane, config.stream_idmp_duration)
-    say_bulk(lane, b"idmp-maxsize", 12)
-    say_integer(lane, config.stream_idmp_maxsize)
+    add_reply_bulk(lane, b"idmp-duration", 13)
+    add_reply_integer(lane, config.stream_idmp_duration)
+    add_reply_bulk(lane, b"idmp-maxsize", 12)
+    add_reply_integer(lane, config.stream_idmp_maxsize)
     for counter in (b"pids-tracked", b"iids-tracked", b"iids-added", b"iids-duplicates"):
-        say_bulk(lane, counter, len(counter))
-        say_integer(lane, 0)
-    say_bulk(lane, b"groups", 6)
-    say_integer(lane, PyDict_GET_SIZE(slot_get(held, GROUPS)))
-    say_bulk(lane, b"first-entry", 11)
+        add_reply_bulk(lane, counter, len(counter))
+        add_reply_integer(lane, 0)
+    add_reply_bulk(lane, b"groups", 6)
+    add_reply_integer(lane, PyDict_GET_SIZE(slot_get(held, GROUPS)))
+    add_reply_bulk(lane, b"first-entry", 11)
     if not slot_int(held, LENGTH):
-        say_nil(lane)
-    elif say_forwards(lane, held, first, last, 1, NULL) != 1:
+        add_reply_nil(lane)
+    elif add_reply_forwards(lane, held, first, last, 1, NULL) != 1:
         lane.size = before
         return LEFT
-    say_bulk(lane, b"last-entry", 10)
+    add_reply_bulk(lane, b"last-entry", 10)
     if not slot_int(held, LENGTH):
-        say_nil(lane)
-    elif say_backwards(lane, held, first, last, 1) != 1:
+        add_reply_nil(lane)
+    elif add_reply_backwards(lane, held, first, last, 1) != 1:
         lane.size = before
         return LEFT
     lane.hits += 1
