@@ -67,7 +67,7 @@ class NewCollections:
 class IdlePacking:
     """The walks over all databases of an engine."""
 
-    __slots__ = ("_engine", "_rested", "_seen", "_swept", "_walk", "_young")
+    __slots__ = ("_engine", "_rested", "_seen", "_swept", "_walk", "_walked", "_young")
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -75,6 +75,7 @@ class IdlePacking:
         self._seen = _NEVER  #: commands when the walk began
         self._swept = engine.time.now // 1000  #: when busy slots were last packed, in seconds
         self._walk: Iterator[None] | None = None
+        self._walked = _NEVER  #: the second in which the last walk began; no slot becomes idle within a second
         self._young = False  #: whether the walk has passed slots that are not idle yet
 
     def step(self, now: int, spent: Callable[[], bool]) -> bool:
@@ -82,9 +83,9 @@ class IdlePacking:
         milliseconds. True if the walk is not over."""
         if self._walk is None:
             commands = self._engine.statistics.stats.commands
-            if commands == self._seen and not self._young:
+            if (commands == self._seen and not self._young) or now // 1000 == self._walked:
                 return False
-            self._seen, self._young = commands, False
+            self._seen, self._young, self._walked = commands, False, now // 1000
             self._walk = self._walk_once(now // 1000)
         for _ in self._walk:
             if spent():

@@ -33,9 +33,11 @@ class BatchTime:
             self._readiness.lane.begun = horizon
         self._call.now = now
         self._call.client = None
+        seconds = now // 1000
         for database in self.databases:
             database.now = horizon
-            database.clock = now // 1000
+            if database.clock != seconds:  # the lane skips a slot whose access time is this very object
+                database.clock = seconds
         if now >= self.lease:
             self.on_lease_over()  # a process that was suspended must not serve with an outdated view
 

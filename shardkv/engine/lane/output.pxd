@@ -51,16 +51,18 @@ cdef inline int add_reply(Output output, const char *text, size_t size) except -
 
 cdef inline char *digits(char *at, unsigned long long number) noexcept nogil:
     """Write a number in decimal; returns the position after it."""
-    cdef char[20] text
-    cdef int first = 20
+    cdef char *end = at + 1
+    cdef unsigned long long rest = number
+    while rest >= 10:
+        rest //= 10
+        end += 1
+    at = end
     while True:
-        first -= 1
-        text[first] = <char>(48 + number % 10)
+        at -= 1
+        at[0] = <char>(48 + number % 10)
         number //= 10
         if not number:
-            break
-    memcpy(at, &text[first], 20 - first)
-    return at + 20 - first
+            return end
 
 
 cdef inline int add_reply_number(Output output, char sign, long long number) except -1:

@@ -15,13 +15,18 @@ cdef enum:
 
 cdef inline uint32_t fold(const char *text, Py_ssize_t size, uint64_t *folded) noexcept nogil:
     """A name in lower case and its length, as three numbers; their hash."""
-    folded[0] = folded[1] = folded[2] = 0
-    memcpy(folded, text, size)
-    folded[0] |= (folded[0] & 0x4040404040404040ULL) >> 1
+    cdef uint64_t first = 0
+    cdef Py_ssize_t i
+    for i in range(min(size, 8)):  # in a register: loading a word that was just stored in pieces stalls the CPU
+        first |= <uint64_t><unsigned char>text[i] << 8 * i
+    folded[0] = first | (first & 0x4040404040404040ULL) >> 1
+    folded[1] = folded[2] = 0
     if size > 8:
+        for i in range(8, size):
+            folded[i // 8] |= <uint64_t><unsigned char>text[i] << 8 * (i % 8)
         folded[1] |= (folded[1] & 0x4040404040404040ULL) >> 1
         folded[2] |= (folded[2] & 0x4040404040404040ULL) >> 1
-    (<unsigned char *>folded)[NAME_MAX] = <unsigned char>size  # distinguishes padding from zero bytes
+    folded[2] |= <uint64_t>size << 56  # distinguishes padding from zero bytes
     return <uint32_t>(((folded[0] ^ folded[1] * 31 ^ folded[2] * 7) * 0x9E3779B97F4A7C15ULL) >> 53)
 
 
