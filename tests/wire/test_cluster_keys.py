@@ -200,7 +200,6 @@ def test_no_key_is_lost_in_any_order_of_commands(cluster_nodes: Start, rounds: i
         **OPTIONS,
         appendonly="yes",
         appendfsync="always",
-        enable_debug_command="local",
         cluster_allow_replica_migration="no",
     )
     make(nodes)

@@ -167,8 +167,7 @@ def _bring_in(outside: Server, nodes: list[Node], place: str) -> None:
 
 def test_fix_repairs_a_reshard_that_was_killed_half_way(cluster_nodes: Start) -> None:
     """kill -9 of redis-cli, of the source and of the target while the keys of a slot are being migrated."""
-    # A key that is on both sides is compared with DEBUG DIGEST-VALUE, which Redis does not allow by default either.
-    options = {"appendonly": "yes", "appendfsync": "always", "enable_debug_command": "local"}
+    options = {"appendonly": "yes", "appendfsync": "always"}
     nodes = cluster_nodes(3, **OPTIONS, **options)
     places = make(nodes)
     source, target, witness = nodes
