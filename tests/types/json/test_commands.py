@@ -156,6 +156,8 @@ def interleaved(kv: EngineClient, monkeypatch: pytest.MonkeyPatch, long: str, sh
     """The reply to a long request, and how often another client ran a short one meanwhile."""
     kv("JSON.SET", "k", "$", json.dumps([0] * 2000))
     monkeypatch.setattr("shardkv.state.modules.stepped_command.SLICE_SECONDS", 0)
+    # The compiled matcher would answer in one step, since the document is small.
+    monkeypatch.setattr("shardkv.types.json.paths.match_at_once", lambda *_: None)
     kv.engine.keys.services.scheduler = lambda: None
     other, turns = kv.other(), 0
     kv.send(*long.split())
