@@ -119,6 +119,17 @@ def test_lane_equals_plain_commands_on_existing_data(family: str, variant: str) 
     compare(LaneClient(resp3=resp3), steps, [b"PING"], resp3, heard=resp3, accounted=variant == "maxmemory")
 
 
+@pytest.mark.parametrize("accounted", [False, True])
+def test_large_collections_are_emptied_element_by_element(accounted: bool) -> None:
+    rng = Random(1)
+    steps: list[list[list[bytes]] | int] = [population(rng), [[b"SREM", b"huge", b"1"]]]
+    templates = ("SREM huge m{}", "HDEL table m{}", "ZREM world m{}", "ZPOPMIN long")
+    numbers = rng.sample(range(1101), 1101)
+    for part in (numbers[:50], numbers[50:1000], numbers[1000:]):
+        steps.append([template.format(number).encode().split() for number in part for template in templates])
+    compare(LaneClient(), steps, [b"PING"], False, accounted=accounted)
+
+
 def test_client_info_is_the_same_in_each_state() -> None:
     changes = "PING; CLIENT SETNAME a; SELECT 3; WATCH a b; CLIENT SETINFO LIB-NAME l; CLIENT SETINFO LIB-VER 1; "
     changes += "CLIENT NO-EVICT ON; HELLO 3; CLIENT TRACKING ON; CLIENT TRACKING OFF; SUBSCRIBE c; RESET"

@@ -9,10 +9,10 @@ from libc.string cimport memcmp, memcpy, memmove
 from ...keyspace.table.compact cimport AS_PACKED_HASH, EMBEDDED_MAX, value_of
 from ...values.hashes import HashValue
 from .borrowed cimport (
-    Py_None, Py_True, PyBytes_CheckExact, PyDict_CheckExact, PyDict_DelItem, PyDict_GET_SIZE, slot_get, slot_offset,
+    Py_None, Py_True, PyBytes_CheckExact, PyDict_CheckExact, PyDict_GET_SIZE, slot_get, slot_offset,
     Py_XDECREF, slot_set, type_of,
 )
-from .buckets cimport BUCKETS, put_element
+from .buckets cimport BUCKETS, key_count, put_element, take_element
 from .core cimport Lane
 from .keyspace cimport miss, used
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
@@ -374,10 +374,10 @@ cdef int hdel(Lane lane, Request *request) except -1:
         return add_reply_integer(lane, 0)
     if not delete_embedded(lane, request, &request.word[2]):
         data = live_fields(lane, request)
-        if data == NULL or not PyDict_CheckExact(data) or PyDict_GET_SIZE(data) == 1:
+        if data == NULL or key_count(data) == 1:
             return LEFT
         name = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
-        PyDict_DelItem(data, <PyObject *>name)
+        take_element(data, <PyObject *>name)
     lane.changed(request, 1)
     return add_reply_integer(lane, 1)
 

@@ -10,7 +10,7 @@ from .borrowed cimport (
     Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_DelItem,
     PyDict_GET_SIZE, slot_get, slot_offset, slot_set, type_of,
 )
-from .buckets cimport BUCKETS, pop_random, put_element
+from .buckets cimport BUCKETS, key_count, pop_random, put_element, take_element
 from .core cimport Lane
 from .keyspace cimport miss, used
 from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
@@ -183,10 +183,10 @@ cdef int srem(Lane lane, Request *request) except -1:
         used(lane, request)
         return add_reply_integer(lane, 0)
     data = slot_get(request.value, DATA)
-    if found == UNKNOWN or not PyDict_CheckExact(data) or PyDict_GET_SIZE(data) == 1:
+    if found == UNKNOWN or not (PyDict_CheckExact(data) or type_of(data) == BUCKETS) or key_count(data) == 1:
         return LEFT
     member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
-    PyDict_DelItem(data, <PyObject *>member)
+    take_element(data, <PyObject *>member)
     lane.changed(request, 1)
     return add_reply_integer(lane, 1)
 

@@ -14,10 +14,10 @@ from ...values.order cimport Order
 from ...values import random_picks, zsets
 from ...values.zsets import ZSetValue
 from .borrowed cimport (
-    Py_None, Py_True, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_DelItem, PyDict_GetItemWithError,
+    Py_None, Py_True, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_GetItemWithError,
     PyFloat_AS_DOUBLE, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, slot_get, slot_offset, slot_set, type_of,
 )
-from .buckets cimport bucket_of, put_element
+from .buckets cimport bucket_of, put_element, take_element
 from .core cimport Lane
 from .doubles cimport add_reply_double, parse_short_double
 from .keyspace cimport miss, used
@@ -535,7 +535,6 @@ cdef int zincrby(Lane lane, Request *request) except -1:
 cdef int zrem(Lane lane, Request *request) except -1:
     """ZREM of one member that is not the last."""
     cdef PyObject *old
-    cdef PyObject *scores
     if request.count != 3:
         return LEFT
     if request.value == NULL:
@@ -550,17 +549,14 @@ cdef int zrem(Lane lane, Request *request) except -1:
     if size_of(slot_get(request.value, ORDERED)) == 1:
         return LEFT
     leave_order(slot_get(request.value, ORDERED), PyFloat_AS_DOUBLE(old), <PyObject *>member)
-    scores = slot_get(request.value, SCORES)
-    if PyDict_CheckExact(scores):
-        PyDict_DelItem(scores, <PyObject *>member)
-    else:
-        del (<object>scores)[member]
+    take_element(slot_get(request.value, SCORES), <PyObject *>member)
     lane.changed(request, 1)
     return add_reply_integer(lane, 1)
 
 
 cdef int zpopmin(Lane lane, Request *request) except -1:
     cdef PyObject *order
+    cdef double score
     if request.count != 2:
         return LEFT
     if request.value == NULL:
@@ -569,7 +565,12 @@ cdef int zpopmin(Lane lane, Request *request) except -1:
         return LEFT
     order = slot_get(request.value, ORDERED)
     add_reply_number(lane, c"*", 2)
-    score, member = (<object>request.value).cut(0, 1)[0]
+    if PyList_CheckExact(order):
+        score, member = (<list>order).pop(0)
+    else:
+        score, member = (<Order>order).blocks[0].score[0], <object>(<Order>order).blocks[0].member[0]
+        (<Order>order).delete(0, 0)
+    take_element(slot_get(request.value, SCORES), <PyObject *>member)
     add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>member), PyBytes_GET_SIZE(<PyObject *>member))
     add_reply_double(lane, score)
     lane.changed(request, 1)
