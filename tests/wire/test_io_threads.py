@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import signal
 import socket
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from random import Random
@@ -56,7 +56,7 @@ def threaded_clients(node: Server) -> Iterator[list[Client]]:
 @pytest.fixture(scope="module")
 def threaded() -> Iterator[Node]:
     """A node with two I/O threads."""
-    with Node(save="", io_threads=3, busy_reply_threshold=20) as node:
+    with Node(save="", io_threads=3, io_threads_always_active="yes", busy_reply_threshold=20) as node:
         yield node
         assert node.terminate() == 0
 
@@ -153,17 +153,24 @@ def test_a_lone_client_returns_to_the_main_thread(clients: list[Client]) -> None
     assert info(clients[0], "io_threads_active") == 0
 
 
-def test_threads_sleep_while_their_clients_are_idle(threaded: Node, clients: list[Client]) -> None:
-    tasks = [task for task in Path(f"/proc/{threaded.pid}/task").iterdir() if "io_thd" in (task / "comm").read_text()]
+def threads_that_run(node: Node, action: Callable[[], object]) -> int:
+    """How many of a node's two I/O threads use CPU time during an action."""
+    tasks = [task for task in Path(f"/proc/{node.pid}/task").iterdir() if "io_thd" in (task / "comm").read_text()]
     assert len(tasks) == 2
+    before = [(task / "schedstat").read_text() for task in tasks]
+    action()
+    return sum((task / "schedstat").read_text() != times for task, times in zip(tasks, before, strict=True))
 
-    def do_not_run() -> bool:
-        before = [(task / "schedstat").read_text() for task in tasks]
-        other("BLPOP", "none", "0.1")
-        return before == [(task / "schedstat").read_text() for task in tasks]
 
+def test_threads_sleep_while_their_clients_are_idle(threaded: Node, clients: list[Client]) -> None:
     with threaded.client() as other:
-        wait_for(do_not_run)
+        wait_for(lambda: threads_that_run(threaded, lambda: other("BLPOP", "none", "0.1")) == 0)
+
+
+def test_a_light_load_uses_one_thread_unless_all_are_always_active(threaded: Node, clients: list[Client]) -> None:
+    for always, expected in (("no", 1), ("yes", 2), ("no", 1), ("yes", 2)):
+        clients[0].must("CONFIG", "SET", "io-threads-always-active", always)
+        wait_for(lambda: threads_that_run(threaded, lambda: move_to_threads(threaded, clients)) == expected)  # noqa: B023
 
 
 def test_acknowledged_writes_survive_a_rewrite_and_a_kill() -> None:

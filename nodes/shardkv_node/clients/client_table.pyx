@@ -7,10 +7,9 @@ for long, where a thread only adds latency, and whenever Python needs its socket
 
 from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from cpython.ref cimport Py_CLEAR, Py_INCREF
-from libc.stdlib cimport free
 from libc.string cimport memset
 
-from .io_threads cimport INPUT, NOTHING, OUTPUT, clear
+from .io_threads cimport INPUT, NOTHING, OUTPUT, clear, free_ring
 from .system cimport EPOLL_CTL_MOD, EPOLLET, EPOLLIN, EPOLLRDHUP, epoll_ctl, epoll_event, eventfd_write
 
 from functools import partial
@@ -48,9 +47,7 @@ cdef class ClientTable:
         self.threads = None  # ends them
         for fd in range(self.capacity):
             forget(&self.clients[fd])
-            if self.clients[fd].channel != NULL:
-                clear(self.clients[fd].channel)
-                free(self.clients[fd].channel)
+            free_ring(self.clients[fd].channel)
         PyMem_Free(self.clients)
 
     def add(self, int fd, connection):
@@ -97,10 +94,14 @@ cdef class ClientTable:
     cdef int balance(self, int fd, bint crowded) except -1:
         """Count a client's round, and move the client if it is time. ``crowded``: others were ready, too."""
         cdef Client *client = &self.clients[fd]
+        cdef Channel *channel
         if client.place != MAIN:
             client.streak = 0 if crowded else client.streak + 1
             if client.streak >= RECALL_AFTER:
                 self.recall(fd)
+            elif self.threads.is_misplaced(client.channel):
+                self.recall(fd)
+                client.streak = ATTACH_AFTER  # it moves on after its next round
             return 0
         client.streak += crowded
         if client.streak < ATTACH_AFTER:
@@ -109,9 +110,11 @@ cdef class ClientTable:
         connection = <object>client.connection
         if connection.interest != READ or connection.unsent or connection.prefetched or not connection.session.reader:
             return 0
-        if client.channel == NULL:
-            client.channel = self.threads.new_channel(fd)
-        if client.channel != NULL and self.threads.attach(client.channel):
+        channel = self.threads.channel_for(fd, client.channel)
+        if channel == NULL:
+            return 0
+        client.channel = channel
+        if self.threads.attach(channel):
             poll_for(self.epoll, fd, 0)
             client.place = THREAD
             self.threaded += 1

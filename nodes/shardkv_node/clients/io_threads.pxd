@@ -36,6 +36,7 @@ cdef struct Worker:
 cdef struct Channel:
     Link link
     Worker *worker
+    Channel *sibling  #: the next in the ring of this descriptor's channels, one per worker that has served it
     int fd
     # ---- for the thread that holds the channel
     Content content
@@ -51,10 +52,14 @@ cdef class IoThreads:
     cdef Shared shared
     cdef Worker *workers
     cdef int count  #: of running threads
+    cdef int active  #: the first this many share the clients
+    cdef double adjusted, worked  #: at the last ``adjust``: the time, and the CPU time of all workers
     cdef Link collected
 
     cdef int start_worker(self, Worker *worker) except -1
-    cdef Channel *new_channel(self, int fd) noexcept
+    cdef int adjust(self, object config) except -1
+    cdef bint is_misplaced(self, Channel *channel) noexcept
+    cdef Channel *channel_for(self, int fd, Channel *ring) noexcept
     cdef bint attach(self, Channel *channel) noexcept
     cdef void detach(self, Channel *channel) noexcept
     cdef void collect(self, int most) noexcept
@@ -65,3 +70,4 @@ cdef class IoThreads:
 
 
 cdef void clear(Channel *channel) noexcept nogil
+cdef void free_ring(Channel *ring) noexcept

@@ -6,6 +6,7 @@ into it; the main thread runs the requests and puts the replies in; the worker s
 So replies keep their order, and at most one read per client is buffered here. A worker handles nothing unusual: at the
 end of input, an error or a full socket, the main thread detaches the socket and continues as without threads.
 
+Only as many workers are *active* as the load needs: each one more makes batches smaller and wake-ups more frequent.
 Workers sleep in ``epoll_wait`` and never spin. The eventfds are edge-triggered, so they are written but never read.
 """
 
@@ -13,13 +14,15 @@ from cpython.exc cimport PyErr_SetFromErrno
 from libc.errno cimport EAGAIN, errno
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy, memmove
+from posix.time cimport CLOCK_MONOTONIC, clock_gettime, timespec
+from posix.types cimport clockid_t
 from posix.unistd cimport close
 
 from .system cimport (
     EFD_CLOEXEC, EFD_NONBLOCK, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLLET, EPOLLIN, EPOLLRDHUP, MSG_DONTWAIT,
     MSG_NOSIGNAL, SHUT_RDWR, SIG_SETMASK, epoll_create1, epoll_ctl, epoll_event, epoll_wait, eventfd, eventfd_write,
-    pthread_create, pthread_join, pthread_mutex_init, pthread_mutex_lock, pthread_mutex_unlock, pthread_setname_np,
-    pthread_sigmask, recv, send, shutdown, sigfillset, sigset_t,
+    pthread_create, pthread_getcpuclockid, pthread_join, pthread_mutex_init, pthread_mutex_lock, pthread_mutex_unlock,
+    pthread_setname_np, pthread_sigmask, recv, send, shutdown, sigfillset, sigset_t,
 )
 
 from os import strerror
@@ -28,6 +31,10 @@ cdef enum:
     EVENTS = 32  #: per poll
     BUFFER_MIN = 256
     BUFFER_KEPT = 4096  #: a larger buffer is freed when its reply is sent
+
+cdef double ADJUST_SECONDS = 0.1
+#: The share of a core per active worker above which one more is activated, and below which fewer are enough.
+cdef double HIGH_LOAD = 0.8, LOW_LOAD = 0.5
 
 # ---- lists
 
@@ -75,6 +82,18 @@ cdef void clear(Channel *channel) noexcept nogil:
     channel.data = NULL
     channel.size = channel.capacity = 0
     channel.content = NOTHING
+
+
+cdef void free_ring(Channel *ring) noexcept:
+    """Free all channels of a descriptor. The workers must have ended."""
+    cdef Channel *channel
+    while ring != NULL:
+        channel = ring.sibling
+        ring.sibling = channel.sibling
+        if channel == ring:
+            ring = NULL
+        clear(channel)
+        free(channel)
 
 
 cdef bint fill(Channel *channel, Content content, const char *data, size_t size) noexcept nogil:
@@ -183,12 +202,18 @@ cdef int checked(int result) except -1:
     return result
 
 
+cdef double seconds_of(clockid_t clock) noexcept:
+    cdef timespec time
+    return 0 if clock_gettime(clock, &time) else time.tv_sec + time.tv_nsec * 1e-9
+
+
 cdef class IoThreads:
     """``count`` workers, which wake the main thread through its ``epoll``. Raises OSError."""
 
     def __cinit__(self, int count, int epoll):
         cdef epoll_event event
         self.shared.wakeup = -1
+        self.active = 1
         pthread_mutex_init(&self.shared.lock, NULL)
         reset(&self.shared.ready)
         reset(&self.collected)
@@ -251,13 +276,48 @@ cdef class IoThreads:
             close(worker.epoll)
             close(worker.wakeup)
 
-    cdef Channel *new_channel(self, int fd) noexcept:
-        """A channel for all sockets that will have this number, or NULL. It must not be freed before ``stop``."""
-        cdef Channel *channel = <Channel *>calloc(1, sizeof(Channel))
+    cdef int adjust(self, object config) except -1:
+        """Choose the number of active workers from the CPU time that they have used, if that is due."""
+        cdef double now = seconds_of(CLOCK_MONOTONIC), worked = 0, cores
+        cdef clockid_t clock
+        cdef int i
+        if now < self.adjusted + ADJUST_SECONDS:
+            return 0
+        for i in range(self.count):
+            if pthread_getcpuclockid(self.workers[i].thread, &clock) == 0:
+                worked += seconds_of(clock)
+        cores = max(0, worked - self.worked) / (now - self.adjusted)
+        self.adjusted, self.worked = now, worked
+        if config.io_threads_always_active:
+            self.active = self.count
+        elif cores > HIGH_LOAD * self.active:
+            self.active = min(self.active + 1, self.count)
+        else:
+            self.active = min(self.active, 1 + <int>(cores / LOW_LOAD))
+        return 0
+
+    cdef bint is_misplaced(self, Channel *channel) noexcept:
+        """Whether another worker should serve this channel's socket now."""
+        return channel.worker != &self.workers[channel.fd % self.active]
+
+    cdef Channel *channel_for(self, int fd, Channel *ring) noexcept:
+        """The channel between a descriptor and its worker, from its ``ring`` or added to it; NULL if out of memory.
+
+        A worker may still have an event for a detached channel. So a channel keeps its worker, and lives until ``stop``.
+        """
+        cdef Channel *channel = ring
+        while channel != NULL:
+            if not self.is_misplaced(channel):
+                return channel
+            channel = NULL if channel.sibling == ring else channel.sibling
+        channel = <Channel *>calloc(1, sizeof(Channel))
         if channel != NULL:
             reset(&channel.link)
             channel.fd = fd
-            channel.worker = &self.workers[fd % self.count]
+            channel.worker = &self.workers[fd % self.active]
+            channel.sibling = channel
+            if ring != NULL:
+                channel.sibling, ring.sibling = ring.sibling, channel
         return channel
 
     cdef bint attach(self, Channel *channel) noexcept:

@@ -407,6 +407,7 @@ cdef class Rounds(ClientTable):
         """Let the I/O threads continue with the batch's clients."""
         cdef int i
         cdef Client *client
+        self.threads.adjust(self.engine.config)
         for i in range(self.count):
             if self.is_connected(i):
                 client = &self.clients[self.fds[i]]

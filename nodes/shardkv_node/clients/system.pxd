@@ -1,6 +1,7 @@
 """The Linux calls that the compiled rounds and the I/O threads use."""
 
 from libc.stdint cimport uint64_t
+from posix.types cimport clockid_t
 
 
 cdef extern from "<sys/epoll.h>" nogil:
@@ -45,6 +46,7 @@ cdef extern from "<pthread.h>" nogil:
         pass
     int pthread_create(pthread_t *thread, void *attributes, void *(*run)(void *) noexcept nogil, void *argument)
     int pthread_join(pthread_t thread, void **result)
+    int pthread_getcpuclockid(pthread_t thread, clockid_t *clock)
     int pthread_setname_np(pthread_t thread, const char *name)
     int pthread_mutex_init(pthread_mutex_t *mutex, void *attributes)
     int pthread_mutex_lock(pthread_mutex_t *mutex)

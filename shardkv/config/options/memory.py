@@ -207,6 +207,9 @@ class Kernel(Table, title="kernel and threads"):
         "and the compiled data plane; TLS clients stay on the main thread.",
         mutable=IMMUTABLE,
     )
+    io_threads_always_active = Option(
+        Flag(), False, "Spread busy clients over all I/O threads, instead of over as many as their load needs."
+    )
     prefetch_batch_max_size = Option(
         Integer(0, 128), 16, "Number of keys that I/O threads prefetch.", no_effect="the data plane has a fixed window"
     )
