@@ -21,6 +21,7 @@ from . import (
     durable,
     eviction,
     fixtures,
+    large_values,
     logged,
     memory,
     modules,
@@ -57,6 +58,12 @@ def _conditions(chosen: argparse.Namespace) -> list[str]:
     rows = conditions.compare(_plan(chosen), _tell)
     print(f"\n{conditions.as_table(rows)}")
     return conditions.missed(rows)
+
+
+def _large_values(chosen: argparse.Namespace) -> list[str]:
+    rows = large_values.compare(_plan(chosen), _tell)
+    print(f"\n{conditions.as_table(rows)}")
+    return large_values.missed(rows)
 
 
 def _sweep(chosen: argparse.Namespace) -> list[str]:
@@ -139,6 +146,7 @@ def _clustered(chosen: argparse.Namespace) -> list[str]:
     rounds = chosen.rounds or (1 if chosen.quick else 3)
     plan = _plan(chosen)
     pairs = [*clustered.throughput(plan, _tell), *clustered.forwarded(plan, _tell), *clustered.reshard(rounds, _tell)]
+    pairs.append(clustered.rebalance(_tell))
     whole, waited = clustered.atomic(rounds, _tell)
     print(f"\n{clustered.as_table([*pairs, whole], waited)}")
     return clustered.missed([*pairs, whole], waited)
@@ -201,6 +209,7 @@ def _watching(chosen: argparse.Namespace) -> list[str]:
 TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] = {
     "sweep": ("CPU for a request of each of 160 kinds", _sweep),
     "conditions": ("with an AOF, a replica, a memory limit, expiry, large values, many clients", _conditions),
+    "large-values": ("SET and GET of 100 KB to 1 MB in pipelines", _large_values),
     "threads": ("io-threads 1, 2 and 4 beside Valkey 9.1, by CPU time per thread", _threads),
     "logged": ("the cost of an AOF with everysec for SET", _logged),
     "replicated": ("the cost of a replica for SET, and full sync", _replicated),

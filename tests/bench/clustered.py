@@ -210,6 +210,20 @@ def _reshard(nodes: list[Server], slots: int) -> float:
     return time.monotonic() - started
 
 
+def rebalance(tell: Callable[[str], None]) -> Pair:
+    """Slots per second while ``redis-cli --cluster rebalance`` gives a quarter of the slots, all empty, to one node."""
+    speeds = []
+    for kind in (Node, Redis):
+        tell(f"rebalance: {kind.__name__.lower()}")
+        with cluster(kind, 4) as nodes:
+            command = ["redis-cli", "--cluster", "rebalance", f"127.0.0.1:{nodes[0].port}"]
+            command += ["--cluster-weight", f"{_id(nodes[0])}=3"]
+            started = time.monotonic()
+            subprocess.run(command, capture_output=True, timeout=RUN_LIMIT, check=True)
+            speeds.append(4096 / (time.monotonic() - started))
+    return Pair("rebalance, 4,096 slots", "slots/s", speeds[0], speeds[1], "redis-server", EMPTY)
+
+
 def atomic(rounds: int, tell: Callable[[str], None]) -> tuple[Pair, float]:
     """Keys per second of CLUSTER MIGRATESLOTS, and the longest time that writes waited for ours (milliseconds)."""
     speeds: dict[type[Server], list[float]] = {Node: [], Valkey: []}

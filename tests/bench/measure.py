@@ -126,7 +126,7 @@ def run(
     command = ["taskset", "-c", "1"] if plan.pin else []
     command += ["redis-benchmark", "-h", server.host, "-p", str(server.port), "--csv"]
     command += ["-c", str(clients), "-P", str(depth), "-n", str(count), "-r", str(keyspace)]
-    command += workload.words or ("-t", workload.name)
+    command += workload.words or ("-t", workload.name, "-d", str(workload.size))
     before = cpu_seconds(server)
     done = subprocess.run(command, capture_output=True, text=True, timeout=RUN_LIMIT, check=False)
     used = cpu_seconds(server) - before

@@ -14,7 +14,7 @@ DATA = "xxx"  # three bytes, its default
 
 @dataclass(frozen=True, slots=True)
 class Workload:
-    """One test: ``words`` is the command (none: the inline PING, which only ``-t`` can send).
+    """One test: ``words`` is the command (none: the test of that name in ``-t``, such as the inline PING).
 
     ``weight`` is what one request costs beside a GET, so that each run takes about the same time.
     """
@@ -22,6 +22,7 @@ class Workload:
     name: str
     words: tuple[str, ...]
     weight: int = 1
+    size: int = len(DATA)  #: bytes of the value, in a test without ``words``
 
     @property
     def probe(self) -> tuple[str, ...]:
