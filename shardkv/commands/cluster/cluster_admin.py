@@ -1,0 +1,251 @@
+"""The CLUSTER subcommands that change slots, members, roles and epochs.
+
+Each is passed to the cluster state machine as an order, and the machine supplies the reply.
+"""
+
+from __future__ import annotations
+
+from ipaddress import ip_address
+from typing import Any
+
+from ...cluster import orders
+from ...declaration.flags import Flags
+from ...declaration.grammar import block, flag, integer, maybe, one_of, value
+from ...declaration.spec import command
+from ...errors import ReplyError, SyntaxFault, WrongSubcommand
+from ...resp.replies import Reply
+from ...state.context import Context
+from .cluster import cluster_port, count_in_slot, lasting
+
+_ADMIN = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
+
+
+def _order(ctx: Context, order: Any) -> Reply:
+    return lasting(ctx, cluster_port(ctx).order(order))
+
+
+def _text(word: bytes) -> str:
+    return word.decode("latin-1")
+
+
+def _empty(ctx: Context) -> bool:
+    return all(database is None or not database.size for database in ctx.keys.databases)
+
+
+def _number(word: bytes, fault: str) -> int:
+    number = orders.integer(word)
+    if number is None:
+        raise ReplyError(fault)
+    return number
+
+
+# ---- slot assignment
+
+
+@command(
+    "CLUSTER ADDSLOTS",
+    integer("slot", many=True),
+    flags=_ADMIN,
+    group="cluster",
+    since="3.0.0",
+    complexity="O(N) for N slots",
+    raw=True,
+)
+def cluster_addslots(ctx: Context, words: list[bytes]) -> Reply:
+    """Assigns hash slots to this node."""
+    cluster_port(ctx)
+    return _order(ctx, orders.AddSlots(orders.slot_words(tuple(words[2:]))))
+
+
+@command(
+    "CLUSTER ADDSLOTSRANGE",
+    block("range", integer("start-slot"), integer("end-slot"), many=True),
+    flags=_ADMIN,
+    group="cluster",
+    since="7.0.0",
+    complexity="O(N) for N slots",
+)
+def cluster_addslotsrange(ctx: Context, *words: bytes) -> Reply:
+    """Assigns ranges of hash slots to this node."""
+    cluster_port(ctx)
+    return _order(ctx, orders.AddSlots(orders.range_words(words, "addslotsrange")))
+
+
+@command(
+    "CLUSTER DELSLOTS",
+    integer("slot", many=True),
+    flags=_ADMIN,
+    group="cluster",
+    since="3.0.0",
+    complexity="O(N) for N slots",
+    raw=True,
+)
+def cluster_delslots(ctx: Context, words: list[bytes]) -> Reply:
+    """Marks hash slots as unassigned on this node."""
+    cluster_port(ctx)
+    return _order(ctx, orders.DelSlots(orders.slot_words(tuple(words[2:]))))
+
+
+@command(
+    "CLUSTER DELSLOTSRANGE",
+    block("range", integer("start-slot"), integer("end-slot"), many=True),
+    flags=_ADMIN,
+    group="cluster",
+    since="7.0.0",
+    complexity="O(N) for N slots",
+)
+def cluster_delslotsrange(ctx: Context, *words: bytes) -> Reply:
+    """Marks ranges of hash slots as unassigned on this node."""
+    cluster_port(ctx)
+    return _order(ctx, orders.DelSlots(orders.range_words(words, "delslotsrange")))
+
+
+@command("CLUSTER FLUSHSLOTS", flags=_ADMIN, group="cluster", since="3.0.0")
+def cluster_flushslots(ctx: Context) -> Reply:
+    """Marks all of this node's hash slots as unassigned."""
+    cluster_port(ctx)
+    return _order(ctx, orders.FlushSlots(_empty(ctx)))
+
+
+@command(
+    "CLUSTER SETSLOT",
+    integer("slot"),
+    one_of(
+        "subcommand",
+        value("importing", token="IMPORTING", shown="node-id"),
+        value("migrating", token="MIGRATING", shown="node-id"),
+        value("node", token="NODE", shown="node-id"),
+        flag("STABLE"),
+    ),
+    flags=_ADMIN,
+    group="cluster",
+    since="3.0.0",
+    raw=True,
+)
+def cluster_setslot(ctx: Context, words: list[bytes]) -> Reply:
+    """Assigns a hash slot to a node, or sets or clears its migrating or importing state."""
+    port = cluster_port(ctx)
+    slot = orders.slot_number(words[2])
+    action = words[3].upper()
+    if action != b"STABLE" and any(job.slots >> slot & 1 and not job.over for job in port.slot_migrations()):
+        raise ReplyError(f"ERR slot {slot} is being migrated; CLUSTER CANCELSLOTMIGRATIONS cancels it")
+    if len(words) == 5 and action in (b"IMPORTING", b"MIGRATING", b"NODE"):
+        node = _text(words[4])
+        if action == b"IMPORTING":
+            return _order(ctx, orders.SetSlotImporting(slot, node))
+        if action == b"MIGRATING":
+            # No need to wait for the disk: MIGRATE does before it deletes a key, and until then losing the state is
+            # harmless.
+            return port.order(orders.SetSlotMigrating(slot, node))
+        return _order(ctx, orders.SetSlotNode(slot, node, count_in_slot(ctx, slot)))
+    if len(words) == 4 and action == b"STABLE":
+        return _order(ctx, orders.SetSlotStable(slot))
+    raise ReplyError("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")
+
+
+# ---- membership
+
+
+@command(
+    "CLUSTER MEET",
+    value("ip"),
+    integer("port"),
+    maybe(integer("cluster_bus_port")),
+    flags=_ADMIN,
+    group="cluster",
+    since="3.0.0",
+    history={"4.0.0": "Added the optional `cluster_bus_port` argument."},
+    raw=True,
+)
+def cluster_meet(ctx: Context, words: list[bytes]) -> Reply:
+    """Connects this node to another one, so that both are in one cluster."""
+    cluster_port(ctx)
+    if len(words) > 5:
+        raise WrongSubcommand("CLUSTER", words[1])
+    host = _text(words[2])
+    port = _number(words[3], f"ERR Invalid base port specified: {_text(words[3])}")
+    if len(words) == 5:
+        bus_port = _number(words[4], f"ERR Invalid bus port specified: {_text(words[4])}")
+    else:
+        bus_port = port + 10_000
+    try:
+        ip = str(ip_address(host))
+    except ValueError:
+        ip = ""
+    if not ip or not 0 < port < 65536 or not 0 < bus_port < 65536:
+        raise ReplyError(f"ERR Invalid node address specified: {host}:{_text(words[3])}")
+    return _order(ctx, orders.MeetNode(ip, port, bus_port))
+
+
+@command("CLUSTER FORGET", value("node-id"), flags=_ADMIN, group="cluster", since="3.0.0")
+def cluster_forget(ctx: Context, node: bytes) -> Reply:
+    """Removes a node from the node table and bans it for cluster-blacklist-ttl seconds."""
+    return _order(ctx, orders.ForgetNode(_text(node)))
+
+
+@command("CLUSTER REPLICATE", value("node-id"), flags=_ADMIN, group="cluster", since="3.0.0")
+def cluster_replicate(ctx: Context, node: bytes) -> Reply:
+    """Makes this node a replica of a primary."""
+    cluster_port(ctx)
+    return _order(ctx, orders.Replicate(_text(node), _empty(ctx)))
+
+
+@command(
+    "CLUSTER FAILOVER",
+    maybe(one_of("options", flag("FORCE"), flag("TAKEOVER"))),
+    flags=_ADMIN,
+    group="cluster",
+    since="3.0.0",
+    raw=True,
+)
+def cluster_failover(ctx: Context, words: list[bytes]) -> Reply:
+    """Starts a manual failover that promotes this replica."""
+    cluster_port(ctx)
+    if len(words) > 3:
+        raise WrongSubcommand("CLUSTER", words[1])
+    how = words[2].upper() if len(words) == 3 else b""
+    if how not in (b"", b"FORCE", b"TAKEOVER"):
+        raise SyntaxFault
+    return _order(ctx, orders.Failover(force=how == b"FORCE", takeover=how == b"TAKEOVER"))
+
+
+@command(
+    "CLUSTER RESET",
+    maybe(one_of("reset-type", flag("HARD"), flag("SOFT"))),
+    flags=Flags.ADMIN | Flags.STALE | Flags.NOSCRIPT,
+    group="cluster",
+    since="3.0.0",
+    complexity="O(N) for N known nodes",
+    raw=True,
+)
+def cluster_reset(ctx: Context, words: list[bytes]) -> Reply:
+    """Makes this node leave the cluster and forget the others."""
+    cluster_port(ctx)
+    if len(words) > 3:
+        raise WrongSubcommand("CLUSTER", words[1])
+    reset_type = words[2].upper() if len(words) == 3 else b"SOFT"
+    if reset_type not in (b"HARD", b"SOFT"):
+        raise SyntaxFault
+    return _order(ctx, orders.ResetNode(reset_type == b"HARD", _empty(ctx)))
+
+
+@command("CLUSTER SET-CONFIG-EPOCH", value("config-epoch"), flags=_ADMIN, group="cluster", since="3.0.0")
+def cluster_set_config_epoch(ctx: Context, epoch: bytes) -> Reply:
+    """Sets the configuration epoch of a new node."""
+    cluster_port(ctx)
+    number = orders.integer(epoch)
+    if number is None:
+        raise ReplyError("ERR value is not an integer or out of range")
+    return _order(ctx, orders.SetConfigEpoch(number))
+
+
+@command("CLUSTER BUMPEPOCH", flags=_ADMIN, group="cluster", since="3.0.0", tips=("nondeterministic_output",))
+def cluster_bumpepoch(ctx: Context) -> Reply:
+    """Advances this node's configuration epoch beyond all others."""
+    return _order(ctx, orders.BumpEpoch())
+
+
+@command("CLUSTER SAVECONFIG", flags=_ADMIN, group="cluster", since="3.0.0")
+def cluster_saveconfig(ctx: Context) -> Reply:
+    """Makes this node write its nodes.conf."""
+    return _order(ctx, orders.SaveConfig())
