@@ -3,7 +3,7 @@
 Theory of operation
 -------------------
 ``ReplicaLink`` receives the events of successive connections (``connected``, ``received``, ``lost``, ``tick``) and
-returns effects, in order. It uses neither sockets nor keys. The states::
+returns effects (``replica_effects.py``), in order. It uses neither sockets nor keys. The states::
 
     CONNECT ----dial----> CONNECTING --connected--> PING --> AUTH..CAPA (pipelined) --> PSYNC
        ^                                                                                 |
@@ -24,9 +24,24 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
-from typing import Final, TypeAlias
+from typing import Final
 
 from ..resp.request_bytes import pack_request
+from .replica_effects import (
+    Chunk,
+    Continued,
+    Dial,
+    Effect,
+    FailoverRefused,
+    FullSync,
+    Hangup,
+    Incoming,
+    Note,
+    Online,
+    Send,
+    Streamed,
+    Transferred,
+)
 
 #: The initial and maximum retry delay, in seconds.
 PAUSE: Final = 1.0
@@ -96,103 +111,6 @@ class Settings:
     password: bytes
     announce_ip: bytes
     announce_port: int
-
-
-# Effects, performed in order ----------------------------------------------------------------------------------------
-
-
-@dataclass(frozen=True, slots=True)
-class Dial:
-    """Connect to the primary, then call ``connected`` or ``lost``."""
-
-
-@dataclass(frozen=True, slots=True)
-class Hangup:
-    """Close the connection, discard further data, and do not call ``lost``."""
-
-
-@dataclass(frozen=True, slots=True)
-class Send:
-    """Bytes for the primary."""
-
-    data: bytes
-
-
-@dataclass(frozen=True, slots=True)
-class FullSync:
-    """A full sync starts, with the primary's replication id and the snapshot's offset."""
-
-    replication_id: str
-    offset: int
-
-
-@dataclass(frozen=True, slots=True)
-class Incoming:
-    """The snapshot begins. ``size`` in bytes, None: it is ended by a mark."""
-
-    size: int | None
-
-
-@dataclass(frozen=True, slots=True)
-class Chunk:
-    """A piece of the snapshot."""
-
-    data: bytes
-
-
-@dataclass(frozen=True, slots=True)
-class Transferred:
-    """The snapshot is complete: load it, then call ``loaded`` or ``fail``."""
-
-
-@dataclass(frozen=True, slots=True)
-class Continued:
-    """A partial resync was accepted. ``replication_id`` is the primary's current id."""
-
-    replication_id: str
-
-
-@dataclass(frozen=True, slots=True)
-class FailoverRefused:
-    """The peer refused to become the primary."""
-
-    reply: str
-
-
-@dataclass(frozen=True, slots=True)
-class Online:
-    """From here on the stream flows, and acknowledgements are due."""
-
-
-@dataclass(frozen=True, slots=True)
-class Streamed:
-    """Bytes of the stream."""
-
-    data: bytes
-
-
-@dataclass(frozen=True, slots=True)
-class Note:
-    """A line for the log."""
-
-    level: str
-    text: str
-
-
-Effect: TypeAlias = (
-    Dial
-    | Hangup
-    | Send
-    | FullSync
-    | Incoming
-    | Chunk
-    | Transferred
-    | Continued
-    | FailoverRefused
-    | Online
-    | Streamed
-    | Note
-)
 
 
 class ReplicaLink:

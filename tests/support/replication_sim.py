@@ -16,7 +16,7 @@ from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.writer import Snapshot as RdbSnapshot
 from shardkv.replication.primary import Replica
-from shardkv.replication.replica import (
+from shardkv.replication.replica_effects import (
     Chunk,
     Continued,
     Dial,

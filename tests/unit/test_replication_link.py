@@ -6,7 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.replication.replica import (
+from shardkv.replication.replica import ReplicaLink, Settings, State
+from shardkv.replication.replica_effects import (
     Chunk,
     Continued,
     Dial,
@@ -16,10 +17,7 @@ from shardkv.replication.replica import (
     Incoming,
     Note,
     Online,
-    ReplicaLink,
     Send,
-    Settings,
-    State,
     Streamed,
     Transferred,
 )

@@ -11,7 +11,8 @@ from typing import IO, Final
 import trio
 from shardkv_node.clients.tls import Stream
 
-from shardkv.replication.replica import (
+from shardkv.replication.replica import ReplicaLink, Settings
+from shardkv.replication.replica_effects import (
     Chunk,
     Continued,
     Dial,
@@ -21,9 +22,7 @@ from shardkv.replication.replica import (
     Incoming,
     Note,
     Online,
-    ReplicaLink,
     Send,
-    Settings,
     Streamed,
     Transferred,
 )

@@ -13,7 +13,8 @@ import trio
 
 from shardkv.engine.engine import Engine
 from shardkv.engine.replication.primary_stream import LostTrack, PrimaryFeed, StreamFault
-from shardkv.replication.replica import (
+from shardkv.replication.replica import ReplicaLink
+from shardkv.replication.replica_effects import (
     Chunk,
     Continued,
     Dial,
@@ -24,7 +25,6 @@ from shardkv.replication.replica import (
     Incoming,
     Note,
     Online,
-    ReplicaLink,
     Send,
     Streamed,
     Transferred,
