@@ -12,20 +12,16 @@ from typing import TYPE_CHECKING, Any
 
 import trio
 
-from shardkv.cluster import nodesconf
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import KeysLeft, Progress, Received, Reconfigured, Resolved, Strayed, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.messages import OffsetReply, OffsetRequest
 from shardkv.cluster.migration_tasks import MigrationTask
-from shardkv.cluster.nodes import MASTER, Node, NodeId, bitmap_of, slots_of
+from shardkv.cluster.nodes import NodeId, bitmap_of, slots_of
 from shardkv.cluster.orders import Order, ResetNode
 from shardkv.cluster.orphan_slots import claims_of
 from shardkv.cluster.routing import exported_slots, imported_slots, readable_bitmap, served_bitmap
-from shardkv.cluster.settings import Endpoint, Settings
-from shardkv.cluster.validation import valid_name
 from shardkv.cluster.view import ClusterView
-from shardkv.config.texts import read_text
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.state.client_pause import Reason
@@ -40,12 +36,14 @@ from .bus import Bus
 from .bus_links import BusLimits
 from .driver import ClusterDriver
 from .name_servers import NameServers
-from .nodes_file import NodesFile, NodesFileFault
+from .nodes_file import NodesFile
 from .proxy import RequestForwarder
 from .search_definitions import SearchDefinitions
+from .settings import settings_of
 from .slot_deletion import SlotDeleter
 from .slot_imports import SlotImports
 from .slot_migration import SlotJob, SlotJobs
+from .startup import first_view, lock_nodes_file
 
 if TYPE_CHECKING:
     from shardkv.config import Config
@@ -53,15 +51,9 @@ if TYPE_CHECKING:
     from ..clients.tls import Tls
     from ..process.logs import Log
 
-#: The bus port is this much above the client port unless ``cluster-port`` says otherwise.
-BUS_PORT_OFFSET = 10_000
-HIGHEST_PORT = 65_535
 #: Seconds between ``Progress`` events: normally, and during a manual failover.
 PROGRESS_SECONDS = 0.1
 HURRIED_SECONDS = 0.001
-#: A shorter timeout would make healthy peers appear failed. Redis, which checks ten times a second, cannot resolve one
-#: either.
-SHORTEST_NODE_TIMEOUT = 0.2
 #: For a lease that never ends.
 FOREVER_SECONDS = 1e9
 
@@ -95,27 +87,10 @@ class ClusterNode:
     def open(self) -> None:
         """Lock and read nodes.conf, or begin as a new node, and bind the bus port. Raises NodesFileFault and
         ListenFault."""
-        try:
-            self._lock = FileLock(self._path)
-        except BlockingIOError as error:
-            raise NodesFileFault(
-                f"Sorry, the cluster configuration file {self._path} is already used by a different "
-                "Redis Cluster node. "
-                "Please make sure that different nodes use different cluster configuration files."
-            ) from error
-        except OSError as error:
-            raise NodesFileFault(f"Can't open {self._path} in order to acquire a lock: {error.strerror}") from error
-        port = self._config.port or self._config.tls_port
-        base = (self._config.tls_cluster and self._config.tls_port) or port
-        bus_port = self._config.cluster_port or base + BUS_PORT_OFFSET
-        if bus_port > HIGHEST_PORT:
-            raise NodesFileFault(
-                f"The port of the cluster bus would be {bus_port}: give a port of {HIGHEST_PORT - BUS_PORT_OFFSET} or "
-                "less, or set cluster-port."
-            )
-        view = self._read(port, bus_port)
+        self._lock = lock_nodes_file(self._path)
+        view = first_view(self._file, self._path, self._config, self._log)
         self._strays = view.strays
-        self.machine = ClusterMachine(view, self.settings(), Random(secrets.randbits(128)), self._clock())
+        self.machine = ClusterMachine(view, settings_of(self._config), Random(secrets.randbits(128)), self._clock())
         self._listening = listen_tcp(self._config.bind, view.me.bus_port, self._config.tcp_backlog)
         secret = self._config.cluster_auth_secret
         if not secret:
@@ -165,36 +140,6 @@ class ClusterNode:
         self._engine.sharding.proxying = self._config.cluster_proxy
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
         self._engine.world.on_options_changed.append(self._options_changed)  # type: ignore[attr-defined]  # a node's world, which has more than engines need
-
-    def _read(self, port: int, bus_port: int) -> ClusterView:
-        try:
-            text = read_text(self._file.read())
-        except OSError as error:
-            raise NodesFileFault(f"Loading the cluster node config from {self._path}: {error.strerror}") from error
-        if not text:
-            identity = secrets.token_hex(20)
-            self._log("notice", f"No cluster configuration found, I'm {identity}")
-            return ClusterView.alone(
-                Node(
-                    identity,
-                    ip="",
-                    port=port,
-                    bus_port=bus_port,
-                    tls_port=self._config.tls_port,
-                    flags=MASTER,
-                    shard_id=secrets.token_hex(20),
-                )
-            )
-        try:
-            view = nodesconf.load(text)
-        except nodesconf.NodesConfFault as fault:
-            raise NodesFileFault(f"Unrecoverable error: corrupted cluster config file {self._path}: {fault}") from fault
-        if view is None:
-            raise NodesFileFault(
-                f"Unrecoverable error: corrupted cluster config file {self._path}: it has no entry for this node"
-            )
-        self._log("notice", f"Node configuration loaded, I'm {view.myself}")
-        return view.amend(view.myself, port=port, bus_port=bus_port, tls_port=self._config.tls_port)
 
     def claim_loaded(self) -> None:
         """After loading, claim or set to importing the foreign slots that hold keys. Skips slots that are left from
@@ -403,40 +348,13 @@ class ClusterNode:
 
     # ---- options
 
-    def settings(self) -> Settings:
-        """The cluster's options as the machine reads them."""
-        config = self._config
-        return Settings(
-            node_timeout=max(config.cluster_node_timeout / 1000, SHORTEST_NODE_TIMEOUT),
-            require_full_coverage=config.cluster_require_full_coverage,
-            allow_reads_when_down=config.cluster_allow_reads_when_down,
-            allow_pubsubshard_when_down=config.cluster_allow_pubsubshard_when_down,
-            allow_replica_migration=config.cluster_allow_replica_migration,
-            no_failover=config.cluster_replica_no_failover,
-            validity_factor=config.cluster_replica_validity_factor,
-            migration_barrier=config.cluster_migration_barrier,
-            replica_max_lag=config.cluster_replica_max_lag / 1000,
-            preferred_endpoint=Endpoint(config.cluster_preferred_endpoint_type),
-            announce_ip=config.cluster_announce_ip,
-            announce_port=config.cluster_announce_port or config.port,  # CONFIG SET may have changed the port
-            announce_tls_port=config.cluster_announce_tls_port or config.tls_port,
-            announce_bus_port=config.cluster_announce_bus_port,
-            announce_hostname=config.cluster_announce_hostname,
-            announce_human_nodename=config.cluster_announce_human_nodename,
-            seeds=tuple((seed.host, seed.bus_port) for seed in config.cluster_seeds),
-            zone=config.availability_zone if valid_name(config.availability_zone) else "",
-            forget_ttl=config.cluster_blacklist_ttl,
-            quorum=config.durability == "quorum",
-            manual_failover_timeout=config.cluster_manual_failover_timeout / 1000,
-        )
-
     def _options_changed(self, names: frozenset[str]) -> None:
         self._engine.sharding.proxying = self._config.cluster_proxy
         if names & {"port", "tls-port", "availability-zone", "durability"} or any(
             name.startswith("cluster-") for name in names
         ):
             self.bus.limits = replace(self.bus.limits, sendbuf=self._config.cluster_link_sendbuf_limit)
-            self.driver.submit(Reconfigured(self.settings()))
+            self.driver.submit(Reconfigured(settings_of(self._config)))
             self._renew_lease_while_ok()
             self._route(self.view)
 

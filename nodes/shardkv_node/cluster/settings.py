@@ -1,0 +1,43 @@
+"""Converts the node's options to the settings of the cluster machine."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from shardkv.cluster.settings import Endpoint, Settings
+from shardkv.cluster.validation import valid_name
+
+if TYPE_CHECKING:
+    from shardkv.config import Config
+
+
+#: A shorter timeout would make healthy peers appear failed. Redis, which checks ten times a second, cannot resolve one
+#: either.
+SHORTEST_NODE_TIMEOUT = 0.2
+
+
+def settings_of(config: Config) -> Settings:
+    """The cluster's options as the machine reads them."""
+    return Settings(
+        node_timeout=max(config.cluster_node_timeout / 1000, SHORTEST_NODE_TIMEOUT),
+        require_full_coverage=config.cluster_require_full_coverage,
+        allow_reads_when_down=config.cluster_allow_reads_when_down,
+        allow_pubsubshard_when_down=config.cluster_allow_pubsubshard_when_down,
+        allow_replica_migration=config.cluster_allow_replica_migration,
+        no_failover=config.cluster_replica_no_failover,
+        validity_factor=config.cluster_replica_validity_factor,
+        migration_barrier=config.cluster_migration_barrier,
+        replica_max_lag=config.cluster_replica_max_lag / 1000,
+        preferred_endpoint=Endpoint(config.cluster_preferred_endpoint_type),
+        announce_ip=config.cluster_announce_ip,
+        announce_port=config.cluster_announce_port or config.port,  # CONFIG SET may have changed the port
+        announce_tls_port=config.cluster_announce_tls_port or config.tls_port,
+        announce_bus_port=config.cluster_announce_bus_port,
+        announce_hostname=config.cluster_announce_hostname,
+        announce_human_nodename=config.cluster_announce_human_nodename,
+        seeds=tuple((seed.host, seed.bus_port) for seed in config.cluster_seeds),
+        zone=config.availability_zone if valid_name(config.availability_zone) else "",
+        forget_ttl=config.cluster_blacklist_ttl,
+        quorum=config.durability == "quorum",
+        manual_failover_timeout=config.cluster_manual_failover_timeout / 1000,
+    )
