@@ -26,7 +26,7 @@ from ...state.ports import ForwarderPort
 from ...state.session import Blocked, Session
 from ...state.sharding.routing import Elsewhere
 from ...state.sharding.sharding import follows_redirects, may_forward
-from ..gates import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
+from ..gate_checks import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
 from .proxy_planner import STAYS, Planner
 
 if TYPE_CHECKING:
