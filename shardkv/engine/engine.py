@@ -1,30 +1,27 @@
 """The engine turns parsed requests into replies. It does no I/O and reads no clock.
 
-``run`` looks up each command, passes it through the gates (``gates.py``), runs it (``state/dispatch.py``) and appends
-the encoded reply to ``session.out``. A *plain* session on a *calm* node skips the gates, because none could refuse it.
+``run`` takes a client's batch of requests and passes each to ``perform`` (``processor.py``). The requests of a *plain*
+session on a *calm* node go straight to ``state/dispatch.py``, because no gate could refuse them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from ..cluster.proxy.plans import OF_ALL_SHARDS
 from ..commands.server.config import apply_config
 from ..commands.server.info.info import render
-from ..errors import ReplyError
 from ..keyspace.slots import key_slot
 from ..persist.loading import LoadProgress
 from ..resp.encoder import respond
 from ..resp.replies import NO_REPLY
-from ..state.client_pause import POSTPONED
 from ..state.ports import ClusterPort, DataPlane, ForwarderPort
 from ..state.session import Session
 from ..state.world import World
 from .assembly import assemble
-from .gates import check, reject
-from .http_guard import HttpGuard
 from .modules.registry import Modules
+from .processor import Processor
 
 if TYPE_CHECKING:
     from random import Random
@@ -54,7 +51,9 @@ class Engine:
         self.replication = ctx.replication
         self.scripts = ctx.scripts
         self.proxy: Proxying | None = None
-        self._http = HttpGuard(world)
+        processor = Processor(ctx)
+        self.perform = processor.perform
+        self.answer = processor.answer
 
     @property
     def lane(self) -> DataPlane | None:
@@ -164,52 +163,6 @@ class Engine:
         waiting = session.waiting
         first = [waiting.popleft()] if session.postponed else []
         waiting.extendleft(reversed(first + requests))
-
-    def perform(self, session: Session, words: list[bytes]) -> None:
-        """Run one request through the gates and append its encoded reply."""
-        queue, carried_out = session.queue, session.commands
-        reply = self.answer(session, words)
-        if reply is POSTPONED:
-            return
-        if session.is_replica and reply is not NO_REPLY:
-            self.replication.downstream.answered(session)
-            return
-        ran = session.commands != carried_out
-        if ran and (session.bulky or self.statistics.instruments.weighs_each):
-            self.statistics.instruments.asked(session, words)
-        if reply is not NO_REPLY and not session.reply_off and not session.reply_skip:
-            before = len(session.out)
-            respond(session.out, reply, session.resp3)
-            if ran:
-                self.statistics.instruments.answered(session, words, reply, sum(map(len, session.out[before:])), queue)
-        if self.observers.messages.held is not None:
-            self.observers.messages.replied()
-        if session.plain:
-            return
-        if session.reply_skip:
-            # CLIENT REPLY SKIP silences itself and the command after it.
-            session.reply_skip -= 1
-            session.refresh()
-        tracking = session.tracking
-        if tracking is not None and tracking.caching and session.queue is None:
-            # CLIENT CACHING covers the next command or transaction; other CLIENT subcommands do not use it up.
-            command = self.commands.look_up(words)
-            if command is None or command.parent != "client":
-                tracking.caching = False
-
-    def answer(self, session: Session, words: list[bytes]) -> Any:
-        """Run one request through the gates. Returns the unencoded reply, or POSTPONED."""
-        command = self.commands.look_up(words)
-        if command is None:
-            session.last_command = "NULL"
-            if self._http.closes(session, words[0], self.time.now):
-                return NO_REPLY
-            return reject(self.context, session, None, self.commands.names.unknown(words))
-        session.last_command = command.name
-        answer = check(self.context, session, command, words)
-        if answer is None:
-            return self.commands.call(session, command, words)
-        return reject(self.context, session, command, answer) if isinstance(answer, ReplyError) else answer
 
     # ---- events of the node
 
