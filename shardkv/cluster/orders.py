@@ -10,6 +10,7 @@ from typing import TypeAlias
 
 from shardkv.errors import ReplyError
 
+from ..resp.numbers import integer_of
 from .nodes import SLOTS, NodeId
 
 
@@ -183,18 +184,9 @@ Order: TypeAlias = (
 )
 
 
-def integer(word: bytes) -> int | None:
-    """A 64-bit signed integer as Redis reads one (no sign ``+``, no blanks, no leading zeros), or None."""
-    digits = word[1:] if word[:1] == b"-" else word
-    if not digits.isdigit() or len(digits) > 19 or (digits[:1] == b"0" and word != b"0"):
-        return None
-    number = int(word)
-    return number if -(1 << 63) <= number < 1 << 63 else None
-
-
 def slot_number(word: bytes) -> int:
     """Parse a slot argument. Raises ``ReplyError("ERR Invalid or out of range slot")``."""
-    slot = integer(word)
+    slot = integer_of(word)
     if slot is None or not 0 <= slot < SLOTS:
         raise ReplyError("ERR Invalid or out of range slot")
     return slot

@@ -11,6 +11,7 @@ from ..errors import NotAFloat, NotAnInteger, OutOfRange, ReplyError
 
 INT64_MIN: Final = -(2**63)
 INT64_MAX: Final = 2**63 - 1
+_INT64_DIGITS: Final = 20  #: no 64-bit integer has a longer text
 
 DECIMAL: Final = re.compile(rb"[+-]?(?:([0-9]+)\.?([0-9]*)|\.([0-9]+))(?:[eE]([+-]?[0-9]+))?")
 HEXADECIMAL: Final = re.compile(
@@ -39,6 +40,19 @@ def parse_int(word: bytes) -> int:
 if not TYPE_CHECKING:
     with suppress(ImportError):
         from .integers import parse_int as parse_int  # the same, compiled
+
+
+def integer_of(word: bytes) -> int | None:
+    """As ``parse_int``, but None for a word that is not such an integer."""
+    if not word or len(word) > _INT64_DIGITS or not (word.isdigit() or word[0] == 45):
+        return None
+    try:
+        number = int(word)
+    except ValueError:
+        return None
+    if b"%d" % number != word or not INT64_MIN <= number <= INT64_MAX:
+        return None
+    return number
 
 
 def parse_int_or(word: bytes, refusal: str, least: int = INT64_MIN, most: int = INT64_MAX) -> int:

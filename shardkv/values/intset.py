@@ -14,21 +14,6 @@ IntSet: TypeAlias = "array[int]"
 
 _SMALL: Final = 1 << 15
 _MIDDLE: Final = 1 << 31
-_LIMIT: Final = 1 << 63
-_LONGEST: Final = 20  #: no 64-bit integer has a longer text
-
-
-def integer_of(member: bytes) -> int | None:
-    """The 64-bit integer that ``member`` spells in its one canonical form, or None."""
-    if not member or len(member) > _LONGEST or not (member.isdigit() or member[0] == 45):
-        return None
-    try:
-        number = int(member)
-    except ValueError:
-        return None
-    if b"%d" % number != member or not -_LIMIT <= number < _LIMIT:
-        return None
-    return number
 
 
 def _code(number: int) -> str:

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, Self
 
+from ..resp.numbers import integer_of
 from .listpack import Listpack, keep
 from .packing import pack_list
 from .quicklist import EMPTY, LIVE, NODE, PACKED_MAX, Quicklist
@@ -26,7 +27,6 @@ HEADER: Final = 7
 KEPT_MOST: Final = 4096
 
 _INT64_DIGITS: Final = 20
-_INT64_END: Final = 2**63
 _UNKNOWN: Final = -1
 
 
@@ -34,7 +34,7 @@ def entry_size(element: bytes) -> int:
     """The bytes that an element takes in a listpack: integers are held as such."""
     size = len(element)
     if size <= _INT64_DIGITS and element and element[-1] < 58:
-        number = _integer(element)
+        number = integer_of(element)
         if number is not None:
             if 0 <= number <= 127:
                 return 2
@@ -48,15 +48,6 @@ def entry_size(element: bytes) -> int:
     if size <= 127:
         return size + 1
     return size + (2 if size < 16384 else 3 if size < 2097152 else 4 if size < 268435456 else 5)
-
-
-def _integer(element: bytes) -> int | None:
-    """The 64-bit integer that the element spells in its one canonical form."""
-    try:
-        number = int(element)
-    except ValueError:
-        return None
-    return number if b"%d" % number == element and -_INT64_END <= number < _INT64_END else None
 
 
 def _positions(items: list[bytes], element: bytes, offset: int) -> Iterator[int]:

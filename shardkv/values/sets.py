@@ -14,9 +14,10 @@ from itertools import islice, pairwise
 from sys import getsizeof
 from typing import TYPE_CHECKING, ClassVar, Final, Protocol, TypeAlias
 
+from ..resp.numbers import integer_of
 from .buckets import Buckets
 from .corruption import Malformed
-from .intset import IntSet, added, holds, integer_of, intset_of, removed
+from .intset import IntSet, added, holds, intset_of, removed
 from .memory_account import Accounted
 from .packing import TINY, pack_list, packed_length, unpack_list
 from .random_picks import LARGE, pick, sample, walk

@@ -11,7 +11,8 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
-from shardkv.values.intset import integer_of, intset_of
+from shardkv.resp.numbers import integer_of
+from shardkv.values.intset import intset_of
 from shardkv.values.sets import SetValue
 
 

@@ -13,6 +13,7 @@ from ...declaration.flags import Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault, WrongSubcommand
+from ...resp.numbers import integer_of
 from ...resp.replies import Reply
 from ...state.context import Context
 from .cluster import cluster_port, count_in_slot, lasting
@@ -33,7 +34,7 @@ def _empty(ctx: Context) -> bool:
 
 
 def _number(word: bytes, fault: str) -> int:
-    number = orders.integer(word)
+    number = integer_of(word)
     if number is None:
         raise ReplyError(fault)
     return number
@@ -233,7 +234,7 @@ def cluster_reset(ctx: Context, words: list[bytes]) -> Reply:
 def cluster_set_config_epoch(ctx: Context, epoch: bytes) -> Reply:
     """Sets the configuration epoch of a new node."""
     cluster_port(ctx)
-    number = orders.integer(epoch)
+    number = integer_of(epoch)
     if number is None:
         raise ReplyError("ERR value is not an integer or out of range")
     return _order(ctx, orders.SetConfigEpoch(number))

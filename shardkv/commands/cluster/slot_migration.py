@@ -20,7 +20,7 @@ from ...declaration.grammar import block, flag, integer, maybe, value
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.slots import key_slot
-from ...resp.numbers import parse_int
+from ...resp.numbers import integer_of, parse_int
 from ...resp.replies import OK, Reply
 from ...state.context import Context
 from .cluster import cluster_port, lasting
@@ -90,7 +90,7 @@ def _group(words: list[bytes], at: int) -> tuple[int, str, int]:
 
 
 def _is_number(word: bytes) -> bool:
-    return orders.integer(word) is not None
+    return integer_of(word) is not None
 
 
 @command(

@@ -15,6 +15,7 @@ from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault, WrongSubcommand
 from ...keyspace.size_estimate import weight
 from ...observation.slot_stats import METRICS
+from ...resp.numbers import integer_of
 from ...resp.replies import Reply
 from ...state.context import Context
 from .cluster import cluster_port, count_in_slot
@@ -102,7 +103,7 @@ def _order(metrics: Metrics, words: list[bytes]) -> tuple[Callable[[int], float]
             raise ReplyError("ERR Multiple filters of the same type are disallowed.")
         seen.add(kind)
         if word == b"LIMIT" and at + 1 < len(words):
-            number = orders.integer(words[at + 1])
+            number = integer_of(words[at + 1])
             if number is None or not 1 <= number <= 16384:
                 raise ReplyError("ERR Limit has to lie in between 1 and 16384 (maximum number of slots).")
             limit = number
