@@ -25,11 +25,6 @@ def select(index: int) -> bytes:
     return _SELECTS[index] if index < len(_SELECTS) else pack_request((b"SELECT", b"%d" % index))
 
 
-def packed_size(words: list[bytes]) -> int:
-    """How many bytes a request takes in its canonical form."""
-    return len(pack_request(tuple(words)))
-
-
 class Stream:
     """Turns commands into the pieces of a stream. ``database`` is the one that the stream has selected, -1: none."""
 

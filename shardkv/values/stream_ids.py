@@ -18,6 +18,12 @@ def make_id(milliseconds: int, sequence: int) -> int:
     return milliseconds << SEQ_BITS | sequence
 
 
+def as_signed(number: int) -> int:
+    """A difference of unsigned 64-bit numbers as C's int64 has it."""
+    number &= SEQ_MASK
+    return number - 2**64 if number >= 2**63 else number
+
+
 def format_id(id: int) -> bytes:
     """The id as clients see it: ``milliseconds-sequence``."""
     return b"%d-%d" % (id >> SEQ_BITS, id & SEQ_MASK)

@@ -18,7 +18,7 @@ from typing import Any, Final, TypeAlias
 
 import msgpack
 
-from .stream_ids import MAX_ID, SEQ_BITS, SEQ_MASK
+from .stream_ids import MAX_ID, SEQ_BITS, SEQ_MASK, as_signed
 
 #: ``[milliseconds, sequence, value ...]`` or ``[milliseconds, sequence, [field ...], value ...]``.
 RawEntry: TypeAlias = list[Any]
@@ -61,12 +61,6 @@ def text_size(text: bytes) -> int:
     if size <= 127:
         return size + 1
     return size + (2 if size < 16383 else 3 if size < 2097151 else 4 if size < 268435455 else 5)
-
-
-def _signed(number: int) -> int:
-    """A difference of unsigned 64-bit numbers as C's int64 has it."""
-    number &= SEQ_MASK
-    return number - 2**64 if number >= _INT64_END else number
 
 
 def _walk(data: bytes | bytearray) -> msgpack.Unpacker:
@@ -117,8 +111,8 @@ class Node:
         ms = (id >> SEQ_BITS) - (self.first >> SEQ_BITS)
         seq = id & SEQ_MASK
         step = seq - (self.first & SEQ_MASK)
-        size = 4 if 0 <= ms < 128 else 2 + integer_size(_signed(ms))
-        size += 2 if 0 <= step < 128 else integer_size(_signed(step))
+        size = 4 if 0 <= ms < 128 else 2 + integer_size(as_signed(ms))
+        size += 2 if 0 <= step < 128 else integer_size(as_signed(step))
         entry: RawEntry = [ms, seq]
         if fields == self.fields:
             size += integer_size(len(fields) + 3)

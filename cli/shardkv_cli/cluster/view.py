@@ -114,13 +114,18 @@ def parse_info(text: str) -> dict[str, str]:
     return fields
 
 
+def key_counts(info: dict[str, str]) -> dict[int, int]:
+    """The number of keys of each database in INFO's keyspace section."""
+    return {
+        int(name[2:]): int(dict(pair.split("=", 1) for pair in value.split(",")).get("keys", "0"))
+        for name, value in info.items()
+        if name.startswith("db") and name[2:].isdigit()
+    }
+
+
 def keys_in(info: dict[str, str]) -> int:
     """The total number of keys in INFO's keyspace section."""
-    total = 0
-    for name, value in info.items():
-        if name.startswith("db") and name[2:].isdigit():
-            total += int(dict(pair.split("=", 1) for pair in value.split(",")).get("keys", "0"))
-    return total
+    return sum(key_counts(info).values())
 
 
 Signature = tuple[tuple[str, str, tuple[tuple[int, int], ...]], ...]

@@ -18,7 +18,7 @@ from ..client import Client, Reply, connect
 from ..cluster.change_options import look, primaries_of
 from ..cluster.moves import slots_of
 from ..cluster.survey import Survey
-from ..cluster.view import parse_info
+from ..cluster.view import key_counts, parse_info
 from ..exits import Failure
 from .changes import Name, Step
 
@@ -243,8 +243,4 @@ async def reach(address: Address, access: Access) -> Servers:
 
 def keys_by_database(text: str) -> dict[int, int]:
     """How many keys there are in each database, as INFO has it."""
-    return {
-        int(name[2:]): int(dict(pair.split("=", 1) for pair in value.split(",")).get("keys", "0"))
-        for name, value in parse_info(text).items()
-        if name.startswith("db") and name[2:].isdigit()
-    }
+    return key_counts(parse_info(text))

@@ -12,6 +12,7 @@ from ...resp.numbers import parse_int, parse_signed_count
 from ...resp.replies import OK, NullArray, Simple
 from ...state.context import Context
 from ...values.lists import ListValue
+from ..keys.index_ranges import span
 from ..keys.popping import TAKE, count_of
 from ..server.digest import digests, mix
 
@@ -295,17 +296,6 @@ def ltrim(ctx: Context, words: list[bytes]) -> Simple:
 
 
 # ---- reading
-
-
-def span(start: int, stop: int, size: int) -> tuple[int, int]:
-    """Convert an inclusive index range (negative: from the end) to a half-open range within ``size``."""
-    if start < 0:
-        start = max(0, start + size)
-    if stop < 0:
-        stop += size
-    if start > stop or start >= size:
-        return size, size
-    return start, min(stop + 1, size)
 
 
 @command("LLEN", key("key", KeyUse.RO), flags=Flags.READONLY | Flags.FAST, group="list", since="1.0.0")

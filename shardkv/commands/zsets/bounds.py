@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from ...errors import NotAFloat, ReplyError
 from ...resp.numbers import parse_float, parse_prefix_float
 from ...values.zsets import Cut, ZSetValue
+from ..keys.index_ranges import span
 
 
 def weight_of(word: bytes) -> float:
@@ -81,12 +82,4 @@ class RankRange:
 
     def span(self, held: ZSetValue) -> tuple[int, int]:
         """The ranks in a sorted set, as a half-open range."""
-        size = len(held)
-        start, stop = self.start, self.stop
-        if start < 0:
-            start = max(0, start + size)
-        if stop < 0:
-            stop += size
-        if start > stop or start >= size:
-            return 0, 0
-        return start, min(stop + 1, size)
+        return span(self.start, self.stop, len(held))

@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Final
 
 from ...errors import ReplyError
 from ...keyspace.slots import SLOT_COUNT
-from ...replication.stream import GETACK, packed_size
+from ...replication.stream import GETACK
 from ...resp.parser import RequestParser
+from ...resp.sizes import request_size
 from ...state.replication.upstream import Upstream
 
 if TYPE_CHECKING:
@@ -133,7 +134,7 @@ class PrimaryFeed:
         self._upstream.held = requests[whole:]
         if whole:
             del requests[whole:]
-            rest = self._upstream.parser.pending + sum(map(packed_size, self._upstream.held))
+            rest = self._upstream.parser.pending + sum(map(request_size, self._upstream.held))
             self._apply(requests, self._upstream.raw_size - rest)
 
     def _apply(self, requests: list[list[bytes]], size: int) -> None:
@@ -178,7 +179,7 @@ class PrimaryFeed:
                         self._disagree(words, reply)
             if self._upstream.ack_wanted:
                 self._upstream.ack_wanted = False
-                engine.replication.acknowledge(end - sum(map(packed_size, requests[at:])))
+                engine.replication.acknowledge(end - sum(map(request_size, requests[at:])))
             session.db.served = _ALL_SERVED  # SELECT may have opened a new database
         session.commands += len(requests)
         session.last_seen = engine.time.now

@@ -16,6 +16,7 @@ from typing import Final
 
 from hiredis import HiredisError, Reader
 
+from ...resp.sizes import request_size
 from .records import encode
 
 #: A header line is no longer than this.
@@ -56,7 +57,7 @@ class Run:
 
     def place(self, index: int) -> int:
         """The offset of the command at this index."""
-        return self.offset + sum(map(_size, self.commands[:index]))
+        return self.offset + sum(map(request_size, self.commands[:index]))
 
 
 class AofReader:
@@ -150,11 +151,6 @@ def _cut_fast(data: bytes) -> tuple[list[list[bytes]], int]:
     if not data.startswith(encoded) or not all(commands):
         return [], 0
     return commands, len(encoded)
-
-
-def _size(words: list[bytes]) -> int:
-    """A command's encoded size."""
-    return 3 + len(str(len(words))) + sum(5 + len(str(len(word))) + len(word) for word in words)
 
 
 def cut(data: bytes, at: int) -> tuple[list[bytes], int]:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from ...values import listpack
 from ...values.corruption import Malformed
 from ...values.stream_groups import UNKNOWN, Consumer, Group
-from ...values.stream_ids import SEQ_BITS, SEQ_MASK
+from ...values.stream_ids import SEQ_BITS, SEQ_MASK, as_signed
 from ...values.stream_listpacks import kept_node, read_node
 from ...values.stream_nodes import Node
 from ...values.stream_producers import DEFAULT_LIMITS, MAX_DURATION, MAX_SIZE, Producers
@@ -65,12 +65,6 @@ def _id(id: int) -> tuple[bytes, bytes]:
     return length_bytes(id >> SEQ_BITS), length_bytes(id & SEQ_MASK)
 
 
-def _signed(number: int) -> int:
-    """A difference of unsigned 64-bit numbers as C's int64 has it."""
-    number &= SEQ_MASK
-    return number - 2**64 if number >= _INT64_END else number
-
-
 def _node_blob(node: Node) -> bytes:
     if type(node.data) is listpack.Listpack:
         return node.data
@@ -82,7 +76,7 @@ def _node_blob(node: Node) -> bytes:
     sequence = node.first & SEQ_MASK
     parts = [number(node.count), zero, number(len(fields)), *entries(fields), zero]
     for raw in node.entries():
-        ms, step = number(_signed(raw[0])), number(_signed(raw[1] - sequence))
+        ms, step = number(as_signed(raw[0])), number(as_signed(raw[1] - sequence))
         if len(raw) > 2 and type(raw[2]) is list:
             count = len(raw[2])
             parts += (zero, ms, step, number(count))

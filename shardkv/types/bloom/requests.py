@@ -18,11 +18,6 @@ V = TypeVar("V")
 STANDARD: Final = BloomOptions()
 
 
-def wrong_arity(ctx: Context) -> ReplyError:
-    """The error for a number of arguments that the declared arity cannot rule out."""
-    return ReplyError(f"ERR wrong number of arguments for '{ctx.command.name}' command")
-
-
 def parse_float_or(word: bytes, error: str) -> float:
     """A double. Raises ReplyError with this text for anything else."""
     try:
@@ -52,7 +47,7 @@ def insert_options(ctx: Context, words: list[bytes], known: Mapping[bytes, bool]
         if index <= len(words):
             options[token] = words[index - 1]
     if index + 1 >= len(words):
-        raise wrong_arity(ctx)
+        raise ctx.command.miscounted()
     return options, index + 1
 
 

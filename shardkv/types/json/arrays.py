@@ -19,7 +19,6 @@ from .arguments import (
     wrong_value,
 )
 from .building import Builder
-from .declaration import wrong_arity
 from .editing import extended, spliced
 from .nodes import ARRAY, Location, Node, Steps, type_name
 from .parsing import parse
@@ -140,7 +139,7 @@ def arrindex(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.ARRINDEX."""
     path, bounds = path_of(words[2]), list(map(integer_value, words[4:6]))
     if len(words) > 6:
-        raise wrong_arity(ctx)
+        raise ctx.command.miscounted()
     root = root_at(ctx, words[1])
     sought = yield from parse(words[3], prefix="ERR ")
     if root is None:

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from ...declaration.flags import CHANGE, READ, AtIndex, KeySpec, Range
 from ...declaration.grammar import Arg, arity_of, block, flag, integer, key, maybe, one_of, value
-from ...module import Context, Flags, Module, ReplyError
+from ...module import Context, Flags, Module
 from ...resp.replies import Reply
 from .document import Document
 from .nodes import Steps
@@ -30,10 +30,6 @@ PER_BYTE: Final = f"{PER_MATCH}, plus the size of the values passed or returned"
 _UNPAUSED: Final = range(16)
 
 
-def wrong_arity(ctx: Context) -> ReplyError:
-    return ReplyError(f"ERR wrong number of arguments for '{ctx.command.name}' command")
-
-
 @cache
 def _function(place: str) -> Callable[[Context, list[bytes]], Steps[Reply]]:
     file, name = place.split(".")
@@ -51,7 +47,7 @@ def _declare(name: str, place: str, summary: str, *grammar: Arg, **details: Any)
 
     def run(ctx: Context, words: list[bytes]) -> Reply:
         if len(words) < least:
-            raise wrong_arity(ctx)
+            raise ctx.command.miscounted()
         steps = _function(place)(ctx, words)
         try:
             for _ in _UNPAUSED:

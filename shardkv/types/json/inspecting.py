@@ -10,7 +10,6 @@ from . import access
 from .applying import for_each
 from .arguments import NO_KEY, no_path, optional_path, root_at, wrong_value
 from .codec import unquoted
-from .declaration import wrong_arity
 from .document import memory_of
 from .nodes import ARRAY, OBJECT, STRING, Node, Steps, type_name
 from .paths import Path
@@ -108,7 +107,7 @@ def debug(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     if subcommand != b"MEMORY":
         raise ReplyError("ERR unknown subcommand - try `JSON.DEBUG HELP`")
     if len(words) < 3:
-        raise wrong_arity(ctx)
+        raise ctx.command.miscounted()
     path, root = optional_path(words, 3), root_at(ctx, words[2])
     if root is None:
         return 0 if path.legacy else []

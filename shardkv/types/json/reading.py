@@ -11,7 +11,6 @@ from .applying import for_each
 from .arguments import FORMAT_NEEDS_RESP3, WRONG_FORMAT, no_path, optional_path, root_at
 from .building import Builder
 from .codec import dumps
-from .declaration import wrong_arity
 from .document import Document
 from .nodes import ARRAY, OBJECT, PAGE, Node, Steps
 from .parsing import utf8
@@ -70,7 +69,7 @@ def _get_arguments(ctx: Context, words: list[bytes]) -> tuple[list[Path], dict[b
             if name == b"FORMAT" and not ctx.resp3 and not paths:
                 raise ReplyError(FORMAT_NEEDS_RESP3)
             if (option := next(rest, None)) is None:
-                raise wrong_arity(ctx)
+                raise ctx.command.miscounted()
             if utf8(option) not in ("STRING", "EXPAND", "EXPAND1") and name == b"FORMAT":
                 raise ReplyError(WRONG_FORMAT)
             options[name] = option

@@ -12,7 +12,6 @@ from .access import children, find
 from .applying import check_depth, checked, on_current, store
 from .arguments import json_value, root_at
 from .binary_formats import from_bson
-from .declaration import wrong_arity
 from .editing import replaced, with_member, without_member
 from .nodes import OBJECT, Node, Steps
 from .parsing import utf8
@@ -80,7 +79,7 @@ def _with_options(ctx: Context, text: bytes, options: list[bytes], mode: str) ->
         elif option != "FORMAT" and (option != "FPHA" or mode == "MERGE"):
             raise SyntaxFault
         elif (setting := next(rest, None)) is None:
-            raise wrong_arity(ctx)
+            raise ctx.command.miscounted()
         else:
             settings[option] = setting
     return (yield from _converted(ctx, text, settings) if settings else json_value(ctx, text)), mode
@@ -123,7 +122,7 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         if word is not None and root_at(ctx, key, writing=True) is None and not path_of(word).is_root:
             raise ReplyError(_ONLY_AT_ROOT)
         if text is None:
-            raise wrong_arity(ctx)
+            raise ctx.command.miscounted()
         assignments.append((key, path_of(word), (yield from json_value(ctx, text))))
         yield
 
