@@ -72,7 +72,7 @@ def _parse_url(text: str, word: str) -> Place:
     except ValueError as error:
         raise ValueError(f"{text!r}: {error}") from None
     if url.scheme not in _PLAIN + _SECURE:
-        known = "the tools reach nodes by TCP" if url.scheme == "unix" else "not the URL of a Redis server"
+        known = "the tools connect over TCP only" if url.scheme == "unix" else "not the URL of a Redis server"
         raise ValueError(f"{text!r}: {known}; a valid URL looks like redis://127.0.0.1:7000")
     if "," in url.netloc.rpartition("@")[2]:
         raise ValueError(f"{text!r} names several nodes: give only one, the others are discovered")

@@ -97,14 +97,14 @@ class Client:
         """As ``ask``, for commands whose reply is a text (INFO, CLUSTER NODES)."""
         reply = await self.ask(*words)
         if not isinstance(reply, bytes):
-            raise Failure(f"{self.address} answered {words[0]} with something that is not a text")
+            raise Failure(f"{self.address} answered {words[0]} with a reply that is not a string")
         return reply.decode("utf-8", "replace")
 
     async def number(self, *words: str | int) -> int:
         """As ``ask``, for commands whose reply is an integer (DBSIZE)."""
         reply = await self.ask(*words)
         if not isinstance(reply, int):
-            raise Failure(f"{self.address} answered {words[0]} with something that is not a number")
+            raise Failure(f"{self.address} answered {words[0]} with a reply that is not an integer")
         return reply
 
     async def snapshot(self, take: Callable[[bytes], object]) -> int:
@@ -173,7 +173,7 @@ async def connect(address: Address, access: Access) -> AsyncIterator[Client]:
     except OSError as error:
         raise Failure(f"{address} cannot be reached: {why(error)}") from None
     except trio.BrokenResourceError as error:
-        raise Failure(f"{address} cannot be reached by TLS: {why(error)}") from None
+        raise Failure(f"{address} cannot be reached over TLS: {why(error)}") from None
     client = Client(address, stream, access.timeout)
     try:
         if access.password is not None:

@@ -147,7 +147,7 @@ def tell(ports: Sequence[int], folder: Path) -> None:
     """Prints the node table and how to connect to and stop the cluster."""
     seen = run(lambda: survey(addresses(ports)[0], ACCESS))
     show(nodes_table(seen.nodes, title="The local cluster"))
-    show(f"Reach it:  redis-cli -c -p {ports[0]}", f"Its files: {folder}")
+    show(f"Connect with:  redis-cli -c -p {ports[0]}", f"Its files: {folder}")
     if shutil.which("redis-cli") is None:
         show("           (redis-cli is missing here: it comes with the package redis-tools, elsewhere called redis)")
 
@@ -199,7 +199,7 @@ def start(folder: Path, port: int, node_command: str | None, modules: Sequence[s
         tell(record.ports, folder)
         return
     if record is not None and record.living:
-        raise Failure("nodes of an earlier start still run without their launcher; stop ends them")
+        raise Failure("nodes of an earlier start still run without their launcher; run stop to end them")
     launcher = start_launcher(folder, port, node_command, modules)
     places = addresses(range(port, port + NODES))
 

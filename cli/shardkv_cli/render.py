@@ -122,7 +122,7 @@ def plan_warnings(plan: Plan) -> list[str]:
         return []
     return [
         f"Note: {len(plan.conflicts)} of {len(plan.members) - len(plan.primaries)} replicas are on the host of their "
-        "primary; the hosts given do not allow better."
+        "primary; the given hosts allow no better placement."
     ]
 
 

@@ -64,7 +64,7 @@ class Spawner:
                     if "error" in answer:
                         raise SpawnFault(answer["error"])
             except OSError as error:
-                raise SpawnFault(f"the process that starts nodes has ended: {error}") from None
+                raise SpawnFault(f"the process that starts nodes has exited: {error}") from None
 
     def signal(self, pid: int, number: signal.Signals) -> None:
         """Send a signal to a node, if it still runs."""

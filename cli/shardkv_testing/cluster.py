@@ -179,7 +179,7 @@ class Cluster(Started):
     def _up(self) -> list[ClusterServer]:
         up = [node for node in self.nodes if not node.ended]
         if not up:
-            raise ServerFault("no node of the cluster runs")
+            raise ServerFault("no node of the cluster is running")
         return up
 
     # ---- roles
@@ -273,7 +273,7 @@ class Cluster(Started):
         primary = self.primary_of(key)
         replicas = self.replicas_of(primary)
         if not replicas:
-            raise ServerFault(f"{primary} has no replica that runs")
+            raise ServerFault(f"{primary} has no running replica")
         heir = replicas[0]
         self.tampered = True
         heir.request("CLUSTER", "FAILOVER")

@@ -224,7 +224,7 @@ class Node:
         if allowed < config.maxclients:
             log(
                 "warning",
-                f"The system allows descriptors for {allowed} clients only; maxclients has been reduced to it.",
+                f"The open files limit allows {allowed} clients only; maxclients has been reduced accordingly.",
             )
             config.set([(b"maxclients", b"%d" % allowed)])
         try:

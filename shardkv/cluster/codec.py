@@ -132,7 +132,7 @@ class Compiler:
 
         def write_all(value: tuple[Any, ...]) -> tuple[Any, ...]:
             if len(value) > ITEMS_MAX:
-                raise ValueError(f"{len(value)} items are more than a bus frame may carry")
+                raise ValueError(f"{len(value)} items exceed the limit of a bus frame")
             return value if write is _same else tuple(map(write, value))
 
         return read_all, write_all

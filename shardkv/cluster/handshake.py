@@ -118,10 +118,10 @@ class Unsealer:
     def unseal(self, sealed: bytes) -> bytes:
         """The verified payload. Raises ``Malformed`` if the seal or the sequence number is wrong."""
         if len(sealed) < SEAL_OVERHEAD:
-            raise Malformed("a frame without a seal")
+            raise Malformed("a frame without an authentication code")
         numbered, seal = sealed[:-SEAL_SIZE], sealed[-SEAL_SIZE:]
         if not hmac.compare_digest(hmac.digest(self._key, numbered, "sha256")[:SEAL_SIZE], seal):
-            raise Malformed("a frame with a wrong seal")
+            raise Malformed("a frame with a wrong authentication code")
         if int.from_bytes(numbered[-NUMBER_SIZE:], "big") != self._number:
             raise Malformed("a frame out of sequence")
         self._number += 1

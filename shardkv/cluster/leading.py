@@ -157,7 +157,7 @@ def _request_leadership(core: Core) -> None:
     lead, view = core.leadership, core.view
     if lead.claim and _backed(core, 0) is not None:
         lead.term, lead.claim, lead.forced, lead.acks, lead.ask_at = lead.claim, 0, False, {}, 0.0
-        core.log("notice", f"Leading my shard from epoch {lead.term}.")
+        core.log("notice", f"This node leads its shard as of epoch {lead.term}.")
         return
     if core.now < lead.ask_at:
         lead.due = lead.ask_at
@@ -206,7 +206,7 @@ def _tend_set(core: Core) -> None:
         lead.asked.update(dict.fromkeys(wanted))
         lead.ask_at = core.now
         names = ", ".join(copy.node for copy in wanted) or "none, durability is local"
-        core.log("notice", f"In sync by epoch {noted.term}, change {noted.number}: {names}")
+        core.log("notice", f"In-sync set of epoch {noted.term}, change {noted.number}: {names}")
     if _backed(core, noted.number) is not None:
         lead.settled, lead.asked = noted.copies, {}
     if core.now >= lead.ask_at:
@@ -265,7 +265,7 @@ def _trouble(core: Core) -> str:
     doubts = uncertain(core)
     if doubts:
         names = ", ".join(copy.node for copy in doubts)
-        return f"a copy that may have more than this one is awaited: {names}"
+        return f"waiting for a copy that may have more data: {names}"
     return "no majority of nodes agrees which copies are in sync"
 
 

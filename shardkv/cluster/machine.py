@@ -251,7 +251,10 @@ class ClusterMachine:
             or (waited >= core.settings.writable_delay and core.aside_for is None and not core.loading)
         ):
             if core.view.me.votes and core.aside_for is not None:
-                core.log("warning", f"Replica {core.aside_for} holds more than I do but did not take over: serving.")
+                core.log(
+                    "warning",
+                    f"Replica {core.aside_for} has more data than this node but did not take over. Serving clients.",
+                )
             core.hesitating = False
             core.health_due = core.now
 

@@ -158,8 +158,8 @@ def weigh(core: Core) -> None:
         if peer.link is not None and peer.link_up:
             core.log(
                 "warning",
-                f"Replica {peer.id} holds more than I could restore (offset {peer.offset}, {peer.keys} keys; mine "
-                f"{core.offset}, {core.keys}). Stepping aside for it.",
+                f"Replica {peer.id} has more data than I could restore (offset {peer.offset}, {peer.keys} keys; mine "
+                f"{core.offset}, {core.keys}). Failing over to it.",
             )
             core.send(peer.link, StepAside(core.header))
 
@@ -183,6 +183,6 @@ def receive_step_aside(core: Core, primary: NodeId) -> None:
     """Take over from a restarted primary that reports less data than this replica has."""
     if core.view.me.primary != primary or core.view.me.flags & NOFAILOVER or core.takeover_ordered:
         return
-    core.log("warning", f"Primary {primary} came back with less data than I hold: taking its place.")
+    core.log("warning", f"Primary {primary} restarted with less data than I have: taking over.")
     core.manual_until = core.leadership.called_until = core.now + core.settings.manual_failover_timeout
     _start_election(core)

@@ -71,7 +71,7 @@ class Codec:
         code, write = self._writers[type(message)]
         payload: bytes = self._packer.pack((self.version, code, *write(message)))
         if len(payload) > self.limit:
-            raise ValueError(f"{type(message).__name__} of {len(payload)} bytes is larger than a bus frame may be")
+            raise ValueError(f"{type(message).__name__} of {len(payload)} bytes exceeds the size limit of a bus frame")
         return payload
 
     def unpack(self, payload: bytes) -> Any:

@@ -52,7 +52,7 @@ class NoWorld:
 
     def shutdown(self, *, save: bool | None, force: bool) -> None:
         """There is no process to end."""
-        raise ReplyError("ERR SHUTDOWN makes no sense for an embedded engine")
+        raise ReplyError("ERR SHUTDOWN is not supported by an embedded engine")
 
     saving_child: str | None = None
 

@@ -82,7 +82,7 @@ class HashValue(Accounted):
         except ValueError:
             raise Malformed("a field without a value") from None
         if 2 * len(fields) != len(pairs):
-            raise Malformed("a field is there twice")
+            raise Malformed("a duplicate field")
         if len(fields) > limits.hash_max_listpack_entries or max(map(len, pairs)) > limits.hash_max_listpack_value:
             return cls.of(pairs, limits)
         made = cls()

@@ -123,7 +123,7 @@ class SetValue(Accounted):
         """A new set, packed at once if Redis would hold it in a listpack. Raises Malformed when a member is there
         twice."""
         if len(set(members)) != len(members):
-            raise Malformed("an element is there twice")
+            raise Malformed("a duplicate element")
         if (
             len(members) > limits.set_max_listpack_entries
             or max(map(len, members)) > limits.set_max_listpack_value

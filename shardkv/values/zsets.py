@@ -100,7 +100,7 @@ class ZSetValue(Accounted):
         if count != len(scores):
             raise Malformed("a member without a score")
         if len(set(members)) != count:
-            raise Malformed("an element is there twice")
+            raise Malformed("a duplicate element")
         entries = list(zip(scores, members, strict=True))
         if (
             count > min(config.zset_max_listpack_entries, REST_MAX)
@@ -170,7 +170,7 @@ class ZSetValue(Accounted):
         order = list(zip(values, members, strict=True))
         if type(self._packed) is Listpack:
             if len(scores) != len(order):
-                raise DamagedValue("an element is there twice")
+                raise DamagedValue("a duplicate element")
             order.sort()
         self._packed, self._count = None, 0
         self._scores, self._order = scores, order

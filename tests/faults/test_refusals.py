@@ -307,7 +307,7 @@ class Trial:
                 self.wrong.append(f"{what}: {type(failure).__name__} {failure}")
                 done = False
         if not self.lives():
-            self.wrong.append(f"{what}: the node has ended\n{node.log()[said:][-3000:]}")
+            self.wrong.append(f"{what}: the node has exited\n{node.log()[said:][-3000:]}")
             self.client.close()
             node.kill()
             node.start()

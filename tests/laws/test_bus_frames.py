@@ -180,4 +180,4 @@ def test_a_sealed_stream_that_was_touched_yields_only_what_came_before(sent: lis
 def test_a_sealed_stream_read_without_its_key_yields_nothing(message: Any) -> None:
     reader = FrameReader(unseal=Unsealer(b"guess").unseal, overhead=SEAL_OVERHEAD)
     assert reader.feed(frame(Sealer(b"key").seal(BUS.pack(message)))) == []
-    assert reader.fault == "a frame with a wrong seal"
+    assert reader.fault == "a frame with a wrong authentication code"

@@ -85,5 +85,5 @@ def test_the_same_seed_is_the_same_story() -> None:
 
 
 def test_a_cluster_that_cannot_be() -> None:
-    with pytest.raises(ValueError, match=r"7 nodes do not make shards of 1 \+ 1"):
+    with pytest.raises(ValueError, match=r"7 nodes cannot be divided into shards of 1 \+ 1"):
         shardkv.simulate(nodes=7)

@@ -78,7 +78,7 @@ def test_a_url_says_more_than_the_address(text: str, place: Place) -> None:
         ("redis://a:1,b:2", "names several nodes"),
         ("redis://:7000", "names no host"),
         ("redis://[::1", "Invalid IPv6 URL"),
-        ("unix:///run/redis.sock", "by TCP"),
+        ("unix:///run/redis.sock", "over TCP"),
         ("https://db:7000", "not the URL of a Redis server"),
     ],
 )

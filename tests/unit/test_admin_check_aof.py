@@ -101,7 +101,7 @@ def test_a_damaged_snapshot_is_not_cut(tmp_path: Path) -> None:
     path.write_bytes(damaged)
     result = _check("--fix", "--yes", path)
     assert result.exit_code == 1
-    assert "the snapshot that it begins with is damaged" in result.output
+    assert "its RDB preamble is damaged" in result.output
     assert path.read_bytes() == damaged
 
 

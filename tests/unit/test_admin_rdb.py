@@ -43,7 +43,7 @@ def test_a_valid_file_is_reported_as_valid(file: Path) -> None:
     assert done.exit_code == 0, done.output
     assert "RDB version 10, checksum: right" in done.stdout
     assert "  redis-ver: 7.4.0" in done.stdout
-    assert "1 libraries of functions" in done.stdout
+    assert "1 function libraries" in done.stdout
     assert "database 3: 2 keys" in done.stdout
     assert "1 keys have an expiry, 1 of them have expired" in done.stdout
     assert done.stdout.endswith("is valid.\n")

@@ -120,7 +120,7 @@ def test_a_refused_command_is_logged_and_skipped(tmp_path: Path) -> None:
     log = Log(tmp_path, SET_A + encode([[b"LPUSH", b"a", b"x"]] * 5) + SET_B)
     assert log.load()("MGET", "a", "b") == ["1", "2"]
     assert sum("WRONGTYPE" in line for line in log.told) == 3
-    assert "5 commands of the AOF file appendonly.aof.1.base.aof were refused in all" in log.told
+    assert "5 commands of the AOF file appendonly.aof.1.base.aof were refused in total" in log.told
     config = Config()
     config.assign(Config.propagation_error_behavior, "panic")
     assert "command 'lpush' failed reading the append only file" in _refused(log, config)
@@ -185,7 +185,7 @@ def test_a_manifest_that_makes_no_sense_is_refused_with_its_line(tmp_path: Path)
 
 def test_a_snapshot_whose_sum_is_wrong_is_refused(tmp_path: Path) -> None:
     log = Log(tmp_path, b"REDIS0010\xff" + bytes(range(1, 9)), SET_B)
-    assert "The snapshot that the AOF file" in _refused(log)
+    assert "The RDB preamble of the AOF file" in _refused(log)
 
 
 def test_commands_may_follow_a_snapshot_in_the_same_file(tmp_path: Path) -> None:

@@ -123,7 +123,7 @@ def test_a_hint_that_cannot_be_checked_is_refused_when_the_vocabulary_is_made() 
 
 
 def test_a_message_that_no_peer_would_read_is_not_sent() -> None:
-    with pytest.raises(ValueError, match="larger than a bus frame"):
+    with pytest.raises(ValueError, match="exceeds the size limit of a bus frame"):
         Codec({1: Old}, limit=100).pack(Old("x" * 200))
     entry = GossipEntry("a", "", 0, 0, 0, 0, 0.0)
     with pytest.raises(ValueError, match="items"):
@@ -186,7 +186,7 @@ def test_with_the_same_secret_the_link_is_sealed_both_ways_with_different_keys()
     assert acceptor.unsealer
     assert acceptor.unsealer.unseal(dialer.sealer.seal(b"to")) == b"to"
     assert dialer.unsealer.unseal(acceptor.sealer.seal(b"from")) == b"from"
-    with pytest.raises(Malformed, match="wrong seal"):  # our own frame, reflected
+    with pytest.raises(Malformed, match="wrong authentication code"):  # our own frame, reflected
         dialer.unsealer.unseal(dialer.sealer.seal(b"to"))
 
 
@@ -274,7 +274,7 @@ def test_replayed_reordered_missing_and_foreign_frames_are_refused() -> None:
         replayed.unseal(first)
     with pytest.raises(Malformed, match="out of sequence"):
         Unsealer(b"k").unseal(second)
-    with pytest.raises(Malformed, match="wrong seal"):
+    with pytest.raises(Malformed, match="wrong authentication code"):
         Unsealer(b"other").unseal(first)
-    with pytest.raises(Malformed, match="without a seal"):
+    with pytest.raises(Malformed, match="without an authentication code"):
         Unsealer(b"k").unseal(b"short")

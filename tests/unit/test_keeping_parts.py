@@ -201,8 +201,8 @@ def test_a_step_is_logged_with_its_reason_and_undo_command_and_idleness_once(tmp
     diary.step("failed", step, PLACE, error="no")
     diary.step("done", step, PLACE)
     assert [text[9:] for text in said] == [
-        "All is well.",
-        "Nothing is done: a node is away.",
+        "The cluster is healthy.",
+        "No action: a node is away.",
         "h:1 becomes a replica of h:2: it has none",
         "Failed: no",
         "Done. To undo: shardkv-admin remove-node h:2 h:1",
@@ -218,7 +218,7 @@ def test_a_step_is_logged_with_its_reason_and_undo_command_and_idleness_once(tmp
         (["--shards", "2"], "2 is not in the range x>=3"),
         (["--seed", "127.0.0.1:1"], "with --seed there is nothing to do without --spares or --keep"),
         (["--host", "here"], "'here' is not an IP address"),
-        (["--host", "0.0.0.0"], "name the one by which others reach it"),
+        (["--host", "0.0.0.0"], "give the one that other hosts connect to"),
         (["--host", "10.0.0.1"], "nodes without a password serve only their own host, not 10.0.0.1"),
         (["--port", "55531"], "ports 55531 to 55536 leave no room for the bus"),
         (["--shards", "3", "nonsense"], "'nonsense' is neither an option of launch nor of a node"),
@@ -260,5 +260,5 @@ def test_a_dry_run_shows_all_nodes_and_makes_nothing(tmp_path: Path) -> None:
     done = CliRunner().invoke(up, ["--dir", str(folder), "--spares", "1", "--dry-run", "--json"])
     assert done.exit_code == 0
     roles = [node["role"] for node in json.loads(done.output)["nodes"]]
-    assert roles == ["primary"] * 3 + ["replica of the 1.", "replica of the 2.", "replica of the 3.", "spare"]
+    assert roles == ["primary"] * 3 + ["replica of primary 1", "replica of primary 2", "replica of primary 3", "spare"]
     assert not folder.exists()

@@ -157,7 +157,7 @@ def test_what_is_gone_is_replaced_and_then_forgotten() -> None:
 
 def test_the_only_copy_is_waited_for() -> None:
     assert words(replace(A, gone=True), *THREE[1:], node("s")) == [
-        "10.0.0.1:7097 is gone, and so is the only copy of its 100 slots"
+        "10.0.0.1:7097 is down and has the only copy of its 100 slots"
     ]
 
 

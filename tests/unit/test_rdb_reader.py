@@ -192,8 +192,8 @@ def _stream_of_redis_5(*, length: int = 1, last: int = 6, pending: bytes = b"\x0
 @pytest.mark.parametrize(
     ("told", "reason"),
     [
-        ({"length": 2}, "a stream of 1 entries that says it has 2"),
-        ({"length": 0}, "a stream of 1 entries that says it has 0"),
+        ({"length": 2}, "a stream of 1 entries whose recorded length is 2"),
+        ({"length": 0}, "a stream of 1 entries whose recorded length is 0"),
         ({"last": 4}, "a stream with entries beyond its last id"),
         ({"pending": b"\x05\x05"}, "an entry is pending twice"),
         ({"pending": b"\x04\x05"}, "a pending entry has no consumer"),
@@ -216,7 +216,7 @@ def test_a_stream_that_contradicts_itself_is_read_as_far_as_it_is_sound(
 
 
 def test_a_value_that_cannot_be_read_is_named() -> None:
-    with pytest.raises(RdbFault, match="an element is there twice, in the key b'who'"):
+    with pytest.raises(RdbFault, match="a duplicate element, in the key b'who'"):
         read(make_file(make_key(opcodes.SET, b"who", b"\x02\x01a\x01a")))
 
 
@@ -250,7 +250,7 @@ def test_a_key_whose_collection_is_empty_is_passed_over() -> None:
         (make_file(b"\x00\x01a\x01b")[:-9], "too early"),
         (make_file(b"\x00\x01a\x01b")[:-1], "too early"),
         (make_file(b"\x00\x01a\x01b")[:-1] + b"\x00", "checksum"),
-        (make_file(make_key(opcodes.SET, b"s", b"\x02\x01a\x01a")), "twice"),
+        (make_file(make_key(opcodes.SET, b"s", b"\x02\x01a\x01a")), "duplicate"),
         (make_file(make_key(opcodes.HASH_LISTPACK, b"s", plain_string(make_listpack([b"a"])))), "without a value"),
         (make_file(make_key(opcodes.ZSET_LISTPACK, b"s", plain_string(make_listpack([b"a", b"nan"])))), "score"),
         (make_file(make_key(opcodes.ZSET_2, b"s", b"\x01\x01a" + pack("<d", float("nan")))), "score"),
@@ -284,7 +284,7 @@ def test_a_module_is_named() -> None:
 def test_a_length_that_passes_the_end_of_the_file_is_refused_at_once() -> None:
     data = make_file(b"\x00\x01a\x81" + b"\x7f" * 8)
     reader = RdbReader(Config(), size=1 << 30)
-    with pytest.raises(RdbFault, match="passes the end"):
+    with pytest.raises(RdbFault, match="exceeds the end"):
         list(reader.feed(data))
 
 

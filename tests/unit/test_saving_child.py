@@ -77,7 +77,7 @@ def test_what_the_work_raises_is_the_reason() -> None:
 
 def test_a_child_killed_from_outside_has_failed() -> None:
     outcome = outcome_of(lambda report: os.kill(os.getpid(), signal.SIGKILL))
-    assert (outcome.ok, outcome.aborted, outcome.reason) == (False, False, "it was ended by signal 9")
+    assert (outcome.ok, outcome.aborted, outcome.reason) == (False, False, "it was terminated by signal 9")
 
 
 def test_an_aborted_child_has_not_failed() -> None:
@@ -156,11 +156,11 @@ def test_a_file_that_cannot_be_written_whole_leaves_the_old_one(tmp_path: Path) 
         raise OSError(errno.ENOSPC, "No space left on device")
 
     def orphaned() -> None:
-        raise OSError(errno.ESRCH, "the node has ended")
+        raise OSError(errno.ESRCH, "the node has exited")
 
     with pytest.raises(OSError, match="No space"):
         write_file(path, chunks())  # type: ignore[arg-type]  # a generator is iterable enough
-    with pytest.raises(OSError, match="the node has ended"):
+    with pytest.raises(OSError, match="the node has exited"):
         write_file(path, [b"new"], check=orphaned)
     assert path.read_bytes() == b"old"
     assert list(tmp_path.iterdir()) == [path]

@@ -50,7 +50,7 @@ def test_a_backup_replaces_the_one_before_it_and_nothing_else(cluster: Node, tmp
     result = admin("backup", place(cluster), tmp_path, "--yes", "--json")
     assert set(files(tmp_path)) == {"nodes.json", "mine.rdb", *json.loads(result.stdout)["files"]}
     (tmp_path / "nodes.json").write_text("{}")
-    assert "is not that of a backup" in admin("backup", place(cluster), tmp_path, "--yes").output
+    assert "does not belong to a backup" in admin("backup", place(cluster), tmp_path, "--yes").output
 
 
 def test_what_has_no_room_or_is_damaged_is_refused_before_anything_is_written(cluster: Node, tmp_path: Path) -> None:

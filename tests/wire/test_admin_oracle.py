@@ -124,7 +124,7 @@ def test_three_primaries_become_a_cluster_that_redis_cli_finds_whole(start: Star
     assert "[OK] All 16384 slots covered." in oracle.stdout
     checked = admin("check", f"127.0.0.1:{ports[1]}", "--dry-run")
     assert checked.returncode == 0, checked.stdout
-    assert "All well: 16384 slots served by 3 primaries with 0 replica(s) each" in checked.stdout
+    assert "Healthy: 16384 slots served by 3 primaries with 0 replica(s) each" in checked.stdout
     again = admin("create-cluster", *at(ports), "--yes")
     assert refused(again, "is already part of a cluster")
 

@@ -53,7 +53,7 @@ def test_a_new_cluster_has_synced_replicas_and_check_reports_lost_ones(cluster_n
     wait_for(lambda: all(map(link_is_up, copying[1:])) and not link_is_up(copying[0]), 60)
     lost = nodes[clients.index(copying[0])]
     assert problems(nodes[0]) == {
-        "unlinked": f"{addresses([lost])[0]} is not replicating: it has no link to its primary, and its log says why"
+        "unlinked": f"{addresses([lost])[0]} is not replicating: it has no link to its primary (see its log)"
     }
     for client in clients:
         client.close()

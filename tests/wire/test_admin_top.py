@@ -166,6 +166,6 @@ def test_a_cluster_of_redis_is_watched_as_well(redis_kind: type[Redis]) -> None:
             client.must("CLUSTER", "SETSLOT", 3300, "MIGRATING", target)
         seen = told("top", addresses[2], "--interval", "0.1")
         assert (seen["state"], seen["slots_served"], len(seen["shards"])) == ("ok", 16384, 3)
-        assert seen["moving"] == [f"3300 from {addresses[0]} to {addresses[1]}: opened by hand"]
+        assert seen["moving"] == [f"3300 from {addresses[0]} to {addresses[1]}: opened manually"]
         largest = told("bigkeys", addresses[2])["keys"]
         assert [(key["key"], key["node"]) for key in largest] == [("{b}large", addresses[0])]

@@ -61,7 +61,7 @@ def test_a_backup_that_ends_otherwise_leaves_no_files(start_node: Start, tmp_pat
         client.must("BACKUP", "START")
         reach(client, b"incrementing")
         link_to(start_node(repl_diskless_sync_delay=0), client)
-        assert b"full synchronisation" in client.must("BACKUP", "STATUS")[3]
+        assert b"full sync" in client.must("BACKUP", "STATUS")[3]
         client.must("BACKUP", "START")
         reach(client, b"incrementing")
         client.must("BACKUP", "SEAL")

@@ -206,7 +206,7 @@ def test_what_cannot_be_is_said_in_one_line(tmp_path: Path) -> None:
     nobody = free_port()
     seed = ("--keep", "--dir", folder, "--seed")
     assert refused(*seed, f"127.0.0.1:{nobody}") == f"Error: 127.0.0.1:{nobody} cannot be reached: connection refused\n"
-    for enabled, why in (("no", "it does not run in cluster mode"), ("yes", "it knows no other, and has no slots")):
+    for enabled, why in (("no", "it does not run in cluster mode"), ("yes", "it has no peers and no slots")):
         with Node(cluster_enabled=enabled) as node:
             place = f"127.0.0.1:{node.port}"
             assert refused(*seed, place) == f"Error: {place} is not a cluster member: {why}\n"

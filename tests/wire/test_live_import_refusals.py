@@ -156,7 +156,7 @@ def test_a_user_with_few_rights_is_enough(old: Server, new: Server, tmp_path: Pa
         client.must("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+@read", "+info")
     refused = bring(old, new, tmp_path, "--yes", "--wait", "--from-user", "reader", SHARDKV_FROM_PASSWORD="secret")
     assert refused.exit_code == 1
-    assert "does not let this user follow it" in refused.output
+    assert "refuses replication for this user" in refused.output
     done = bring(old, new, tmp_path, "--yes", "--hold", "2", "--from-user", "mover", SHARDKV_FROM_PASSWORD="secret")
     assert done.exit_code == 0, done.output
     assert has(new, "a") == f"of {old.port}"

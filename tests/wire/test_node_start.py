@@ -100,7 +100,7 @@ def test_an_unavailable_resource_ends_the_start_with_one_clear_log_line(tmp_path
         assert f"Failed listening on port {port}" in (tmp_path / "node.log").read_text()
     done = run(tmp_path, "--port", 61500, "--cluster-enabled", "yes")
     assert done.returncode == 1
-    assert "the cluster bus would be 71500" in messages(done.stdout)[-1]
+    assert "cluster bus port would be 71500" in messages(done.stdout)[-1]
     done = run(tmp_path, "--port", 0)
     assert done.returncode == 1
     assert messages(done.stdout)[-1] == "Configured to not listen anywhere, exiting."

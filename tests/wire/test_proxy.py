@@ -500,7 +500,7 @@ def test_a_node_that_is_full_is_reported_as_full(cluster: Cluster) -> None:
         finally:
             inside.must("CONFIG", "SET", "maxclients", most)
         assert isinstance(refusal, Refusal)
-        assert "takes no more connections: ERR max number of clients" in refusal.text
+        assert "accepts no more connections: ERR max number of clients" in refusal.text
         assert client("BLPOP", key, 0.01) is NULL_ARRAY
 
 

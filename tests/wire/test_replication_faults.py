@@ -63,7 +63,10 @@ BROKEN: dict[str, tuple[bytes, str]] = {
     "newer-valkey": (FULL + marked(make_file(b"\x00\x01k\x01v", 90, magic=b"VALKEY")), "an RDB file of version 90"),
     "module": (FULL + sized(make_file(b"\x00\x01k\x01v" + make_key(7, b"m", b"\x01"))), "data of the module type"),
     "other-database": (FULL + sized(make_file(b"\xfe\x3f\x00\x01k\x01v")), "there is no database 63"),
-    "function": (FULL + sized(make_file(b"\xf5\x0f#!lua name=m\nno")), "a library of functions in it cannot be loaded"),
+    "function": (
+        FULL + sized(make_file(b"\xf5\x0f#!lua name=m\nno")),
+        "one of its function libraries cannot be loaded",
+    ),
 }
 #: Those for which it makes a difference that the snapshot goes through a file.
 TO_FILE = (

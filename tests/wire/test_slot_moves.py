@@ -281,7 +281,7 @@ def test_shardkv_admin_grows_shrinks_saves_and_restores_a_cluster(cluster_nodes:
             for number in range(100):
                 client("SET", f"outside:{number}", number)
         assert "100 key(s) imported" in admin("import", places[0], "--from", f"127.0.0.1:{outside.port}", "--yes")
-    assert "All well" in admin("check", places[0])
+    assert "Healthy:" in admin("check", places[0])
 
 
 def reshard_killed(nodes: list[Node], dice: Random, victim: Node | None) -> None:
@@ -321,7 +321,7 @@ def test_a_reshard_by_shardkv_admin_may_be_killed_at_any_moment(cluster_nodes: S
     fill(nodes[0], keys)
     for victim in [None, nodes[0], nodes[1]] * rounds:
         reshard_killed(nodes, dice, victim)
-        wait_for(lambda: "All well" in admin("check", places[2]), 40)
+        wait_for(lambda: "Healthy:" in admin("check", places[2]), 40)
         wait_for(lambda: sum(keys_held(node) for node in nodes) == keys, 20)
     assert all_there(nodes[1], keys)
     left = slots_of(nodes[2], id_of(nodes[0]))
@@ -329,7 +329,7 @@ def test_a_reshard_by_shardkv_admin_may_be_killed_at_any_moment(cluster_nodes: S
     assert "100 slot(s) with" in out
     assert slots_of(nodes[2], id_of(nodes[0])) == left - 100
     assert all_there(nodes[2], keys)
-    assert "All well" in admin("check", places[0])
+    assert "Healthy:" in admin("check", places[0])
 
 
 def test_slots_move_atomically_to_a_node_that_was_loading(cluster_nodes: Start) -> None:
@@ -349,7 +349,7 @@ def test_slots_move_atomically_to_a_node_that_was_loading(cluster_nodes: Start) 
     assert "20 slot(s) with" in out
     with source.client() as client:
         assert job(client)["state"] == "success"
-    assert "All well" in admin("check", places[2])
+    assert "Healthy:" in admin("check", places[2])
     assert all_there(nodes[2], 2000)
 
 
@@ -500,7 +500,7 @@ def test_shardkv_admin_moves_slots_of_other_servers(kind: type[Server]) -> None:
             told = client("CLUSTER", "GETSLOTMIGRATIONS")
         assert isinstance(told, Refusal) if kind is Redis else len(told) == 1
         assert all_there(nodes[0], 1000)
-        wait_for(lambda: "All well" in admin("check", places[0]), 20)
+        wait_for(lambda: "Healthy:" in admin("check", places[0]), 20)
 
 
 def test_slots_taken_in_quick_succession_survive_a_kill() -> None:

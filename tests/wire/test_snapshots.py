@@ -210,7 +210,7 @@ def test_a_child_that_dies_is_a_snapshot_that_failed(start: Start) -> None:
         client.must("BGSAVE")
         wait_for(lambda: info(client)["rdb_last_bgsave_status"] == "ok")
         assert client.must("SET", "a", "b") == "OK"
-    assert "ended by signal 9" in node.log()
+    assert "terminated by signal 9" in node.log()
 
 
 def test_a_folder_that_is_gone_stops_writes_and_the_shutdown(start: Start, tmp_path: Path) -> None:
@@ -324,7 +324,7 @@ def test_a_file_that_cannot_be_loaded_is_refused_in_one_line_and_left_alone(star
     broken = {
         "not an RDB file: it is too short": b"",
         "of version 99": b"REDIS0099" + good[9:],
-        "a length passes the end of the file": good[:-9],
+        "a length exceeds the end of the file": good[:-9],
         "dump.rdb cannot be loaded": bytes(flipped),
         "there is no database": good[:9] + b"\xfe\x40\xff" + good[9:],
     }
@@ -353,7 +353,7 @@ def test_a_stream_that_an_old_redis_miscounted_keeps_no_node_from_starting(start
     with node.client() as client:
         assert client("XRANGE", "events", "-", "+") == [[b"1-0", [b"f", b"v"]]]
         assert client("GET", "a") == b"b"
-    told = "the key 'events' in database 0 was repaired: a stream of 1 entries that says it has 2"
+    told = "the key 'events' in database 0 was repaired: a stream of 1 entries whose recorded length is 2"
     assert f"The snapshot {tmp_path}/dump.rdb: {told}" in node.log()
 
 

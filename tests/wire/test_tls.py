@@ -296,7 +296,7 @@ def test_a_cluster_speaks_tls_everywhere(cluster_nodes: Callable[..., list[Node]
     ]
     context = authority.client()
     addresses = [f"127.0.0.1:{port}" for port in ports]
-    assert "cannot be reached by TLS: certificate verify failed" in admin(
+    assert "cannot be reached over TLS: certificate verify failed" in admin(
         authority, "create-cluster", "--tls", *addresses
     )
     files = ("--tls", "--cacert", "ca.pem", "--cert", "client.pem", "--key", "client.key")

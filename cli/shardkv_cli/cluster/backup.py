@@ -101,7 +101,7 @@ def former_files(folder: Path) -> list[str]:
     except OSError as error:
         raise Failure(f"{folder / LAYOUT}: {error.strerror}") from error
     except (ValueError, TypeError, KeyError):
-        raise Failure(f"{folder / LAYOUT} is not that of a backup; choose another folder") from None
+        raise Failure(f"{folder / LAYOUT} does not belong to a backup; choose another folder") from None
     return [name for name in names if "/" not in name and (folder / name).exists()]
 
 

@@ -75,7 +75,7 @@ def unhealthy(seen: Survey) -> Iterator[Finding]:
         elif "fail?" in node.line.flags:
             yield Finding("failing", f"{seen.asked} suspects that {node.address} has failed", place)
         if node.cluster_state not in (None, "ok"):
-            yield Finding("state", f"{node.address} says that the cluster's state is {node.cluster_state}", place)
+            yield Finding("state", f"{node.address} reports the cluster's state as {node.cluster_state}", place)
 
 
 def disagreements(seen: Survey) -> Iterator[Finding]:
@@ -111,7 +111,7 @@ def unlinked(seen: Survey) -> Iterator[Finding]:
         if node.copying:
             yield Finding("copying", f"{node.address} is still copying its primary's data", place, serious=False)
         else:
-            text = f"{node.address} is not replicating: it has no link to its primary, and its log says why"
+            text = f"{node.address} is not replicating: it has no link to its primary (see its log)"
             yield Finding("unlinked", text, place)
 
 
@@ -119,7 +119,7 @@ def undurable(seen: Survey) -> Iterator[Finding]:
     """Primaries that refuse key commands because ``durability quorum`` cannot be met."""
     for node in seen.nodes:
         if node.durability == "refusing":
-            text = f"{node.address} refuses reads and writes: durability by quorum is not possible now"
+            text = f"{node.address} refuses reads and writes: durability quorum cannot be met now"
             yield Finding("durability", text, (str(node.address),))
 
 
@@ -211,6 +211,6 @@ def summary(seen: Survey, problems: int) -> str:
     if problems:
         return f"{problems} problem(s) found."
     return (
-        f"All well: {SLOTS} slots served by {len(primaries)} primaries with {replicas} replica(s) each, "
+        f"Healthy: {SLOTS} slots served by {len(primaries)} primaries with {replicas} replica(s) each, "
         f"and all {len(seen.nodes)} nodes agree."
     )

@@ -79,7 +79,7 @@ async def examine_one(address: Address, access: Access) -> Member:
             raise Failure(f"{address} is not empty: it holds {keys_in(info)} key(s)")
         own = next((line for line in await read_view(client) if line.myself), None)
         if own is None or not own.is_primary:
-            raise Failure(f"{address} does not present itself as a primary in CLUSTER NODES")
+            raise Failure(f"{address} is not listed as a primary in CLUSTER NODES")
         return Member(own.id, Address(client.ip, address.port), own.bus_port or address.port + BUS_OFFSET)
 
 
@@ -156,7 +156,7 @@ def agrees(design: Plan) -> Judge:
     def missing(seen: Signature, state: str) -> str | None:
         if seen != expected:
             return "does not see the slots and replicas as planned"
-        return None if state == "ok" else f"says that the cluster's state is {state}"
+        return None if state == "ok" else f"reports the cluster's state as {state}"
 
     return by_view(missing)
 
@@ -183,14 +183,14 @@ async def copies(client: Client) -> str | None:
         return None
     if info.get("master_sync_in_progress") == "1":
         return "is copying its primary's data"
-    return "has no link to its primary; its log says why"
+    return "has no link to its primary (see its log)"
 
 
 async def until(
     phase: str, members: Sequence[Member], access: Access, wait: float, progress: Progress, judge: Judge
 ) -> None:
     """Asks the nodes until ``judge`` finds nothing missing at any of them; raises Failure after ``wait`` seconds."""
-    missing: dict[Member, str] = dict.fromkeys(members, "has not been asked")
+    missing: dict[Member, str] = dict.fromkeys(members, "has not been checked")
     deadline = trio.current_time() + wait
 
     async def look(member: Member) -> None:
@@ -282,7 +282,7 @@ def create_cluster(
             report(design, "planned", as_json, "Nothing was changed (--dry-run). The commands would be:")
             return
         if not yes:
-            click.confirm("Make this cluster?", abort=True, err=True)
+            click.confirm("Create this cluster?", abort=True, err=True)
         with Progress(quiet=as_json) as progress:
             run(lambda: examine_and_apply(design, access, wait, progress))
     report(design, "created", as_json, f"The cluster is ready: all {len(design.members)} nodes agree.")

@@ -41,7 +41,7 @@ class Repair:
             "finish": f"slot {self.slot}: finish its move from {source} to {target}",
             "close": f"slot {self.slot}: close it at {source}",
             "return": f"slot {self.slot}: move its keys from {target} back to {source}",
-            "assign": f"slot {self.slot}: give it an owner",
+            "assign": f"slot {self.slot}: assign it to a primary",
         }[self.how]
 
 
@@ -148,4 +148,4 @@ def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: boo
                         progress.update("Slots mended", done, len(todo))
 
         run(go)
-    finish("fix", "done", as_json, f"{count} slot(s) mended.", repairs=[str(repair) for repair in todo])
+    finish("fix", "done", as_json, f"{count} slot(s) fixed.", repairs=[str(repair) for repair in todo])

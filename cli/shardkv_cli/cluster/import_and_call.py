@@ -229,7 +229,7 @@ def bring_in(
                 if info.get("cluster_enabled") == "1":
                     raise Failure(f"{server} is itself part of a cluster (nothing was changed)")
                 if any(name.startswith("db") and name[2:].isdigit() and name != "db0" for name in info):
-                    raise Failure(f"{server} has keys in other databases than 0 (nothing was changed)")
+                    raise Failure(f"{server} has keys in databases other than 0 (nothing was changed)")
                 return keys_in(info)
 
         total = run(examine)

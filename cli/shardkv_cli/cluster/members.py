@@ -99,7 +99,7 @@ def thinnest(seen: Survey) -> NodeReport:
 @click.command("add-node")
 @click.argument("new", type=address_word, metavar="NEW_HOST:PORT")
 @click.argument("address", type=address_word, metavar="HOST:PORT")
-@click.option("--replica", is_flag=True, help="As a replica of the primary that has the fewest.")
+@click.option("--replica", is_flag=True, help="As a replica of the primary with the fewest replicas.")
 @click.option("--replica-of", "primary", metavar="NODE", help="As a replica of this primary.")
 @changing_options
 def add_node(
@@ -266,7 +266,7 @@ def failover(
         old = next((head for head in seen.nodes if head.line.id == heir.line.primary), None)
         line = f"{heir.address} takes the place of {old.address if old is not None else 'its primary'}"
         if dry_run:
-            finish("failover", "planned", as_json, f"Would be done: {line}.", node=heir.line.id)
+            finish("failover", "planned", as_json, f"Planned: {line}.", node=heir.line.id)
             return
         confirmed(f"{line}: continue?", yes=yes)
 
@@ -292,7 +292,7 @@ def replicate(
         if replica.line.slots:
             raise Failure(f"{replica.address} serves slots: move them away first (nothing was changed)")
         if dry_run:
-            finish("replicate", "planned", as_json, f"Would be done: {line}.")
+            finish("replicate", "planned", as_json, f"Planned: {line}.")
             return
         confirmed(f"{line}: continue?", yes=yes)
 

@@ -131,7 +131,7 @@ def plan(members: Sequence[Member], replicas: int) -> Plan:
             f"{FEWEST_PRIMARIES * (replicas + 1)} nodes, and {len(members)} were given"
         )
     if count > SLOTS:
-        raise PlanError(f"{count} primaries are more than there are slots ({SLOTS})")
+        raise PlanError(f"{count} primaries exceed the number of slots ({SLOTS})")
     chosen, rest = choose_primaries(members, count, replicas)
     copies = attach(chosen, rest, replicas)
     return Plan(

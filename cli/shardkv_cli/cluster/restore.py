@@ -159,14 +159,14 @@ def restore(
         if dry_run:
             finish("restore", "planned", as_json, "Nothing was changed (--dry-run).", keys=keys)
             return
-        functions = f" and {len(libraries)} library(s) of functions" if libraries else ""
+        functions = f" and {len(libraries)} function library(s)" if libraries else ""
         confirmed(f"Restore {keys} key(s){functions}?", yes=yes)
         loaded = run(lambda: load_functions(seen, libraries, replace, access))
         run(lambda: define(seen, definitions, access))
         sent = run(lambda: restore_keys(seen, files, keys, replace, access, quiet=as_json))
     line = f"{sent.restored} key(s) restored" + (f", {sent.kept} kept as they were." if sent.kept else ".")
     if libraries:
-        line += f" {loaded} of {len(libraries)} library(s) of functions loaded."
+        line += f" {loaded} of {len(libraries)} function library(s) loaded."
     finish("restore", "done", as_json, line, restored=sent.restored, kept=sent.kept, functions=loaded)
 
 

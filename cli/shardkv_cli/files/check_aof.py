@@ -123,9 +123,9 @@ def repair(reports: Sequence[Report], *, yes: bool, quiet: bool) -> None:
         if report.damage is None:
             continue
         if not report.last:
-            raise Failure(f"{report.path} can't be repaired: it is not the last file, and what follows relies on it")
+            raise Failure(f"{report.path} can't be repaired: it is not the last file, and later files depend on it")
         if report.snapshot and not report.sound:
-            raise Failure(f"{report.path} can't be repaired: the snapshot that it begins with is damaged")
+            raise Failure(f"{report.path} can't be repaired: its RDB preamble is damaged")
         lost = report.size - report.sound
         confirmed(f"Truncate {report.path} from {report.size} to {report.sound} bytes ({lost} are lost)?", yes=yes)
         copy = cut(report)

@@ -87,7 +87,7 @@ class Findings:
         told = [f"RDB version {self.version}, checksum: {document['check_sum']}"] if self.version else []
         told += [f"  {name}: {text}" for name, text in self.remarks.items()]
         if self.libraries:
-            told.append(f"{self.libraries} libraries of functions")
+            told.append(f"{self.libraries} function libraries")
         told += [f"database {index}: {count} keys" for index, count in sorted(self.keys.items())]
         told += [f"  {count} of type {name}" for name, count in sorted(self.types.items())]
         return [*told, f"{self.expiring} keys have an expiry, {self.expired} of them have expired"]

@@ -38,7 +38,7 @@ async def refuse_no_cluster(seed: Address, access: Access) -> None:
             raise Failure(f"{seed} is not a cluster member: it does not run in cluster mode")
         told = parse_info(await client.text("CLUSTER", "INFO"))
         if told.get("cluster_slots_assigned") == "0" and told.get("cluster_known_nodes") == "1":
-            raise Failure(f"{seed} is not a cluster member: it knows no other, and has no slots")
+            raise Failure(f"{seed} is not a cluster member: it has no peers and no slots")
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +115,7 @@ def tell(launcher: Launcher, wrong: str, place: Address, as_json: bool) -> None:
 
 def how_to_reach(place: Address) -> str:
     """The redis-cli command for connecting."""
-    return f"Reach the cluster by: redis-cli -c -h {place.host} -p {place.port}"
+    return f"Connect with: redis-cli -c -h {place.host} -p {place.port}"
 
 
 async def keep_alone(keeper: Keeper, as_json: bool) -> None:

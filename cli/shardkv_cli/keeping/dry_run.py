@@ -35,6 +35,6 @@ def show_dry_run(home: Home, keeper: Keeper | None, as_json: bool) -> None:
     for step in steps:
         click.echo(f"{step['text']}: {step['why']}")
     if keeper is not None and not steps:
-        show(f"Nothing would be done: {rest}." if rest else "All is well: nothing would be done.")
+        show(f"Nothing would be done: {rest}." if rest else "The cluster is healthy: nothing would be done.")
     elif rest:
         show(f"Then nothing more would be done: {rest}.")

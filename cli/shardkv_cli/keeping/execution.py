@@ -61,7 +61,7 @@ async def admit(place: Address, seen: Survey, access: Access) -> None:
         if not mine and (not others or others & {node.line.id for node in seen.nodes}):
             served = sum(node.line.slot_count for node in seen.nodes if node.failure is None)
             if others and served < SLOTS:
-                raise Failure(f"{place} has a copy of old data, and the cluster is not healthy: it is left as it is")
+                raise Failure(f"{place} has old data and the cluster is not healthy, so the node is not reset")
             # It needs a new id, because a forgotten id is banned for a minute.
             await client.ask("CLUSTER", "RESET", "HARD")
     await join(seen, await examine_one(place, access), None, access)

@@ -43,7 +43,7 @@ class Shape:
         if self.hosts > 1:
             # At least two: a single node would look like one that belongs to no cluster.
             return ["primary or replica"] * max(2, -(-self.working // self.hosts)) + spares
-        replicas = [f"replica of the {number % self.shards + 1}." for number in range(self.shards * self.replicas)]
+        replicas = [f"replica of primary {number % self.shards + 1}" for number in range(self.shards * self.replicas)]
         return ["primary"] * self.shards + replicas + spares
 
 
@@ -68,7 +68,7 @@ def plan_home(
         earlier += 1
     roles = ["spare"] * shape.spares if joins else shape.roles()
     if earlier and roles:
-        roles = ["as it was"] * earlier + ["spare"] * (len(roles) - earlier)
+        roles = ["previous role"] * earlier + ["spare"] * (len(roles) - earlier)
     newborn = None if earlier or joins or shape.hosts > 1 else shape
     return Home(plan_launch(len(roles), port, folder, options, command), roles, newborn)
 
@@ -82,10 +82,10 @@ def options_of(host: str | None, access: Access, options: Sequence[str]) -> list
     except ValueError:
         raise ValueError(f"--host {host!r} is not an IP address, which cluster nodes require") from None
     if address.is_unspecified:
-        raise ValueError(f"--host {host} means every address of this host: name the one by which others reach it")
+        raise ValueError(f"--host {host} means every address of this host: give the one that other hosts connect to")
     if not address.is_loopback and access.password is None and "--protected-mode" not in options:
         raise ValueError(
-            f"nodes without a password serve only their own host, not {host}: give one, best by REDISCLI_AUTH"
+            f"nodes without a password serve only their own host, not {host}: set one, preferably in REDISCLI_AUTH"
         )
     return ["--bind", host, "--cluster-announce-ip", host]
 

@@ -124,7 +124,7 @@ class Keeper:
         """A standby keeper's only work: joining its own nodes, which other keepers do not know."""
         if picture.strangers and picture.is_sound:
             return next_step(picture, Goal(0, 0))
-        return Idle("another keeper looks after this cluster")
+        return Idle("another keeper is active for this cluster")
 
     async def _next(self, seen: Survey, picture: ClusterModel) -> Step | Idle:
         """The next step. Slot statistics cost the nodes time, so they are read only if there is no other work."""
@@ -133,7 +133,7 @@ class Keeper:
         if isinstance(step, Idle) and picture.is_sound:
             picture = replace(picture, costs=await self._costs(seen))
             if not self._meter.is_settled:
-                return Idle("the loads are being measured")
+                return Idle("load is being measured")
             step = next_step(picture, milder(wants) if self._begun else wants)
         return step
 
@@ -185,7 +185,7 @@ class Keeper:
             places += [other for other in others if other not in places]
         if outsider is not None:
             return outsider
-        raise why or Failure("there is no node to ask")
+        raise why or Failure("no node is known")
 
     async def _costs(self, seen: Survey) -> dict[int, tuple[float, float]]:
         owners = [node for node in seen.nodes if node.line.slots]

@@ -35,7 +35,7 @@ class KeeperLog:
 
     def idle(self, why: str) -> None:
         """Log why nothing is done, once, after two checks with the same reason. An empty reason means healthy."""
-        text = f"Nothing is done: {why}." if why else "All is well."
+        text = f"No action: {why}." if why else "The cluster is healthy."
         is_passing, self._seen = text != self._seen and bool(why), text
         if text != self._idle and not is_passing:
             self._idle = text

@@ -51,7 +51,7 @@ def keeping_options(command: Callable[..., R]) -> Callable[..., R]:
         default=USUAL.rate,
         show_default=True,
         metavar="SLOTS",
-        help="How many slots may move in a minute; 0 leaves them where they are.",
+        help="How many slots may move in a minute; 0 disables slot moves.",
     )
     @click.option(
         "--threshold",

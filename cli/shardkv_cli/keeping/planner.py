@@ -54,7 +54,7 @@ def next_step(picture: ClusterModel, wants: Goal) -> Step | Idle:
         return Idle(picture.doubts[0])
     for member in picture.members:
         if member.gone and member.slots:
-            return Idle(f"{member.address} is gone, and so is the only copy of its {len(member.slots)} slots")
+            return Idle(f"{member.address} is down and has the only copy of its {len(member.slots)} slots")
     for place in picture.strangers:
         return Join(place, "it was started for this cluster")
     for rule in (_repair, _forget, _spread_primaries, _thin_out, _spread_replicas, _grow, _even_out):
@@ -73,7 +73,7 @@ def plan(picture: ClusterModel, wants: Goal) -> tuple[tuple[Step, ...], Idle]:
             return tuple(steps), step
         steps.append(step)
         picture = step.after(picture)
-    return tuple(steps), Idle("there is more to do after that")
+    return tuple(steps), Idle("more steps would follow")
 
 
 def _crowd(host: str, shard: Sequence[Member], but: Member | None = None) -> int:
@@ -138,7 +138,7 @@ def _thin_out(picture: ClusterModel, wants: Goal) -> Step | None:
         if len(replicas) > max(wants.replicas, 1):
             shard = _shard(picture, owner)
             worst = max(replicas, key=lambda replica: (_crowd(replica.host, shard), replica.id))
-            return Release(worst, owner, f"{owner.address} has {len(replicas)} replicas, and {wants.replicas} will do")
+            return Release(worst, owner, f"{owner.address} has {len(replicas)} replicas, and needs {wants.replicas}")
     return None
 
 

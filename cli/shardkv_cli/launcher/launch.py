@@ -29,7 +29,7 @@ NODES_CONF = "nodes.conf"
 # Options that every node must have for itself, and one that must not be seen in a process list.
 RESERVED = {
     "--cluster-port": "all nodes of a host would share it; the bus port is the port + 10000",
-    "--cluster-auth-secret": f"it would be seen in the process list; write it to DIR/{SECRET_FILE} (mode 0600)",
+    "--cluster-auth-secret": f"it would be visible in the process list; write it to DIR/{SECRET_FILE} (mode 0600)",
     "--unixsocket": "all nodes of a host would share it",
     "--pidfile": "all nodes of a host would share it",
 }

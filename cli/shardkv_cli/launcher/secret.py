@@ -23,7 +23,7 @@ def cluster_secret(folder: Path) -> str:
     except FileExistsError:
         return read_secret(path)
     except OSError as error:
-        raise Failure(f"{path} cannot be made: {error.strerror}") from None
+        raise Failure(f"{path} cannot be created: {error.strerror}") from None
     made = secrets.token_hex(SECRET_BYTES)
     with os.fdopen(handle, "w") as file:
         file.write(made + "\n")

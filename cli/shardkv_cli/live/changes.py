@@ -200,7 +200,7 @@ def names_of(step: Step) -> list[Name]:
         command = command.subcommands.get(words[1].lower())
     if command is None or len(words) < command.fewest:
         shown = b" ".join(words[:2])[:64].decode("utf-8", "backslashreplace")
-        raise NotUnderstood(f"the source has changed its data by a command that is not known here: {shown}")
+        raise NotUnderstood(f"the source replicated an unknown command: {shown}")
     if command.name == "trimslots":
         raise NotUnderstood("slots of the source moved during the copy: run the import again after resharding")
     return [(database, words[at]) for at in command.key_positions(words)]

@@ -123,7 +123,7 @@ class Feed:
                 elif down_since is None:
                     down_since = now
                 elif now - down_since > PATIENCE and self._stream is None:
-                    raise Failure(f"{self.address} is out of reach: {self._reason}")
+                    raise Failure(f"{self.address} is unreachable: {self._reason}")
                 if data is None:
                     offer = (self.history, self.received) if self.history else None
                     todo += self._link.tick(now, self.applied, offer)
@@ -186,7 +186,7 @@ class Feed:
         self._reason = reason
         if any(word in reason for word in ("NOPERM", "WRONGPASS", "NOAUTH", "Unable to AUTH")):
             raise Failure(
-                f"{self.address} does not let this user follow it: {reason} (the user needs +psync and +replconf)"
+                f"{self.address} refuses replication for this user: {reason} (the user needs +psync and +replconf)"
             )
 
     # ---- the connection
@@ -235,7 +235,7 @@ class Feed:
         try:
             self._file.write(data)
         except OSError as error:
-            raise Failure(f"the snapshot cannot be kept in {gettempdir()}: {error.strerror}") from None
+            raise Failure(f"the snapshot cannot be stored in {gettempdir()}: {error.strerror}") from None
 
     def _drop_file(self) -> None:
         if self._file is not None:
@@ -252,7 +252,7 @@ class Feed:
         try:
             file.flush()
         except OSError as error:
-            raise Failure(f"the snapshot cannot be kept in {gettempdir()}: {error.strerror}") from None
+            raise Failure(f"the snapshot cannot be stored in {gettempdir()}: {error.strerror}") from None
         if self.snapshot is not None:
             self.snapshot.file.close()
         self.take()  # discard data of the previous stream

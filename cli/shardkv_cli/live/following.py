@@ -201,7 +201,7 @@ class Following:
                 with trio.fail_after(max(seconds - RESERVE, seconds / 2)):
                     for client in clients:
                         if "role:slave" in await client.text("INFO", "replication"):
-                            raise Failure(f"{client.address} is a replica: writers are held at its primary")
+                            raise Failure(f"{client.address} is a replica: writes can only be paused on its primary")
                     for client in clients:
                         await client.ask("CLIENT", "PAUSE", int(seconds * 1000), "WRITE")
                     for gauge, client in zip(self._gauges, clients, strict=True):

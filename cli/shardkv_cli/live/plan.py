@@ -86,7 +86,7 @@ async def _contents(target: Servers, access: Access, highest: int) -> _Contents:
             found.functions = found.functions or bool(await client.ask("FUNCTION", "LIST"))
             if highest and isinstance(await client.call("SELECT", highest), ReplyError):
                 raise Failure(
-                    f"the source has keys in database {highest}, and {place} has no such database; nodes of shardkv "
-                    f"have it with --cluster-databases {highest + 1} (nothing was changed)"
+                    f"the source has keys in database {highest}, and {place} has no such database; start shardkv "
+                    f"nodes with --cluster-databases {highest + 1} (nothing was changed)"
                 )
     return found

@@ -49,7 +49,7 @@ def usual_path(target: Address) -> Path:
     try:
         return Path(home, "shardkv", f"import-{name}.json").expanduser()
     except RuntimeError:  # a user that the system does not know, as containers may have
-        raise Failure("there is no home directory for the position: name a file by --position") from None
+        raise Failure("there is no home directory for the position: name a file with --position") from None
 
 
 def read_position(path: Path, target: Address) -> Position | None:
@@ -67,13 +67,13 @@ def read_position(path: Path, target: Address) -> Position | None:
         raise Failure(f"{path}: {error.strerror}") from None
     except (ValueError, TypeError, KeyError, AttributeError):
         raise Failure(
-            f"{path} is not the position of an import; delete it, or name another file by --position"
+            f"{path} is not the position of an import; delete it, or name another file with --position"
         ) from None
     return position if position.target == str(target) else None
 
 
 def _no_place(path: Path, error: OSError) -> Failure:
-    return Failure(f"the position cannot be kept in {path}: {error.strerror} (--position names another file)")
+    return Failure(f"the position cannot be saved in {path}: {error.strerror} (--position names another file)")
 
 
 def locked(path: Path) -> FileLock:
@@ -82,7 +82,7 @@ def locked(path: Path) -> FileLock:
         path.parent.mkdir(parents=True, exist_ok=True)
         return FileLock(path)
     except BlockingIOError:
-        raise Failure(f"another import uses {path}: end that first, or name another file by --position") from None
+        raise Failure(f"another import uses {path}: stop it first, or name another file with --position") from None
     except OSError as error:
         raise _no_place(path, error) from None
 

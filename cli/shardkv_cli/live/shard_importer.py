@@ -264,17 +264,15 @@ class ShardImporter:
                 case Way.EMPTIES:
                     await self._doubt_everything(change)
                 case _:
-                    raise Failure(
-                        "the source has exchanged two databases (SWAPDB): run the import again, with --replace"
-                    )
+                    raise Failure("the source has swapped two databases (SWAPDB): run the import again, with --replace")
 
     async def _doubt_everything(self, change: Change) -> None:
         """After a flush on the source, mark all imported keys as in doubt. Raises Failure if they cannot be
         distinguished from the target's own."""
         if self._mixed:
             raise Failure(
-                "the source was emptied, and the target has keys of its own among those that an earlier run has "
-                "brought: delete what should go, and run the import again with --replace"
+                "the source was flushed, and the target has both its own keys and those of an earlier run: "
+                "delete the unwanted ones, and run the import again with --replace"
             )
         for name in await self._target.names(self.scope) - self._others:
             self._doubts.add(name, change.begin)

@@ -72,7 +72,7 @@ async def examine(address: Address, access: Access) -> Source:
         facts = parse_info(await client.text("INFO"))
     version = facts.get("redis_version", "0")
     if tuple(int(part) for part in version.split(".")[:2] if part.isdigit()) < OLDEST:
-        raise Failure(f"{address} is of version {version}: only 7.0 and later can be followed; see import --from")
+        raise Failure(f"{address} runs version {version}: only 7.0 and later can be followed; see import --from")
     if facts.get("cluster_enabled") != "1":
         shards = [Shard(address, (), (address,), access)]
     else:
@@ -80,7 +80,7 @@ async def examine(address: Address, access: Access) -> Source:
         known = tuple(node.address for node in seen.nodes if node.failure is None)
         shards = [Shard(node.address, node.line.slots, known, access) for node in primaries_of(seen) if node.line.slots]
         if not shards:
-            raise Failure(f"{address} is part of a cluster that serves no slot")
+            raise Failure(f"{address} is part of a cluster that serves no slots")
     keys: dict[int, int] = {}
     runs = set()
     for shard in shards:

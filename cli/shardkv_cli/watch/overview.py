@@ -187,4 +187,4 @@ def _moves(now: ClusterSample) -> Iterator[str]:
                 target = names.get(job.target, job.target[:8])
                 yield f"{show_ranges(to_ranges(job.slots))} from {node.address} to {target}: {job.state}"
         for slot, other in node.told.own.migrating if node.told.own is not None else ():
-            yield f"{slot} from {node.address} to {names.get(other, other[:8])}: opened by hand"
+            yield f"{slot} from {node.address} to {names.get(other, other[:8])}: opened manually"

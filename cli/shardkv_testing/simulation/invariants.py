@@ -37,7 +37,7 @@ class Invariants:
         assert before == candidate, (
             f"{voter.name} votes for {before} and {candidate} in epoch {epoch} (seed {self._seed})"
         )
-        assert voter.disk.last_vote_epoch >= epoch, f"a vote that was not written down (seed {self._seed})"
+        assert voter.disk.last_vote_epoch >= epoch, f"a vote that was not persisted (seed {self._seed})"
 
 
 def check_view(host: Host, view: ClusterView) -> None:

@@ -41,7 +41,7 @@ class Simulation:
         """See ``simulate``. Raises ValueError for an impossible shape."""
         primaries = nodes // (1 + replicas)
         if replicas < 0 or primaries < 1 or primaries * (1 + replicas) != nodes:
-            raise ValueError(f"{nodes} nodes do not make shards of 1 + {replicas}")
+            raise ValueError(f"{nodes} nodes cannot be divided into shards of 1 + {replicas}")
         self.log: list[Line] = []
         self._world = Cluster(nodes, seed, node_timeout=node_timeout)
         self._world.heard = self._hear

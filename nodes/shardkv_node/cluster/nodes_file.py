@@ -113,7 +113,7 @@ class NodesFile:
                 if end >= 0:
                     close(end)
             reason = error.strerror if isinstance(error, OSError) else os.strerror(errno.EAGAIN)
-            self._log("warning", f"{self._path} is written in the foreground: {reason}")
+            self._log("warning", f"{self._path} is written synchronously: {reason}")
             self.settle()
             task_status.started()
             return

@@ -45,7 +45,7 @@ def first_view(file: NodesFile, path: Path, config: Config, log: Log) -> Cluster
     bus_port = config.cluster_port or base + BUS_PORT_OFFSET
     if bus_port > HIGHEST_PORT:
         raise NodesFileFault(
-            f"The port of the cluster bus would be {bus_port}: give a port of {HIGHEST_PORT - BUS_PORT_OFFSET} or "
+            f"The cluster bus port would be {bus_port}: use a port of {HIGHEST_PORT - BUS_PORT_OFFSET} or "
             "less, or set cluster-port."
         )
     try:

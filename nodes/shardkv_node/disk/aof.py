@@ -101,7 +101,7 @@ class AppendOnly:
             self._log(
                 "warning",
                 f"appendonly is on and there is no AOF yet: the snapshot {self._snapshots.path} is not loaded. To "
-                "keep its keys start without appendonly and switch it on by CONFIG SET.",
+                "keep its keys, start without appendonly and enable it with CONFIG SET.",
             )
 
     async def load(self) -> None:
@@ -255,7 +255,7 @@ class AppendOnly:
 
     def begin_anew(self) -> None:
         """Restart the AOF after a full sync replaced all data, as soon as a child can be forked."""
-        self.backup.fail("a full synchronisation replaced the data")
+        self.backup.fail("a full sync replaced the data")
         if self.state.enabled:
             self._switch_off()
             self.state.enabled = self.state.awaiting_base = self.state.scheduled = True

@@ -96,8 +96,8 @@ class AofLoader:
                 yield self.loaded + offset
             restore_definitions(engine, loader)
         except RdbFault as fault:
-            raise LoadFault(f"The snapshot that the AOF file {path} begins with cannot be loaded: {fault}") from None
-        log_repairs(loader, f"The snapshot that the AOF file {path} begins with", self._log)
+            raise LoadFault(f"The RDB preamble of the AOF file {path} cannot be loaded: {fault}") from None
+        log_repairs(loader, f"The RDB preamble of the AOF file {path}", self._log)
         engine.keys.services.loaded()  # the commands that follow may use them
         self.keys += loader.keys
         return loader.offset, loader.reader.rest
@@ -165,7 +165,7 @@ class AofLoader:
             shown = b" ".join(words)[:120].decode("utf-8", "backslashreplace")
             self._log("warning", f"A command of the AOF file {path.name} is refused: {text}: {shown!r}")
         if replay.refusals > len(replay.refused):
-            self._log("warning", f"{replay.refusals} commands of the AOF file {path.name} were refused in all")
+            self._log("warning", f"{replay.refusals} commands of the AOF file {path.name} were refused in total")
 
 
 class _Commands:

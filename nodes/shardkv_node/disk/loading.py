@@ -78,7 +78,7 @@ def restore_definitions(
         engine.scripts.restore_libraries(loader.libraries, flush=flush, replace=replace, patient=True)
     except ReplyError as error:
         reason = error.text.removeprefix("ERR ")
-        raise RdbFault(loader.offset, f"a library of functions in it cannot be loaded: {reason}") from None
+        raise RdbFault(loader.offset, f"one of its function libraries cannot be loaded: {reason}") from None
     except Malformed as malformed:
         raise RdbFault(loader.offset, str(malformed)) from None
     if isinstance(loader, RdbLoader):

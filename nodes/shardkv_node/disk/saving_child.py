@@ -52,7 +52,7 @@ class Report:
         """Raise OSError if the node has exited. Called before replacing a file, since a restarted node may have written
         a newer one."""
         if os.getppid() != self._node:
-            raise OSError(errno.ESRCH, "the node has ended")
+            raise OSError(errno.ESRCH, "the node has exited")
 
     def measure(self) -> None:
         """Report the keys written and the copy-on-write size."""
@@ -253,7 +253,7 @@ class Children:
         reason = child.reason
         if code:
             reason = reason or (
-                f"it was ended by signal {-code}" if code < 0 else "it exited without reporting a result"
+                f"it was terminated by signal {-code}" if code < 0 else "it exited without reporting a result"
             )
         seconds = clock.stopwatch() - child.started
         child.done(Outcome(child.kind, child.pid, code == 0, aborted, reason, seconds, child.copied_peak))

@@ -90,7 +90,7 @@ class KernelSettings:
         except (OSError, AttributeError):
             refused = -1
         if refused:
-            self._log("warning", "Huge pages are always on here, and cannot be switched off for this process.")
+            self._log("warning", "Transparent huge pages are always on, and cannot be disabled for this process.")
 
     def _pin(self, option: str, text: str) -> None:
         """Run on these processors only, if any are named."""

@@ -324,9 +324,9 @@ class ReplicaClient:
         except Exception as error:
             # An internal error. It is unknown how much was applied, so request a full sync.
             text = "".join(traceback.format_exception(error)).rstrip()
-            self._log("warning", f"=== BUG: a command of the primary raised; please report this\n{text}")
+            self._log("warning", f"=== BUG: a command from the primary raised an exception; please report this\n{text}")
             self._replication.lose_track()
-            self._fail(link, "A command of the primary could not be executed: starting a full sync")
+            self._fail(link, "A command from the primary could not be executed: starting a full sync")
 
     # ---- the snapshot
 

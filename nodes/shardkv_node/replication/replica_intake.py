@@ -202,7 +202,7 @@ class FileIntake:
             self._file.sync()
             self._file.replace(self._path)
         except OSError as error:
-            self._log("warning", f"The primary's snapshot cannot be kept as {self._path}: {error.strerror}")
+            self._log("warning", f"The primary's snapshot cannot be saved as {self._path}: {error.strerror}")
 
     def close(self) -> None:
         """Clean up after success or failure."""

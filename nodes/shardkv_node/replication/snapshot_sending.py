@@ -109,7 +109,7 @@ class SnapshotSender:
             told = order.to_file and not _is_apart(order)  # already logged by the regular BGSAVE
             self._log("warning", "BGSAVE for replication failed" + ("" if told else f": {error.strerror}"))
             for replica in order.replicas:
-                self._drop(replica, "no snapshot could be made")
+                self._drop(replica, "no snapshot could be created")
 
     def forget(self, replica: Replica) -> None:
         """Remove a replica, and stop the child if its file is no longer needed."""
@@ -246,7 +246,7 @@ class SnapshotSender:
             reason = "" if ended.outcome is None else ended.outcome.reason
             for transfer in transfers:
                 self._close(transfer)
-                self._drop(transfer.replica, f"the child that made its snapshot failed: {reason}")
+                self._drop(transfer.replica, f"the snapshot child failed: {reason}")
             return
         self._log("notice", "Background RDB transfer terminated with success")
         for transfer in await self._send_to(transfers, mark):

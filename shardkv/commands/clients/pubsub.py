@@ -175,7 +175,7 @@ def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> 
     complexity="O(N+M) where N is the number of subscribers of the channel and M is the number of subscribed patterns",
 )
 def publish(ctx: Context, channel: bytes, message: bytes) -> int:
-    """Posts a message to a channel; returns how many subscribers of this node received it."""
+    """Publishes a message to a channel; returns how many subscribers of this node received it."""
     return _publish(ctx, channel, message, sharded=False)
 
 
@@ -190,7 +190,7 @@ def publish(ctx: Context, channel: bytes, message: bytes) -> int:
     keys=_SHARD_CHANNEL,
 )
 def spublish(ctx: Context, channel: bytes, message: bytes) -> int:
-    """Posts a message to a shard channel; returns how many subscribers of this node received it."""
+    """Publishes a message to a shard channel; returns how many subscribers of this node received it."""
     return _publish(ctx, channel, message, sharded=True)
 
 

@@ -68,6 +68,6 @@ def watch(ctx: Context, *keys: bytes) -> Simple:
 
 @command("UNWATCH", flags=_OPEN, group="transactions", since="2.2.0")
 def unwatch(ctx: Context) -> Simple:
-    """Forgets all watched keys."""
+    """Unwatches all keys."""
     ctx.clients.transactions.unwatch(ctx.session)
     return OK

@@ -220,7 +220,7 @@ def cluster_failover(ctx: Context, words: list[bytes]) -> Reply:
     raw=True,
 )
 def cluster_reset(ctx: Context, words: list[bytes]) -> Reply:
-    """Makes this node leave the cluster and forget the others."""
+    """Resets this node: it forgets all other nodes and its slots."""
     cluster_port(ctx)
     if len(words) > 3:
         raise WrongSubcommand("CLUSTER", words[1])
@@ -248,5 +248,5 @@ def cluster_bumpepoch(ctx: Context) -> Reply:
 
 @command("CLUSTER SAVECONFIG", flags=_ADMIN, group="cluster", since="3.0.0")
 def cluster_saveconfig(ctx: Context) -> Reply:
-    """Makes this node write its nodes.conf."""
+    """Saves the cluster configuration to nodes.conf."""
     return _order(ctx, orders.SaveConfig())

@@ -34,7 +34,7 @@ _DRAWS: Final = 16
 
 def _set(ctx: Context, name: bytes, pairs: tuple[bytes, ...]) -> int:
     if len(pairs) & 1:
-        raise ReplyError(f"ERR wrong number of arguments for '{ctx.command.name}' command")
+        raise ctx.command.miscounted()
     held = ctx.find(name, HashValue)
     if held is not None and held.times is not None:
         held = without_expired(ctx, name, held, pairs[::2])
@@ -146,7 +146,7 @@ def _put(ctx: Context, name: bytes, held: HashValue | None, field: bytes, text: 
     raw=True,  # three plain words: cheaper than the parser
 )
 def hincrby(ctx: Context, words: list[bytes]) -> int:
-    """Increments the integer value of a hash field by a number, from 0 if there is no field."""
+    """Increments the integer value of a hash field by a number, starting at 0 if the field does not exist."""
     _, name, field, word = words
     by = parse_int(word)
     held = find_hash(ctx, name, (field,))
@@ -175,7 +175,7 @@ def hincrby(ctx: Context, words: list[bytes]) -> int:
     raw=True,  # the increment is an 80-bit number
 )
 def hincrbyfloat(ctx: Context, words: list[bytes]) -> bytes:
-    """Increments the floating point value of a hash field by a number, from 0 if there is no field."""
+    """Increments the floating point value of a hash field by a number, starting at 0 if the field does not exist."""
     _, name, field, by = words
     if parse_long_double(by) is None:
         raise ReplyError("ERR value is NaN or Infinity")

@@ -17,8 +17,8 @@ from ..keys.popping import TAKE, count_of
 from ..server.digest import digests, mix
 
 _INSERT: Final = KeyUse.RW | KeyUse.INSERT
-_MANY: Final = {"2.4.0": "Takes several elements."}
-_POP_COUNT: Final = {"6.2.0": "Takes a `count`."}
+_MANY: Final = {"2.4.0": "Accepts multiple `element` arguments."}
+_POP_COUNT: Final = {"6.2.0": "Added the `count` argument."}
 
 
 def fill_of(ctx: Context) -> int:
@@ -65,7 +65,7 @@ def _pushed(ctx: Context, name: bytes, held: ListValue, event: str, count: int) 
     history=_MANY,
 )
 def lpush(ctx: Context, name: bytes, *elements: bytes) -> int:
-    """Prepends elements to a list (its head), one after the other. Creates the key if there is none."""
+    """Prepends elements to a list (its head), one after the other. Creates the key if it does not exist."""
     held = ctx.write(name, ListValue, ListValue)
     held.push_left(elements, ctx.config.list_max_listpack_size)
     return _pushed(ctx, name, held, "lpush", len(elements))
@@ -82,7 +82,7 @@ def lpush(ctx: Context, name: bytes, *elements: bytes) -> int:
     history=_MANY,
 )
 def rpush(ctx: Context, name: bytes, *elements: bytes) -> int:
-    """Appends elements to a list (its tail). Creates the key if there is none."""
+    """Appends elements to a list (its tail). Creates the key if it does not exist."""
     held = ctx.write(name, ListValue, ListValue)
     held.push_right(elements, ctx.config.list_max_listpack_size)
     return _pushed(ctx, name, held, "rpush", len(elements))
@@ -96,7 +96,7 @@ def rpush(ctx: Context, name: bytes, *elements: bytes) -> int:
     group="list",
     since="2.2.0",
     complexity="O(1) for each element",
-    history={"4.0.0": "Takes several elements."},
+    history={"4.0.0": "Accepts multiple `element` arguments."},
 )
 def lpushx(ctx: Context, name: bytes, *elements: bytes) -> int:
     """Prepends elements to a list only if the list exists."""
@@ -116,7 +116,7 @@ def lpushx(ctx: Context, name: bytes, *elements: bytes) -> int:
     group="list",
     since="2.2.0",
     complexity="O(1) for each element",
-    history={"4.0.0": "Takes several elements."},
+    history={"4.0.0": "Accepts multiple `element` arguments."},
 )
 def rpushx(ctx: Context, name: bytes, *elements: bytes) -> int:
     """Appends elements to a list only if the list exists."""
@@ -202,7 +202,7 @@ def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
         taken(ctx, words[1], held, "lpop" if left else "rpop")
         return element
     if len(words) > 3:
-        raise ReplyError(f"ERR wrong number of arguments for '{ctx.command.name}' command")
+        raise ctx.command.miscounted()
     count = count_of(words[2])
     held = ctx.find(words[1], ListValue)
     if held is None:

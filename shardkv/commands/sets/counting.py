@@ -50,7 +50,7 @@ def _read(ctx: Context, words: list[bytes], *, estimates: bool = False) -> tuple
     raw=True,  # the number of keys is checked before the options
 )
 def sintercard(ctx: Context, words: list[bytes]) -> int:
-    """Returns the size of the intersection of sets, counting no further than a limit."""
+    """Returns the size of the intersection of sets, optionally up to a limit."""
     sets, limit, _ = _read(ctx, words)
     return len(intersection(sets, limit))
 
@@ -66,7 +66,7 @@ def sintercard(ctx: Context, words: list[bytes]) -> int:
     raw=True,
 )
 def sdiffcard(ctx: Context, words: list[bytes]) -> int:
-    """Returns how many members of the first set are in none of the others, counting no further than a limit."""
+    """Returns how many members of the first set are in none of the others, optionally up to a limit."""
     sets, limit, _ = _read(ctx, words)
     if not limit or sets[0] is None:
         return len(difference(sets))
@@ -86,7 +86,7 @@ def sdiffcard(ctx: Context, words: list[bytes]) -> int:
     raw=True,
 )
 def sunioncard(ctx: Context, words: list[bytes]) -> int:
-    """Returns the size of the union of sets, counting no further than a limit. APPROX estimates it in constant memory,
+    """Returns the size of the union of sets, optionally up to a limit. APPROX estimates it in constant memory,
     with a standard error of 0.81%."""
     sets, limit, approximate = _read(ctx, words, estimates=True)
     present = [held for held in sets if held is not None]

@@ -41,7 +41,7 @@ _BATCH: Final = 1024
     history={"2.4.0": "Accepts multiple `member` arguments."},
 )
 def sadd(ctx: Context, name: bytes, *members: bytes) -> int:
-    """Adds members to a set and returns how many are new. Creates the key if there is none."""
+    """Adds members to a set and returns how many are new. Creates the key if it does not exist."""
     held = ctx.find(name, SetValue)
     limits = ctx.config
     if held is None:

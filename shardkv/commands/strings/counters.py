@@ -29,25 +29,25 @@ def _count(ctx: Context, name: bytes, by: int) -> int:
 
 @command("INCR", key("key", CHANGE), flags=_COUNTS, group="string", since="1.0.0")
 def incr(ctx: Context, name: bytes) -> int:
-    """Increments the integer at a key by one, from 0 if there is no key."""
+    """Increments the integer at a key by one, starting at 0 if the key does not exist."""
     return _count(ctx, name, 1)
 
 
 @command("DECR", key("key", CHANGE), flags=_COUNTS, group="string", since="1.0.0")
 def decr(ctx: Context, name: bytes) -> int:
-    """Decrements the integer at a key by one, from 0 if there is no key."""
+    """Decrements the integer at a key by one, starting at 0 if the key does not exist."""
     return _count(ctx, name, -1)
 
 
 @command("INCRBY", key("key", CHANGE), integer("increment"), flags=_COUNTS, group="string", since="1.0.0")
 def incrby(ctx: Context, name: bytes, by: int) -> int:
-    """Increments the integer at a key by a number, from 0 if there is no key."""
+    """Increments the integer at a key by a number, starting at 0 if the key does not exist."""
     return _count(ctx, name, by)
 
 
 @command("DECRBY", key("key", CHANGE), integer("decrement"), flags=_COUNTS, group="string", since="1.0.0")
 def decrby(ctx: Context, name: bytes, by: int) -> int:
-    """Decrements the integer at a key by a number, from 0 if there is no key."""
+    """Decrements the integer at a key by a number, starting at 0 if the key does not exist."""
     if by == INT64_MIN:
         raise ReplyError("ERR decrement would overflow")  # its negation does not fit in 64 bits
     return _count(ctx, name, -by)
@@ -63,7 +63,7 @@ def decrby(ctx: Context, name: bytes, by: int) -> int:
     raw=True,  # the increment is an 80-bit number, and validated after the key's type
 )
 def incrbyfloat(ctx: Context, words: list[bytes]) -> bytes:
-    """Increments the floating point number at a key, from 0 if there is no key."""
+    """Increments the floating point number at a key, starting at 0 if the key does not exist."""
     _, name, by = words
     held = ctx.find_string(name)
     total = incr_by_float(b"0" if held is None else string_bytes(held), by)

@@ -68,7 +68,7 @@ def _find(ctx: Context, name: bytes) -> bytearray | None:
     complexity="O(1) for each element",
 )
 def pfadd(ctx: Context, name: bytes, *elements: bytes) -> int:
-    """Adds elements to a HyperLogLog, created if there is none; returns whether its registers changed."""
+    """Adds elements to a HyperLogLog, created if it does not exist; returns whether its registers changed."""
     data = _find(ctx, name)
     if data is None:
         data = new_sketch()
@@ -134,7 +134,7 @@ def _united(ctx: Context, names: tuple[bytes, ...]) -> tuple[bytes, bool]:
     keys=_MERGE_KEYS,  # the source keys are optional but start at a fixed position
 )
 def pfmerge(ctx: Context, target: bytes, *names: bytes) -> Any:
-    """Merges HyperLogLogs into one, created if there is none."""
+    """Merges HyperLogLogs into one, created if it does not exist."""
     registers, dense = _united(ctx, (target, *names))
     data = _find(ctx, target)
     made = data is None

@@ -106,7 +106,7 @@ def getrange(ctx: Context, name: bytes, start: int, end: int) -> bytes:
     deprecated_since="2.0.0",
 )
 def substr(ctx: Context, name: bytes, start: int, end: int) -> bytes:
-    """Returns the bytes of a string between two offsets: GETRANGE under its old name."""
+    """Returns the bytes of a string between two offsets. The old name of GETRANGE."""
     return getrange(ctx, name, start, end)
 
 
@@ -295,7 +295,7 @@ def msetnx(ctx: Context, *words: bytes) -> int:
     since="2.0.0",
 )
 def append(ctx: Context, name: bytes, piece: bytes) -> int:
-    """Appends a string to the value at a key and returns the new length. Creates the key if there is none."""
+    """Appends a string to the value at a key and returns the new length. Creates the key if it does not exist."""
     held = ctx.find_string(name)
     if held is None:
         ctx.create(name, piece)

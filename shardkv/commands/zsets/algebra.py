@@ -223,7 +223,7 @@ def zdiff(ctx: Context, words: list[bytes]) -> Any:
     **_READS,
 )
 def zintercard(ctx: Context, words: list[bytes]) -> int:
-    """Returns how many members the intersection of sorted sets has, counting no further than a limit."""
+    """Returns how many members the intersection of sorted sets has, optionally up to a limit."""
     request = _read(ctx, words, 1, weights=False, scores=False, limit=True)
     smallest, *others = sorted(request.sources, key=len)
     count = 0

@@ -54,7 +54,7 @@ def _length(metres: float, unit: float) -> bytes:
     raw=True,  # the options end where the first longitude begins
 )
 def geoadd(ctx: Context, words: list[bytes]) -> Any:
-    """Adds members with their coordinates to a sorted set, or moves them. Creates the key if there is none."""
+    """Adds members with their coordinates to a sorted set, or moves them. Creates the key if it does not exist."""
     at = 2
     options = set()
     while at < len(words) and words[at].upper() in (b"NX", b"XX", b"CH"):

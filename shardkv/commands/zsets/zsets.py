@@ -59,14 +59,14 @@ def _digest(digest: bytes, held: ZSetValue) -> bytes:
     since="1.2.0",
     complexity="O(log(N)) for each member added to N members",
     history={
-        "2.4.0": "Takes several members.",
+        "2.4.0": "Accepts multiple `member` arguments.",
         "3.0.2": "Added the `XX`, `NX`, `CH` and `INCR` options.",
         "6.2.0": "Added the `GT` and `LT` options.",
     },
     raw=True,  # the options end where the first score begins
 )
 def zadd(ctx: Context, words: list[bytes]) -> Any:
-    """Adds members to a sorted set or updates their scores. Creates the key if there is none."""
+    """Adds members to a sorted set or updates their scores. Creates the key if it does not exist."""
     options = 0
     at, end = 2, len(words)
     while at < end:
@@ -169,7 +169,7 @@ def zincrby(ctx: Context, name: bytes, by: float, member: bytes) -> float | None
     group="sorted-set",
     since="1.2.0",
     complexity="O(M*log(N)) for M of N members",
-    history={"2.4.0": "Takes several members."},
+    history={"2.4.0": "Accepts multiple `member` arguments."},
 )
 def zrem(ctx: Context, name: bytes, *members: bytes) -> int:
     """Removes members from a sorted set and returns how many existed."""
@@ -224,7 +224,7 @@ def zmscore(ctx: Context, name: bytes, *members: bytes) -> list[float | None]:
 def _rank(ctx: Context, words: list[bytes], *, reverse: bool) -> Any:
     with_score = len(words) == 4
     if len(words) > 4:
-        raise ReplyError(f"ERR wrong number of arguments for '{ctx.command.name}' command")
+        raise ctx.command.miscounted()
     if with_score and words[3].upper() != b"WITHSCORE":
         raise SyntaxFault
     held = ctx.read(words[1], ZSetValue)

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 RUN_MAX: Final = 256
 RUN_BYTES: Final = 1024 * 1024
 _WAITS: Final = frozenset({"wait", "waitaof"})
-_KNOWS_NOT: Final = "ERR %s can't tell of writes that went to other nodes by cluster-proxy"
+_KNOWS_NOT: Final = "ERR %s cannot track writes that cluster-proxy forwarded to other nodes"
 _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
 
 

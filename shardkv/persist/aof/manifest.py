@@ -157,7 +157,7 @@ def _refuse_young_history(history: list[Part], increments: list[Part]) -> None:
     if history and _is_increment(history[0]) and _is_increment(history[-1]):
         young.append(history[-1])
     if young:
-        raise ManifestFault(f"{young[0].name} can't be of type {HISTORY}: it is newer than what is still needed")
+        raise ManifestFault(f"{young[0].name} can't be of type {HISTORY}: it is newer than a file that is still in use")
 
 
 def _parts(text: str) -> Iterator[tuple[int, Part]]:

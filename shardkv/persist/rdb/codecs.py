@@ -84,7 +84,7 @@ def encode_value(value: Any, out: list[bytes], packing: Packing, key: bytes, who
 
 
 _PREVIEW: Final = _refused("a hash with field TTLs in the format of a preview of Redis 7.4")
-_MODULE: Final = _refused("a module value in the form of a preview of Redis 4.0")
+_MODULE: Final = _refused("a module value in the format of a preview of Redis 4.0")
 
 DECODERS: Final[dict[int, Decode]] = {
     opcodes.STRING: _decode_string,

@@ -252,7 +252,7 @@ class RdbReader:
         """Buffer the unparsed bytes until ``data`` has at least ``need``."""
         need = max(need, len(data) + 1)
         if self._size is not None and self.offset + need > self._size:
-            raise RdbFault(self.offset + start, "a length passes the end of the file")
+            raise RdbFault(self.offset + start, "a length exceeds the end of the file")
         if start:
             self._crc = crc64(memoryview(data)[:start], self._crc)
             self.offset += start
@@ -286,7 +286,7 @@ def _other(data: bytes, at: int, kind: int) -> tuple[Event, int]:
         expiring, at = read_length(data, at)
         return SlotSize(slot, keys, expiring), at
     if kind == opcodes.FUNCTION_OLD:
-        raise Malformed("functions in the form of a preview of Redis 7.0")
+        raise Malformed("functions in the format of a preview of Redis 7.0")
     if kind == opcodes.MODULE_AUX:
         return decode_aux(data, at)
     raise Malformed("a module's metadata of a key")

@@ -48,5 +48,5 @@ def decode_set_listpack(data: bytes, at: int, config: Config) -> tuple[SetValue,
     """Type 20: one listpack."""
     members, at = read_packed(data, at, listpack.decode)
     if len(set(members)) != len(members):
-        raise Malformed("an element is there twice")
+        raise Malformed("a duplicate element")
     return SetValue.packed(members, config), at

@@ -157,7 +157,7 @@ def _decode(data: bytes, at: int, version: int, config: Config, *, keep: bool = 
     length, at = read_length(data, at)
     wrong: list[str] = []  #: inconsistencies found
     if length != value.length:
-        wrong.append(f"a stream of {value.length} entries that says it has {length}")
+        wrong.append(f"a stream of {value.length} entries whose recorded length is {length}")
         length = value.length
     value.last_id, at = _read_id(data, at)
     if last > value.last_id:

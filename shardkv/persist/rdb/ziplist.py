@@ -43,9 +43,9 @@ def decode(blob: bytes) -> list[bytes]:
             found.append(element)
             before = at - last
     except IndexError:
-        raise Malformed("an element of a ziplist passes its end") from None
+        raise Malformed("an element extends past the end of its ziplist") from None
     if at != end or tail != last:
-        raise Malformed("an element of a ziplist passes its end")
+        raise Malformed("an element extends past the end of its ziplist")
     if count != len(found) and count != _UNCOUNTED:
         raise Malformed("a ziplist whose entry count does not match its header")
     return found

@@ -28,9 +28,9 @@ def decode(blob: bytes) -> list[bytes]:
             found.append(blob[at : at + length])
             at += length + free
     except IndexError:
-        raise Malformed("an element of a zipmap passes its end") from None
+        raise Malformed("an element extends past the end of its zipmap") from None
     if at != end:
-        raise Malformed("an element of a zipmap passes its end")
+        raise Malformed("an element extends past the end of its zipmap")
     if blob[0] < _LONG and blob[0] * 2 != len(found):
         raise Malformed("a zipmap whose field count does not match its header")
     return found

@@ -94,7 +94,7 @@ def decode_zset_2(data: bytes, at: int, config: Config) -> tuple[ZSetValue, int]
 
 def _zset_of(found: dict[bytes, float], count: int, config: Config) -> ZSetValue:
     if len(found) != count:
-        raise Malformed("an element is there twice")
+        raise Malformed("a duplicate element")
     return ZSetValue.of(found, config)
 
 

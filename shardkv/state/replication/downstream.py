@@ -213,7 +213,7 @@ class Downstream:
         refusal = self.answers.order.refusal
         if not refusal or self._readiness.following:
             return None
-        return ReplyError(f"NOREPLICAS Durability by quorum is not possible now: {refusal}.")
+        return ReplyError(f"NOREPLICAS durability quorum cannot be met now: {refusal}.")
 
 
 def replica_name(replica: Replica) -> str:

@@ -70,7 +70,7 @@ class Synchronizing:
             return NO_REPLY  # already a replica
         cluster = self._sharding.cluster
         if cluster is not None and cluster.hesitates:
-            raise ReplyError("LOADING This node finds out whether its replicas hold more than it does")
+            raise ReplyError("LOADING This node is checking whether its replicas have more data")
         if self._is_stale():
             raise ReplyError("NOMASTERLINK Can't SYNC while not connected with my master")
         if session.out or session.unsent:

@@ -309,9 +309,7 @@ class Replication:
             f"command '{name}'",
         )
         if self._config.propagation_error_behavior != "ignore" and self._config.replica_read_only:
-            self._world.panic(
-                "The propagated command failed, and propagation-error-behavior says that the node is to stop"
-            )
+            self._world.panic("The propagated command failed, and propagation-error-behavior requires the node to stop")
 
     # ---- time
 
@@ -334,7 +332,7 @@ class Replication:
                 case Snapshot():
                     self.downstream.transport.request_snapshot()
                 case EndBacklog():
-                    self._log("notice", "Replication backlog freed: no replica has been here for repl-backlog-ttl")
+                    self._log("notice", "Replication backlog freed: no replica has been connected for repl-backlog-ttl")
                     self.history.end(self.downstream.new_id())
                     self.downstream.listen()
         self.downstream.count_near()

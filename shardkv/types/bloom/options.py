@@ -43,7 +43,7 @@ class BloomOptions(Table, title="probabilistic types"):
     bf_max_value_size = Option(
         Memory(1, LONG_MAX),
         1280 * 1024 * 1024,
-        "The size up to which one Bloom or cuckoo filter, count-min sketch, Top-K or t-digest can be created or grow.",
+        "Maximum size of one Bloom or cuckoo filter, count-min sketch, Top-K or t-digest.",
     )
     cf_bucket_size = Option(Integer(1, MAX_BUCKET_SIZE), 2, "The default bucket size of a cuckoo filter.")
     cf_initial_size = Option(

@@ -68,7 +68,7 @@ def _declare_shard_command(name: bytes) -> None:
 
     @module.command(f"_{name.decode()}", grammar=grammar, raw=True, internal=True, complexity=_PER_SAMPLE)
     def on_shard(ctx: Context, words: list[bytes]) -> Reply:
-        """Returns this shard's rows of a query by labels, for a client that speaks the given protocol."""
+        """Returns this shard's rows of a query by labels, in the client's protocol version."""
         return ctx.run_steps(_packed_rows(ctx, parse_query(name, [name, *words[2:]], words[1] == b"3")))
 
 

@@ -122,13 +122,13 @@ def reserve(ctx: Context, words: list[bytes]) -> Reply:
 
 @command("CF.ADD", WRITE_KEY, ITEM)
 def add(ctx: Context, words: list[bytes]) -> Reply:
-    """Adds an item to a cuckoo filter, even if it is there already. The filter is created if needed."""
+    """Adds an item to a cuckoo filter, even if it is already present. The filter is created if needed."""
     return _insert(ctx, words, unique=False, single=True) == [_ADDED]
 
 
 @command("CF.ADDNX", WRITE_KEY, ITEM)
 def addnx(ctx: Context, words: list[bytes]) -> Reply:
-    """Adds an item to a cuckoo filter unless it is probably there. Returns whether it was added."""
+    """Adds an item to a cuckoo filter unless it is probably present. Returns whether it was added."""
     return _insert(ctx, words, unique=True, single=True) == [_ADDED]
 
 
@@ -141,7 +141,8 @@ def insert(ctx: Context, words: list[bytes]) -> Reply:
 
 @command("CF.INSERTNX", *_INSERT, complexity="O(N)")
 def insertnx(ctx: Context, words: list[bytes]) -> Reply:
-    """Adds new items to a cuckoo filter. Returns for each 1, 0 if it is probably there, or -1 if the filter is full."""
+    """Adds new items to a cuckoo filter. Returns for each 1, 0 if it is probably present, or -1 if the filter is
+    full."""
     return _insert(ctx, words, unique=True, single=False)
 
 
@@ -159,7 +160,7 @@ def mexists(ctx: Context, words: list[bytes]) -> Reply:
 
 @command("CF.COUNT", READ_KEY, ITEM)
 def count(ctx: Context, words: list[bytes]) -> Reply:
-    """Returns an upper bound of how often an item is in a cuckoo filter."""
+    """Returns an upper bound on how many times an item is in a cuckoo filter."""
     return _counts(ctx, words)[0]
 
 
