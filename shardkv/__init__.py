@@ -44,7 +44,7 @@ __all__ = [
 
 
 def __getattr__(name: str) -> Any:
-    # By name, for the engine library knows nothing of processes: this is a signpost.
+    # Imported by name, because the engine library does not depend on its test support.
     if name in __all__:
         return getattr(import_module("shardkv_testing"), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -188,7 +188,7 @@ async def connect(address: Address, access: Access) -> AsyncIterator[Client]:
 
 
 async def open_stream(address: Address, access: Access) -> Stream:
-    """A connection, by TLS if ``access`` says so. Raises OSError, and BrokenResourceError where TLS fails."""
+    """A connection, over TLS if ``access`` has a context. Raises OSError, and BrokenResourceError where TLS fails."""
     stream = await trio.open_tcp_stream(address.host, address.port)
     if access.tls is None:
         return stream

@@ -27,7 +27,7 @@ def answer_shell() -> None:
 
 
 def node_command() -> click.Command:
-    """The command line of a node, as far as completion needs it; the node reads it by rules of its own."""
+    """The node's command line, as far as completion needs it. The node has its own parser."""
     options = [_option(option) for option in load_config().options.values() if not option.hidden]
     return click.Command(NODE, params=[*options, click.Argument(["file"], type=click.Path(), required=False)])
 

@@ -1,4 +1,4 @@
-"""A table that leaves out what matters least where the terminal is too narrow for all of it."""
+"""A table that drops its least important columns if the terminal is too narrow."""
 
 from __future__ import annotations
 

@@ -169,7 +169,7 @@ def end(record: Record) -> None:
 
 
 def local_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Adds --dir, which says which cluster is meant."""
+    """Adds --dir, which selects the cluster."""
     kind = click.Path(file_okay=False, path_type=Path)
     return click.option("--dir", "folder", type=kind, default=Path("cluster"), show_default=True, help="Its files.")(
         command
@@ -221,7 +221,7 @@ def stop_unfinished(launcher: subprocess.Popen[bytes]) -> None:
     try:
         launcher.wait(STOP_SECONDS)
     except subprocess.TimeoutExpired:
-        launcher.terminate()  # the second one makes it kill them
+        launcher.terminate()  # on a second signal it kills them
         launcher.wait(STOP_SECONDS)
 
 

@@ -15,7 +15,7 @@ from shardkv_node.process.process import open_standard_streams
 from shardkv.config import ConfigFault, cmdline, fault_line
 from shardkv.config.texts import read_text
 
-COMPLETE: Final = "_SHARDKV_NODE_COMPLETE"  #: set by a shell that wants a line completed
+COMPLETE: Final = "_SHARDKV_NODE_COMPLETE"  #: set by a shell that requests completion
 
 
 def main(argv: Sequence[str] | None = None) -> None:
@@ -31,7 +31,7 @@ def main(argv: Sequence[str] | None = None) -> None:
 
         launch.main(words[1:], prog_name="shardkv-node launch")
         return
-    gc.disable()  # nearly all that the imports create stays; the node enables it again before it serves
+    gc.disable()  # imports create little garbage; the node enables it again before it serves
     sys.exit(start(words))
 
 

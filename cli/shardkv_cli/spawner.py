@@ -28,7 +28,7 @@ _PR_SET_PDEATHSIG: Final = 1
 
 
 class SpawnFault(Exception):
-    """No node could be started; ``str()`` says why."""
+    """No node could be started; ``str()`` is the reason."""
 
 
 class Spawner:
@@ -117,7 +117,7 @@ def _line(**message: object) -> bytes:
 
 
 def main(descriptor: int) -> NoReturn:
-    """Fork nodes until the other side is gone."""
+    """Fork nodes until the client disconnects."""
     from shardkv_node.process.pinned_files import pin_installation
 
     from shardkv.engine.modules.tables import tables_with
@@ -135,7 +135,7 @@ def main(descriptor: int) -> NoReturn:
     try:
         parent.serve()
     except OSError:
-        pass  # the other side is gone
+        pass  # the client has disconnected
     parent.end_all()
     os._exit(0)
 

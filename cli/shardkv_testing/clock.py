@@ -1,4 +1,4 @@
-"""The clock of an engine under test: the machine's, until a test moves it on or stops it."""
+"""The clock of an engine under test: the machine's, until a test advances or freezes it."""
 
 from __future__ import annotations
 

@@ -191,7 +191,7 @@ class Cluster(Started):
         owners = [node for node, line in claims.items() if line.is_primary and line.has(slot)]
         if not owners:
             raise ServerFault(f"no node serves slot {slot}")
-        return max(owners, key=lambda node: claims[node].epoch)  # one that has lost it may not know yet
+        return max(owners, key=lambda node: claims[node].epoch)  # a former owner may still claim it
 
     def replicas_of(self, node: ClusterServer) -> list[ClusterServer]:
         """The running replicas of a primary."""

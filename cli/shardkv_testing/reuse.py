@@ -1,4 +1,4 @@
-"""Makes a used engine as good as new, which costs a tenth of creating one."""
+"""Resets a used engine to its initial state, which costs a tenth of creating one."""
 
 from __future__ import annotations
 

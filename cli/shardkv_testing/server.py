@@ -35,7 +35,7 @@ START_SECONDS: Final = 30.0
 #: How long a node may keep serving before a change to its client handling takes effect.
 ROUNDS_SECONDS: Final = 0.01
 STOP_SECONDS: Final = 10.0
-#: What differs from a node's defaults unless a test says otherwise.
+#: Option defaults that differ from a node's. A test can override them.
 DEFAULTS: Final[dict[str, object]] = {"save": "", "enable-debug-command": "local", "repl-diskless-sync-delay": 0}
 
 _spawners: Final[list[Spawner]] = []
@@ -86,7 +86,7 @@ class Started(ABC):
 
     @abstractmethod
     def wipe(self) -> bool:
-        """Forget all keys, scripts and functions; False if more than those may have changed, and it should not be used
+        """Delete all keys, scripts and functions; False if more than those may have changed, and it should not be used
         for another test."""
 
     def __enter__(self) -> Self:

@@ -239,7 +239,7 @@ class Node:
         self.append_only.reactor = self.reactor
         self.world.shutdown_hooks += [self.append_only.before_shutdown, self.snapshots.before_shutdown]
         self.world.on_options_changed += [
-            self._kernel_settings.options_changed,  # first, because this and the next may refuse
+            self._kernel_settings.options_changed,  # first, because this step and the next can fail
             self.append_only.options_changed,
             self.engine.replication.options_changed,
             self._title.options_changed,
@@ -381,7 +381,7 @@ class Node:
     async def _obey_signals(self, signals: AsyncIterator[int]) -> None:
         async for number in signals:
             if number == signal.SIGHUP:
-                continue  # a terminal that closes is no reason to stop
+                continue  # keep running when the terminal closes
             stopping = self.engine.replication.stopping
             insists = number == signal.SIGINT and stopping.waiting and stopping.by_signal
             if insists or self.world.stopping.is_set():

@@ -211,7 +211,7 @@ class NodeWorld:
     # ---- clients
 
     def purge_memory(self) -> None:
-        """Give memory that is free back to the system."""
+        """Release free memory to the operating system."""
         process.trim_heap()
 
     def close(self, session: Session) -> None:

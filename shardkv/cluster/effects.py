@@ -38,7 +38,7 @@ sends requests on it, and replies return on the same link.
     Resolve these hosts in the background and report each with ``Resolved``. Skip hosts that are unknown or already
     being resolved: the machine retries.
 ``AwaitCopies``
-    From now on, hold replies until these copies have acknowledged the writes (``engine.replication.answers``).
+    From now on, hold replies until these copies have acknowledged the writes (``state/replication/answers.py``).
 ``Answer``
     The reply to an ``Ordered``.
 ``Deliver``

@@ -62,7 +62,7 @@ class Progress:
     ``offset``: the replication offset that a primary has written or a replica has applied; after a start, that of the
     loaded snapshot (0: unknown). ``keys``: the number of keys, excluding those being deleted or imported by atomic
     migration. ``silence``: on a replica, seconds since the last byte from its primary; None without a complete copy
-    (not synchronised since the start, or during a full sync). ``linked``: the replication link is up and streaming.
+    (not synchronized since the start, or during a full sync). ``linked``: the replication link is up and streaming.
     """
 
     offset: int

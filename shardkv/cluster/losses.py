@@ -1,7 +1,7 @@
 """What happens to a node's keys when other nodes take its slots.
 
-A claim says who owns a slot, not where its keys are: ADDSLOTS, or a fix of an interrupted move, may give it to a node
-that has none of them. So keys of a lost slot are deleted only when the new owner is known to have received them:
+A claim names a slot's owner, not the node that has its keys: ADDSLOTS, or a fix of an interrupted move, may give it to
+a node that has none of them. So keys of a lost slot are deleted only when the new owner is known to have received them:
 
 - by replication, because it belongs to the shard that lost the slot (a failover);
 - by atomic migration (``OfferSlots``): the source offers the slots when the target has nearly all data, and asks it to

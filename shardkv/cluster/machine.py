@@ -145,7 +145,7 @@ class ClusterMachine:
 
     @property
     def steady(self) -> bool:
-        """Whether ``Progress`` may come two seconds late: no failover is near, and no promise depends on it."""
+        """Whether ``Progress`` may come two seconds late: no failover is imminent, and no guarantee depends on it."""
         core, settings = self._core, self._core.settings
         strict = settings.quorum or settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT
         changing = core.alerted or core.hesitating or core.heir or core.manual_until is not None

@@ -26,7 +26,7 @@ class Header:
 
     ``slots`` has one bit per slot (slot ``n`` is bit ``n & 7`` of byte ``n >> 3``, 2048 bytes). A replica sends its
     primary's slots and ``config_epoch``. ``ip`` is empty unless announced by configuration: the receiver then takes the
-    address the connection comes from. ``flags`` are those of ``nodes.py``; ``ok`` says that the sender serves clients.
+    address the connection comes from. ``flags`` are those of ``nodes.py``; ``ok``: the sender serves clients.
     """
 
     sender: str

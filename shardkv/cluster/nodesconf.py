@@ -43,7 +43,7 @@ _IN_SYNC = "inSync"
 
 
 class NodesConfFault(Exception):
-    """A nodes.conf that can't be used. ``line`` counts from 1; the text names it and says what is wrong."""
+    """A nodes.conf that can't be used. ``line`` counts from 1; the text includes it and the reason."""
 
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(f"line {line}: {reason}")

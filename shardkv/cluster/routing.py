@@ -54,8 +54,8 @@ def route(
 ) -> ReplyError | None:
     """None: serve here; else the error that refuses or redirects.
 
-    ``slots`` are those of ``keys``, in order; without keys everything is served. ``missing(key)`` says whether a key is
-    not here (or is here but expired); it is called only for migrating and importing slots.
+    ``slots`` are those of ``keys``, in order; without keys everything is served. ``missing(key)`` returns whether a key
+    is not here (or is here but expired); it is called only for migrating and importing slots.
     """
     if not slots:
         return None

@@ -157,7 +157,7 @@ class KeySpec:
 
 
 def _find_keyword(begin: AtKeyword, words: list[bytes]) -> int | None:
-    """The index after the keyword, searched in the direction that the spec says."""
+    """The index after the keyword, searched in the spec's direction."""
     keyword = begin.keyword.encode()
     if begin.start_from > 0:
         places: range = range(begin.start_from, len(words))

@@ -1,7 +1,7 @@
 """An engine without a node: no socket, no process, no file. For tests and tools that want Redis's behaviour as an
 object.
 
-``store = Embedded(now=0, rng=Random(0))`` and then ``store("SET", "name", "ada")``. Time stands still unless
+``store = Embedded(now=0, rng=Random(0))`` and then ``store("SET", "name", "ada")``. Time does not advance unless
 ``store.now`` is set.
 """
 
@@ -80,7 +80,7 @@ class NoWorld:
         self.save()
 
     def emptied(self) -> bool:
-        """No file holds the keys that are gone."""
+        """There is no snapshot to update."""
         return False
 
     def serve_others(self) -> None:

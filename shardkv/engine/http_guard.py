@@ -14,7 +14,7 @@ _WARNING_INTERVAL_MS: Final = 60_000
 
 
 class HttpGuard:
-    """Looks at the names of unknown commands."""
+    """Checks the names of unknown commands."""
 
     __slots__ = ("_next_warning", "_world")
 
@@ -23,7 +23,7 @@ class HttpGuard:
         self._next_warning = 0
 
     def closes(self, session: Session, name: bytes, now: int) -> bool:
-        """Whether the name shows an HTTP request; nothing more of that client runs then."""
+        """Whether the name indicates an HTTP request. If so, the client's further requests are not run."""
         if name.lower() not in _HTTP_WORDS:
             return False
         if now >= self._next_warning:

@@ -1,4 +1,4 @@
-"""The reference of all commands, from their declarations: ``python -m shardkv.engine.reference`` prints it.
+"""The command reference, generated from the declarations: ``python -m shardkv.engine.reference`` prints it.
 With the argument ``options`` or ``conf`` it prints the references of the options."""
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ _TITLES: Final = {
     "bf": "Probabilistic types",
     "search": "Search",
 }
-#: Versions that only Valkey has had.
+#: Versions that exist only in Valkey.
 _OF_VALKEY: Final = ("8.1.0", "9.0.0")
 _TOP: Final = f"""# Commands
 
@@ -54,7 +54,7 @@ def _entry(command: Command) -> list[str]:
         server = command.module
     notes = [f"Since {server} {command.since}.", f"{command.complexity.rstrip('.')}."]
     if command.doc_flags & Doc.DEPRECATED:
-        # Redis marks options by an exclamation mark, for its own pages.
+        # Redis marks options with an exclamation mark for its own documentation.
         instead = f": use {command.replaced_by.replace('`!', '`')}" if command.replaced_by else ""
         notes.append(f"Deprecated since {command.deprecated_since}{instead}.")
     return [*lines, "", " ".join(notes)]

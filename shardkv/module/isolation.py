@@ -26,7 +26,8 @@ _READY: Final = frozenset({bytes, bool, float, type(None), Simple})
 
 
 def isolated(run: Run, feature: str = "") -> Run:
-    """``run`` with Python errors turned into error replies. Built-in types, which the laws cover, need no more.
+    """``run`` with Python errors turned into error replies. That suffices for built-in types, which are covered by
+    property tests.
 
     With ``feature`` the command is refused while a replica is too old for it.
     """
@@ -107,7 +108,7 @@ def _propagate_values(ctx: Context, keys: Iterable[bytes]) -> None:
 
 
 def _payload(ctx: Context, key: bytes) -> bytes | None:
-    """The serialized value of a key. One that cannot be saved and loaded any more would spoil every snapshot, and is
+    """The serialized value of a key. One that cannot be saved and loaded any more would break every snapshot, and is
     deleted."""
     value = ctx.peek(key)
     if value is None:

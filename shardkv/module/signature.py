@@ -50,7 +50,7 @@ def grammar_of(body: Callable[..., Any]) -> tuple[Arg, ...]:
     parameters = list(signature(body, eval_str=True).parameters.values())
     if not parameters or _unwrap(parameters[0].annotation)[0] in _SCALARS:
         raise TypeError("the first parameter must be the Context")
-    # Options stand before what repeats, as in ZADD.
+    # Options precede the repeated arguments, as in ZADD.
     ordered = sorted(parameters[1:], key=lambda parameter: parameter.kind is Parameter.VAR_POSITIONAL)
     grammar = tuple(map(_argument, ordered))
     for place, arg in enumerate(grammar):

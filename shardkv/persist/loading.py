@@ -11,7 +11,7 @@ class LoadProgress:
 
     started: int
     total: int
-    used_memory: int = 0  #: what the writer held in memory, if the file says so
+    used_memory: int = 0  #: the writer's used memory, if the file records it
     loaded: int = 0
 
     @property

@@ -236,7 +236,7 @@ class ReplicaLink:
         return effects
 
     def cancel(self) -> list[Effect]:
-        """Close the link for good."""
+        """Close the link permanently."""
         was, self.state = self.state, State.CONNECT
         return [] if was is State.CONNECT else [Hangup()]
 

@@ -182,7 +182,7 @@ def _sentinel(parts: list[bytes], reply: object, resp3: bool) -> None:
 
 
 def _elements(parts: list[bytes], items: Iterable[Any], resp3: bool) -> None:
-    """The elements of an aggregate, with the two commonest kinds unrolled."""
+    """The elements of an aggregate, with the two most common kinds unrolled."""
     append = parts.append
     for item in items:
         kind = type(item)

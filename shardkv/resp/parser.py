@@ -128,7 +128,7 @@ class RequestParser:
 
 
 def _single(data: bytes) -> list[bytes] | None:
-    """The words of ``data`` if it is exactly one request of up to four words, the commonest chunk of all; else None.
+    """The words of ``data`` if it is exactly one request of up to four words, the most common chunk; else None.
 
     The lines are compared with the canonical encoding of these words. Unrolled, this takes a third of the time of a
     loop, or of hiredis with verification.
@@ -228,8 +228,8 @@ def _counted_end(data: bytes, requests: list[list[bytes]]) -> int:
     """The same by arithmetic, which is three times faster; -1 when it proves nothing.
 
     With none of ``+ ( = ~ | % >`` in ``data`` and bytes for every word, hiredis can only have met arrays and bulk
-    strings, whose headers it takes in canonical form only; so lengths and counts tell where the requests end. (The two
-    bytes after a bulk string are skipped unread, here as in the careful parser.)
+    strings, whose headers it takes in canonical form only; so lengths and counts determine where the requests end. (The
+    two bytes after a bulk string are skipped unread, here as in the careful parser.)
     """
     # In this order: + = ( ~ | % > (as integers the search for one is three times cheaper).
     if 43 in data or 61 in data or 40 in data or 126 in data or 124 in data or 37 in data or 62 in data:

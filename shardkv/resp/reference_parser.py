@@ -1,6 +1,6 @@
 """The reference parser for requests, which the fast parser must agree with.
 
-It reports protocol errors as redis-server 7.0 does, however the stream is chunked. Three oddities of Redis are kept
+It reports protocol errors as redis-server 7.0 does, however the stream is chunked. Three quirks of Redis are kept
 since clients can see them: a header ends at its CR (the byte after it is skipped unread), a bulk string at its length
 (the two bytes after it are skipped), and a NUL hides the rest of a line.
 """

@@ -45,7 +45,7 @@ class ClusterPort(Protocol):
         """Begin atomic migrations: sets of slots with the nodes that get them. Raises ReplyError, and begins none."""
 
     def slot_migrations(self) -> list[Any]:
-        """Running and recent migrations (``slot_jobs.SlotJob``)."""
+        """Running and recent migrations (the node's ``SlotJob``)."""
 
     def cancel_slot_migrations(self) -> bool:
         """Cancel the running migrations. Returns whether there were any."""

@@ -70,7 +70,7 @@ class World(Protocol):
         """Schedule a session that has output to send or requests to resume."""
 
     def purge_memory(self) -> None:
-        """Give memory that is free back to the system, as far as the allocator does."""
+        """Release free memory to the operating system, as far as the allocator can."""
 
     def shutdown(self, *, save: bool | None, force: bool) -> None:
         """Shut down at once. Raises OSError if saving fails, and then the node keeps running."""

@@ -1,7 +1,7 @@
 """Array values: strings under sparse 64-bit indexes, and a cursor for appending.
 
-Elements lie in chunks, in index order. A chunk is a packed array of indexes and a list of their values, so a gap costs
-nothing and every access is two binary searches.
+Elements are stored in chunks, in index order. A chunk is a packed array of indexes and a list of their values, so a gap
+costs nothing and every access is two binary searches.
 """
 
 from __future__ import annotations

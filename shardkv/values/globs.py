@@ -84,7 +84,7 @@ def _class(pattern: bytes, at: int, nocase: bool) -> tuple[frozenset[int], int]:
     while at < end:
         byte = pattern[at]
         if byte == ord("\\") and at + 1 < end:
-            accepted.add(pattern[at + 1])  # in its own case only, whatever ``nocase`` says
+            accepted.add(pattern[at + 1])  # case-sensitive even with ``nocase``
             at += 2
         elif byte == ord("]"):
             at += 1

@@ -1,4 +1,4 @@
-"""The order of a large sorted set where nothing is compiled; ``order`` has the same interface."""
+"""The order of a large sorted set in pure Python; ``order`` has the same interface."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Searches for a regular expression in linear time.
 
-Python's ``re`` backtracks, so one pattern such as ``(a*)*b`` from a client could block the node for good. Here the
+Python's ``re`` backtracks, so one pattern such as ``(a*)*b`` from a client could block the node indefinitely. Here the
 pattern becomes a Thompson NFA, and the DFA states that the texts reach are built on demand and cached.
 """
 

@@ -29,7 +29,7 @@ Members: TypeAlias = dict[bytes, bool] | Buckets[bool]
 
 _OBJECT: Final = 48  #: bytes of the object itself
 _PER_MEMBER: Final = 48  #: bytes of an entry in a bucket's dict, free places included
-#: More integers than this are never an intset, whatever the configuration says.
+#: More integers than this are never an intset, regardless of the configuration.
 _INTSET_MOST: Final = 1 << 30
 
 

@@ -29,7 +29,7 @@ ENTRY_BYTES_MAX: Final = 1 << 30
 _LISTPACK_EMPTY: Final = 7
 _INT64_DIGITS: Final = 20
 _INT64_END: Final = 2**63
-#: Entries larger than this are packed by a packer of their own, since a packer never gives its buffer back.
+#: Entries larger than this are packed by a packer of their own, since a packer never releases its buffer.
 _LARGE: Final = 1 << 16
 #: The bytes that a node takes beside its entries and fields.
 NODE_OVERHEAD: Final = 240

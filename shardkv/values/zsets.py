@@ -3,8 +3,8 @@
 The order is a sorted sequence of ``(score, member)``: a plain list while it is short, where ``bisect.insort`` is
 fastest, and an ``Order`` above. A short one that is idle is packed into one bytes object by ``rest``.
 
-As in Redis a sorted set is a ``listpack`` until it has too many members or too long a one, and a ``skiplist`` for ever
-after.
+As in Redis a sorted set is a ``listpack`` until it has too many members or too long a one, and a ``skiplist`` from then
+on.
 """
 
 from __future__ import annotations
@@ -370,7 +370,7 @@ class ZSetValue(Accounted):
         return iter(order)
 
     def items(self) -> Iterator[tuple[bytes, float]]:
-        """Members with their scores, in no order to rely on."""
+        """Members with their scores, in unspecified order."""
         return iter(self.scores.items())
 
     def choose(self, rng: Random) -> Entry:

@@ -85,7 +85,7 @@ async def jobs_of(client: Client) -> list[Job]:
 
 
 def jobs_in(reply: Reply) -> list[Job]:
-    """The migrations of an answer; none in an error."""
+    """The migrations in a reply; none for an error."""
     return [_job(entry) for entry in reply] if isinstance(reply, list) else []
 
 
@@ -101,7 +101,7 @@ def _job(entry: Any) -> Job:
 
 
 async def slots_at(client: Client) -> frozenset[int]:
-    """The slots that a node says are its own."""
+    """The slots that a node claims."""
     own = next(line for line in await read_view(client) if line.myself)
     return frozenset(slot for first, last in own.slots for slot in range(first, last + 1))
 

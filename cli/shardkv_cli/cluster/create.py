@@ -84,8 +84,8 @@ async def examine_one(address: Address, access: Access) -> Member:
 
 
 async def apply(design: Plan, access: Access, wait: float, progress: Progress) -> None:
-    """Applies ``design`` and returns once every node sees exactly it and says the cluster is ok, and every replica has
-    its primary's data.
+    """Applies ``design`` and returns once every node sees exactly that and reports the cluster as ok, and every replica
+    has its primary's data.
 
     ``wait`` bounds, in seconds, how long the nodes may take for each of the three. Raises Failure.
     """

@@ -82,7 +82,7 @@ def repairs(seen: Survey) -> list[Repair]:
 
 
 def _importers(heads: Sequence[NodeReport]) -> dict[int, list[NodeReport]]:
-    """By slot, the nodes that say that they import it."""
+    """The nodes that report importing each slot."""
     found: dict[int, list[NodeReport]] = {}
     for node in heads:
         for slot, _ in node.own.importing if node.own is not None else ():

@@ -14,7 +14,7 @@ from .view import SLOTS
 
 
 class MoveError(ValueError):
-    """What was asked for can't be done; the text says why."""
+    """The request cannot be met; ``str()`` is the reason."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +57,7 @@ def empty_out(source: NodeReport, others: Sequence[NodeReport]) -> tuple[Move, .
         taker = min(counts, key=lambda node: (counts[node], node))
         counts[taker] += 1
         shares[taker] += 1
-    takers = (node for node in others for _ in range(shares[node.line.id]))  # each gets a run, not every third slot
+    takers = (node for node in others for _ in range(shares[node.line.id]))  # each gets a contiguous range
     return tuple(Move(slot, source, taker) for slot, taker in zip(slots, takers, strict=True))
 
 

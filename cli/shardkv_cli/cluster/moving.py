@@ -32,7 +32,7 @@ AGREE_SECONDS = 20.0
 
 
 class Mover:
-    """Connections to all nodes for the time of a move. A context manager."""
+    """Connections to all nodes for the duration of a move. A context manager."""
 
     def __init__(self, nodes: Sequence[NodeReport], access: Access, batch: int = BATCH) -> None:
         self._nodes = [node for node in nodes if node.failure is None]
@@ -65,7 +65,7 @@ class Mover:
             raise Failure(f"{node.address} cannot be reached: {node.failure}") from None
 
     async def carry_out(self, moves: Sequence[Move], progress: Progress, phase: str = "Slots moved") -> None:
-        """Make the moves, one after the other. Raises Failure with what is left to be done."""
+        """Perform the moves in order. A Failure names what remains to be done."""
         await self._load(moves, progress)
         done = 0
         for group in groups(moves, await self._keys_of(moves)):

@@ -27,7 +27,7 @@ FEWEST_PRIMARIES = 3
 
 
 class PlanError(ValueError):
-    """The nodes cannot make the cluster that was asked for; the text says why."""
+    """The nodes cannot form the requested cluster; ``str()`` is the reason."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -117,7 +117,7 @@ def reshard_command(
 
 
 async def costs_of(primaries: Sequence[NodeReport], by: str, access: Access) -> dict[int, float]:
-    """What each slot weighs: 1, its keys, or its share of the node's memory by its keys."""
+    """Each slot's cost: 1, its key count, or its share of the node's memory by key count."""
     costs: dict[int, float] = {}
     for node in primaries:
         slots = slots_of(node)

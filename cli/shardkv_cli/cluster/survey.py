@@ -1,4 +1,4 @@
-"""Asks every node of a cluster what it sees, all at once. ``check`` and ``status`` work on the answer."""
+"""Queries the views of all nodes of a cluster concurrently, for ``check`` and ``status``."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from .view import NodeLine, keys_in, parse_info, parse_nodes
 
 @dataclass(frozen=True, slots=True)
 class NodeReport:
-    """One node: its line in the view of the node that was asked first, and what it said itself.
+    """One node: its line in the view of the node that was asked first, and its own report.
 
-    ``view`` is None when it is unreachable, and ``failure`` then says why. ``keys`` counts keys, replicas' too.
+    ``view`` is None when it is unreachable, and ``failure`` is then the reason. ``keys`` counts keys, replicas' too.
     ``memory`` in bytes, ``operations`` per second, ``offset`` of replication; ``linked``: a replica's link is up;
     ``copying``: a full sync is running. ``durability`` is a primary's state under quorum durability, and ``in_sync``
     has the ids of the replicas that it waits for.
@@ -71,7 +71,8 @@ async def survey(address: Address, access: Access) -> Survey:
         ip = client.ip
 
     async def ask(line: NodeLine) -> NodeReport:
-        # A node that was never met does not know its own address, and it writes loopback peers as it met them.
+        # A node that was never met does not know its own address, and reports peers by the loopback address of the
+        # MEET.
         place = Address(ip, address.port) if line.myself else line.address
         if not line.joined:
             return NodeReport(line, place, failure="has not joined: " + ",".join(line.flags))

@@ -71,7 +71,7 @@ def refuses(words: list[bytes]) -> str | None:
 
 
 def files_of(path: Path) -> list[Path]:
-    """The files that are meant: those that a manifest names in order, or the file itself. Raises Failure."""
+    """The files to check: those that a manifest lists, in order, or the file itself. Raises Failure."""
     if not path.name.endswith(".manifest"):
         return [path]
     try:

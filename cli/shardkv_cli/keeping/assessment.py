@@ -15,7 +15,7 @@ HARMLESS = frozenset({"no-replica"})
 
 
 class Silence:
-    """Since when nodes have not answered. The clock is an argument."""
+    """Tracks since when each node has been unresponsive. The clock is an argument."""
 
     def __init__(self, patience: float) -> None:
         self._patience = patience

@@ -16,7 +16,7 @@ NAME: Final = "shardkv-keeper"
 
 
 class KeeperElection:
-    """A place in the queue: a connection to the node with the smallest id. A context manager."""
+    """One keeper's candidacy: a connection to the node with the smallest id. A context manager."""
 
     def __init__(self, access: Access) -> None:
         self._access = access

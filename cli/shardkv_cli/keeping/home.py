@@ -1,4 +1,4 @@
-"""The nodes that ``up`` runs on this host: which they are, and the files with which they begin as a cluster."""
+"""The nodes that ``up`` runs on this host: their roles, and the files that start them as a cluster."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class Shape:
         return self.shards * (1 + self.replicas)
 
     def roles(self) -> list[str]:
-        """What each node of the first host begins as."""
+        """The initial role of each node on the first host."""
         spares = ["spare"] * self.spares
         if self.hosts > 1:
             # At least two: a single node would look like one that belongs to no cluster.
@@ -106,7 +106,7 @@ def create_files(plan: LaunchPlan, home: Home, access: Access, seed: Address | N
         if home.newborn is not None:
             places = [Place(secrets.token_hex(20), node.probe.host, node.probe.port) for node in plan.nodes]
             texts = newborn_files(places, home.newborn.shards, home.newborn.spares)
-            # The first node's file tells that all have been written: see plan_home.
+            # The first node's file marks that all have been written: see plan_home.
             for node, text in reversed(list(zip(plan.nodes, texts, strict=True))):
                 (node.home / NODES_CONF).write_text(text)
     except OSError as error:

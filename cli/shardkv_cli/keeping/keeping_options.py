@@ -1,4 +1,4 @@
-"""The options that say whether and how a cluster is kept."""
+"""The command-line options of the keeper."""
 
 from __future__ import annotations
 

@@ -90,7 +90,7 @@ class _Change(Protocol):
         """The command that undoes the step. ``friend`` is any node that remains in the cluster."""
 
     def after(self, picture: ClusterModel) -> ClusterModel:
-        """The picture once it is done."""
+        """The model after this step."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,7 +134,7 @@ class Attach(_Change):
 
 @dataclass(frozen=True, slots=True)
 class Release(_Change):
-    """A replica that its shard can do without becomes a spare."""
+    """A surplus replica becomes a spare."""
 
     word: ClassVar = "release"
     replica: Member
@@ -171,7 +171,7 @@ class Forget(_Change):
 
 @dataclass(frozen=True, slots=True)
 class HandOver(_Change):
-    """A replica and its primary change places, and no write is lost."""
+    """A replica is promoted by a lossless manual failover."""
 
     word: ClassVar = "hand-over"
     replica: Member

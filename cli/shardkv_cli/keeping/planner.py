@@ -2,7 +2,7 @@
 
 The rules, in their order; the first that finds something to do decides:
 
-1. While anything is in doubt, nothing is done.
+1. While the cluster is not known to be stable, nothing is done.
 2. A shard with too few replicas gets a spare, preferably on a host that the shard does not use yet.
 3. A node that is gone for good is forgotten, once all shards have their replicas without it.
 4. No host has two primaries more than another, as long as a replica or a spare can change that.
@@ -43,13 +43,13 @@ class Goal:
 
 @dataclass(frozen=True, slots=True)
 class Idle:
-    """Nothing is to be done; ``why`` is empty when all is well."""
+    """No step is taken; ``why`` is empty if the cluster is healthy."""
 
     why: str = ""
 
 
 def next_step(picture: ClusterModel, wants: Goal) -> Step | Idle:
-    """The one thing to do now."""
+    """The next step to take."""
     if picture.doubts:
         return Idle(picture.doubts[0])
     for member in picture.members:

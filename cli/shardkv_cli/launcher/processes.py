@@ -1,6 +1,6 @@
 """Identifies processes by pid and start time, because pids are reused.
 
-Everything that ends a process by a pid read from a file goes through ``Identity``, so that nothing else is ever hit.
+A pid that was read from a file is only signalled through ``Identity``, so that no other process is affected.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class Identity:
 
     @property
     def alive(self) -> bool:
-        """Whether this very process still runs."""
+        """Whether this process, and not another with its pid, is running."""
         return identify(self.pid) == self
 
     def send(self, number: signal.Signals) -> bool:
@@ -75,7 +75,7 @@ class Record:
 
 
 def write_record(folder: Path, nodes: Sequence[tuple[int, int]]) -> None:
-    """Writes down this process as launcher of ``nodes``: (port, pid) pairs."""
+    """Records this process as the launcher of ``nodes``: (port, pid) pairs."""
     launcher = identify(os.getpid())
     assert launcher is not None  # this process exists
     document = {
@@ -108,5 +108,5 @@ def read_record(folder: Path) -> Record | None:
 
 
 def remove_record(folder: Path) -> None:
-    """Forgets the launcher of ``folder``, which has ended."""
+    """Removes the record of the launcher of ``folder``, which has exited."""
     (folder / RECORD).unlink(missing_ok=True)

@@ -105,7 +105,7 @@ class Launcher:
     async def _obey(self, signals: AsyncIterator[int]) -> None:
         async for number in signals:
             if number == signal.SIGHUP:
-                continue  # the terminal has gone; the nodes stay
+                continue  # the terminal has closed; the nodes keep running
             if self._stop.is_set():
                 self._board.say("Killing the nodes that are left.")
                 for process in self._processes.values():
@@ -149,7 +149,7 @@ class Launcher:
         self._tell(node, "stopped")
 
     async def _run_once(self, spec: NodeSpec, node: NodeStatus) -> int:
-        """One run of one node, from its start to its exit code. Raises OSError if the system has no process for it."""
+        """One run of one node, from its start to its exit code. Raises OSError if it cannot be spawned."""
         with output_of(spec.home) as output:
             process = await trio.lowlevel.open_process(
                 list(spec.words),
@@ -159,7 +159,7 @@ class Launcher:
                 process_group=0,  # Ctrl-C reaches only the launcher, which passes it on once
             )
         self._processes[node.port] = process
-        if self._stop.is_set():  # the order to stop came while it was being started
+        if self._stop.is_set():  # a stop was requested during its start
             process.send_signal(self._stop_signal)
         node.pid, node.since = process.pid, trio.current_time()
         self._tell(node, "starting")

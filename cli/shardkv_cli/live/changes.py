@@ -63,7 +63,7 @@ class Change:
 
 
 class NotUnderstood(Exception):
-    """The stream has something that cannot be followed; ``str()`` says what."""
+    """The stream has a command that cannot be applied; ``str()`` is the reason."""
 
 
 class Cutter:
@@ -117,7 +117,7 @@ class Cutter:
             self.offset, self.database = self._read, self._selected
 
     def _changes(self, steps: list[Step]) -> list[Change]:
-        """One change, or several where the parts of a transaction go different ways."""
+        """One change, or several if the parts of a transaction are handled differently."""
         found: list[Change] = []
         if len(steps) == 1:
             steps = parts_of(steps[0])

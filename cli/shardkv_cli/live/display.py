@@ -39,7 +39,7 @@ class Display:
         if seen.copying and seen.size and seen.received < seen.size:
             self._progress.update("MB received", seen.received >> 20, (seen.size >> 20) + 1)
         elif seen.copied:
-            # Keys come and go meanwhile: only the end is exact.
+            # Keys are added and deleted meanwhile, so only the final count is exact.
             expected = max(self._total, seen.copied + 1) if seen.copying else seen.copied
             self._progress.update("Keys copied", seen.copied, expected)
         if not seen.copying:

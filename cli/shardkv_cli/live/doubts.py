@@ -40,7 +40,7 @@ class Doubts:
         del self._since[name]
 
     def first(self, count: int) -> list[Name]:
-        """Some of them, the longest in doubt first."""
+        """A batch of keys, those longest in doubt first."""
         return list(islice(self._since, count))
 
     def clear(self) -> None:

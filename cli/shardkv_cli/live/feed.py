@@ -67,7 +67,7 @@ class Feed:
         self._pieces: list[bytes] = []
         self._held = 0
         self._reason = ""
-        self.address: Address | None = None  #: where the primary was when it was dialled last
+        self.address: Address | None = None  #: the primary's address at the last connection attempt
         self.history, self.received = offer or ("", 0)  #: the replication id and the last offset received
         self.applied = 0  #: the offset acknowledged to the primary
         self.snapshot: Snapshot | None = None  #: not yet taken; it precedes the buffered stream

@@ -65,7 +65,7 @@ class LagMeter:
         self._met = -1.0  #: when it was last at an offset that the target has reached
 
     def age(self, now: float) -> float | None:
-        """Seconds since the target was last level with the source."""
+        """Seconds since the target was last in sync with the source."""
         return None if self._met < 0 else now - self._met
 
     def note(self, offset: int, now: float) -> None:

@@ -1,4 +1,4 @@
-"""What a live import would do, found out before anything is changed."""
+"""Plans a live import, without changing anything."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class _Contents:
 async def plan_import(
     source: Address, outside: Access, to: Address, access: Access, path: Path, *, replace: bool
 ) -> Plan:
-    """Look at both sides, and at what an earlier run has left in ``path``. Raises Failure if it cannot be done."""
+    """Inspect both sides and an earlier run's position in ``path``. Raises Failure if the import is not possible."""
     seen = await examine(source, outside)
     target = await reach(to, access)
     there = await _contents(target, access, max(seen.keys, default=0))
@@ -70,7 +70,7 @@ async def plan_import(
 
 
 def _fits(earlier: Position, seen: Source) -> bool:
-    """Whether the source still knows the streams of an earlier run, each for the same slots."""
+    """Whether the source still has the replication ids of an earlier run, each for the same slots."""
     parts = [earlier.part(shard.slots) for shard in seen.shards]
     return all(part and part.history in shard.histories for part, shard in zip(parts, seen.shards, strict=True))
 

@@ -38,7 +38,7 @@ class Position:
     parts: tuple[Part, ...]
 
     def part(self, slots: Ranges) -> Part | None:
-        """That of the primary with these slots."""
+        """The part for the primary with these slots."""
         return next((part for part in self.parts if part.slots == slots), None)
 
 
@@ -48,7 +48,7 @@ def usual_path(target: Address) -> Path:
     name = str(target).replace(":", "-").strip("[]")
     try:
         return Path(home, "shardkv", f"import-{name}.json").expanduser()
-    except RuntimeError:  # a user that the system does not know, as containers may have
+    except RuntimeError:  # a user without a passwd entry, as in some containers
         raise Failure("there is no home directory for the position: name a file with --position") from None
 
 

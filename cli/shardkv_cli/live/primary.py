@@ -56,7 +56,7 @@ class Primary:
             info, *replies = await self._sound(answer)
             history, offset = place_in(info, self._feed.address)
             if history != self._feed.history:
-                await self._feed.more(PAUSE)  # the primary is another one now, or begins a new history
+                await self._feed.more(PAUSE)  # the primary or its replication id has changed
                 raise SourceChanged
             found.update((name, (value, offset)) for name, value in values_in(replies, group).items())
         return found

@@ -14,7 +14,7 @@ from .servers import Answer, RequestBatch, error_in
 
 #: Commands that can extend a TTL. The key may have expired on the target before they arrive.
 _PROLONG: Final = frozenset((b"EXPIRE", b"PEXPIRE", b"EXPIREAT", b"PEXPIREAT", b"PERSIST"))
-#: The same for fields of a hash; the reply says whether a field was missing.
+#: The same for fields of a hash; the reply shows whether a field was missing.
 _PROLONG_FIELDS: Final = frozenset((b"HEXPIRE", b"HPEXPIRE", b"HEXPIREAT", b"HPEXPIREAT", b"HPERSIST"))
 _NO_FIELD: Final = -2
 #: The options before XADD's ID, each with its number of words.

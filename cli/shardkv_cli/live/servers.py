@@ -52,7 +52,7 @@ def passes(answer: Answer) -> bool:
 
 
 def error_in(answer: Answer) -> str:
-    """What went wrong, if anything did."""
+    """The error in a result, if any."""
     if isinstance(answer, Failure):
         return answer.message
     for reply in answer:
@@ -169,7 +169,7 @@ class Servers:
             await line.stack.aclose()
 
     async def everywhere(self, steps: Sequence[Step]) -> list[Answer]:
-        """Have every primary do the same."""
+        """Send the same requests to every primary."""
         answers: list[Answer] = []
         for place in self.places:
             try:

@@ -25,7 +25,7 @@ class Shard:
 
     address: Address
     slots: Ranges
-    known: Sequence[Address]  #: all nodes that may know who the primary is
+    known: Sequence[Address]  #: the nodes to ask for the current primary
     access: Access
     histories: frozenset[str] = frozenset()  #: its replication ids
     _dialled: bool = False
@@ -38,7 +38,7 @@ class Shard:
         return frozenset(slot for first, last in self.slots for slot in range(first, last + 1))
 
     async def find(self) -> Address:
-        """Where the primary is now. Raises Failure."""
+        """The primary's current address. Raises Failure."""
         if not self.slots or not self._dialled:
             self._dialled = True
             return self.address
@@ -67,7 +67,7 @@ class Source:
 
 
 async def examine(address: Address, access: Access) -> Source:
-    """Look at the source. Raises Failure if it can't be followed."""
+    """Inspect the source. Raises Failure if it cannot be replicated."""
     async with connect(address, access) as client:
         facts = parse_info(await client.text("INFO"))
     version = facts.get("redis_version", "0")

@@ -32,7 +32,7 @@ def _about_key(step: Step) -> str:
 
 
 class Target:
-    """``distrusted``: a node was gone, and may have lost what it had confirmed."""
+    """``distrusted``: a node has failed, and may have lost acknowledged writes."""
 
     def __init__(self, servers: Servers) -> None:
         self.servers = servers

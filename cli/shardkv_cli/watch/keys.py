@@ -280,7 +280,7 @@ def refuse_if_none(walked: dict[Address, int | Failure]) -> None:
 
 
 def exit_on_failures(walked: dict[Address, int | Failure], as_json: bool) -> None:
-    """Ends the command with the exit code of a problem if a node is missing from what was shown."""
+    """Exits with code 1 if a node is missing from the result."""
     if wrong := failures(walked):
         if not as_json:
             show(*(f"The result is incomplete: {failure.message}" for failure in wrong), err=True)

@@ -83,7 +83,7 @@ class Observer:
         """Poll all nodes. Raises Failure if none of them answers."""
         state = await self._meet()
         addresses = list(self._lines)
-        for address in self._clients.keys() - self._lines:  # it has left, or goes by another name
+        for address in self._clients.keys() - self._lines:  # it has left, or has another address
             await self._forget(address)
         told = await each(addresses, self._read)
         return ClusterSample(

@@ -71,7 +71,7 @@ class Overview:
 
 
 def overview(before: ClusterSample, now: ClusterSample) -> Overview:
-    """What has happened between two polls."""
+    """The rates and changes between two polls."""
     earlier = {node.address: node.told for node in before.nodes}
     offsets = {
         node.line.id: int(node.told.number("master_repl_offset"))

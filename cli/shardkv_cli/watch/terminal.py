@@ -94,12 +94,13 @@ class Terminal:
             if not data:
                 yield QUIT
                 return
-            if not data.startswith(b"\x1b"):  # arrows and the like mean nothing here
+            if not data.startswith(b"\x1b"):  # arrow keys and other escape sequences are ignored
                 for letter in data.decode("utf-8", "replace"):
                     yield letter
 
     async def signals(self) -> AsyncIterator[str]:
-        """What signals ask for: QUIT (Ctrl-C among them), or RESIZED. Ctrl-Z gives the terminal back meanwhile."""
+        """Signals as events: QUIT (also for Ctrl-C) or RESIZED. On Ctrl-Z the terminal is restored until the process
+        resumes."""
         async for number in self._received:
             if number == signal.SIGTSTP:
                 self._give_back()

@@ -57,7 +57,7 @@ def top(address: Address, interval: float, once: bool, access: Access, as_json: 
 
 
 async def look_once(address: Address, access: Access, interval: float) -> Overview:
-    """What happens in one interval."""
+    """The overview of one interval."""
     observer = Observer(address, access)
     try:
         before = await observer.look()
@@ -78,7 +78,7 @@ class Watch:
         self._terminal = Terminal()
         self._wishes = DisplayOptions()
         self._walking = trio.CancelScope()
-        self._no_hot_keys = ""  #: why there are none to see
+        self._no_hot_keys = ""  #: why no hot keys are shown
         self._seen: Overview
 
     async def live(self) -> None:
@@ -102,7 +102,7 @@ class Watch:
                 now = await self._observer.look()
                 self._seen, before = overview(before, now), now
                 self._wishes.remark = self._no_hot_keys
-            except Failure as failure:  # not one of them answers
+            except Failure as failure:  # no node answers
                 self._wishes.remark = failure.message
             self._draw()
 

@@ -142,12 +142,12 @@ def shards_table(shards: Sequence[Shard]) -> FittingTable:
 
 
 def memory_of(node: NodeRates) -> str:
-    """What it uses, and how much of its maxmemory that is."""
+    """Its used memory, also as a share of its maxmemory."""
     return show_bytes(node.memory) + (f" {100 * node.memory / node.limit:.0f}%" if node.limit else "")
 
 
 def lag_of(shard: Shard) -> str:
-    """That of the replica that is furthest behind."""
+    """The lag of the replica that is furthest behind."""
     lags = [replica.lag for replica in shard.replicas if replica.lag is not None]
     return show_bytes(max(lags)) if lags else ""
 

@@ -151,7 +151,7 @@ async def pages(client: Client, databases: Sequence[int], route: Route) -> Async
         while True:
             reply: Any = await client.ask("SCAN", cursor, *words)
             cursor, keys = reply
-            # With a pattern a page may be empty, and has cost the node as much.
+            # With a pattern, an empty page costs the node as much as a full one.
             walked = len(keys) if route.match is None else max(route.count, len(keys))
             yield Page(client.address, database, keys, walked)
             if cursor == b"0":

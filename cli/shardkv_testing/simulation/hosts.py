@@ -87,7 +87,7 @@ class Host:
         elif len(primary.data) > len(self.data) and primary.data[: len(self.data)] == self.data:
             self.data, self.byte_at = list(primary.data), now
         elif primary.data != self.data:
-            self.copy_of = None  # another history: a full synchronisation next time
+            self.copy_of = None  # another history: a full sync next time
         elif now - self.byte_at >= 10:
             self.byte_at = now
 

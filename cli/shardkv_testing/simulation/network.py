@@ -308,7 +308,7 @@ class Cluster:
         first = shared_state(views[0])
         if not ids <= set(views[0].nodes):
             return False
-        # Check the last dissenter first: a full comparison takes seconds in a large cluster.
+        # Check the node that last disagreed first: a full comparison takes seconds in a large cluster.
         views.sort(key=lambda view: view.myself != self._dissenter)
         for view in views:
             if shared_state(view) != first:
@@ -422,7 +422,7 @@ class Cluster:
         target = self.by_ip.get(dial.ip)
         there = target.name if target is not None else ""
         if (host.name, there) in self.cuts or (there, host.name) in self.cuts:
-            return  # the SYN or its answer is swallowed: the dial hangs
+            return  # the SYN or its answer is dropped: the dial hangs
         if target is None or target.machine is None or dial.port != BUS_PORT:
             self._at(self._wire(), self._inform, host, life, LinkLost(dial.link))
             return
@@ -496,7 +496,7 @@ class Cluster:
 
 
 def _trace_entry(effect: Effect) -> bytes:
-    """An effect for the trace: enough to tell two histories apart."""
+    """An effect for the trace: enough to distinguish two histories."""
     if isinstance(effect, Persist | Route):
         view = effect.view
         told = (type(effect).__name__, view.current_epoch, len(view.nodes), view.assigned.bit_count(), view.state)

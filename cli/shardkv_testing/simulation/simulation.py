@@ -15,7 +15,7 @@ from ..keys import slot_of
 from .hosts import Host
 from .network import START, Cluster
 
-#: How long something may take before ``wait_until_ok`` gives up, in virtual seconds.
+#: The timeout of ``wait_until_ok``, in virtual seconds.
 PATIENCE: Final = 120.0
 STEP: Final = 0.05
 

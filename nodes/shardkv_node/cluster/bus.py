@@ -141,7 +141,7 @@ class Bus:
         if now - link.written_at < BURST:
             return
         link.written_at = now
-        with suppress(OSError):  # the writing task waits for room, or meets the error again
+        with suppress(OSError):  # the writing task waits for buffer space, or gets the same error
             sent = os.write(link.fd, link.queue[0])
             link.queued -= sent
             self._bytes_sent += sent

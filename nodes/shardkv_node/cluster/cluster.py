@@ -226,7 +226,7 @@ class ClusterNode:
         spoken = self.driver.spoken
         self.driver.lasts()
         if self.driver.spoken != spoken:
-            self._reactor.hasten()  # messages are to be sent
+            self._reactor.hasten()  # let the bus send its messages
         self._reactor.flush_woken()
 
     def _route(self, view: ClusterView) -> None:
@@ -304,7 +304,7 @@ class ClusterNode:
         until = order.until - self._clock() + clock.stopwatch()
         self._engine.replication.downstream.await_copies(replace(order, until=until))
         answers = self._engine.replication.answers
-        # While keys are refused there is nothing in a reply that could be lost.
+        # While key commands are refused, no reply can expose a write that could be lost.
         waits = answers.waits and not order.refusal
         self._reactor.hold_until_safe(answers if waits else None, abandon=order.abandon or bool(order.refusal))
 
@@ -366,7 +366,7 @@ class ClusterNode:
         spoken = self.driver.spoken
         reply = self.driver.order(order)
         if self.driver.spoken != spoken:
-            self._reactor.hasten()  # messages are to be sent
+            self._reactor.hasten()  # let the bus send its messages
         if isinstance(order, ResetNode) and was_replica and not isinstance(reply, ReplyError):
             self._file.settle()  # it stops replicating now
             self._engine.keys.empty()  # its keys were another node's
@@ -446,7 +446,7 @@ class ClusterNode:
         return self.machine.hesitates
 
     def part_from(self, nodes: frozenset[NodeId]) -> frozenset[tuple[str, int]]:
-        """Stop listening to these nodes and return their addresses."""
+        """Drop the bus messages of these nodes (DEBUG PARTITION) and return their addresses."""
         self._unreachable = nodes
         parted = [self.machine.view.nodes[node] for node in nodes if node in self.machine.view.nodes]
         return frozenset((node.ip, node.port or node.tls_port) for node in parted)

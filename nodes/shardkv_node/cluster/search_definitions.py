@@ -30,7 +30,7 @@ class SearchDefinitions:
         self._wanted = trio.Event()
 
     def view_changed(self, view: ClusterView, *, importing: bool = False) -> None:
-        """Look at a new view. ``importing``: an atomic slot migration to this node begins."""
+        """Handle a new view. ``importing``: an atomic slot migration to this node begins."""
         spare = view.me.is_primary and not view.me.slots and any(node.slots for node in view.nodes.values())
         before, self._state = self._state, (spare, bool(view.importing))
         if spare and (importing or before != self._state):

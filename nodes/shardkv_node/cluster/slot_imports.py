@@ -81,7 +81,7 @@ class SlotImports:
         return sorted(found.values(), key=lambda task: -task.create_time)
 
     def cancel(self, id: str) -> bool:
-        """Cancel a task or a migration, unless its slots have changed hands."""
+        """Cancel a task or a migration, unless its slots already have their new owner."""
         cancelled = self._jobs.cancel_named(id)
         if id in self._running and not self._is_done(self._tasks[id]):
             self._end(self._tasks[id], "canceled", "Cancelled due to user request")

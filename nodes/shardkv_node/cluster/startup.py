@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from ..process.logs import Log
 
-#: The bus port is this much above the client port unless ``cluster-port`` says otherwise.
+#: The bus port's offset from the client port, unless ``cluster-port`` is set.
 BUS_PORT_OFFSET = 10_000
 HIGHEST_PORT = 65_535
 

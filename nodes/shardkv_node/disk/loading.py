@@ -20,7 +20,7 @@ STEP_BYTES: Final = 1 << 18
 
 
 class LoadFault(Exception):
-    """A file cannot be loaded; ``str()`` is one line that says which, where, and why."""
+    """A file cannot be loaded; ``str()`` is one line with the file, the position and the reason."""
 
 
 def open_snapshot(path: Path) -> BinaryIO | None:

@@ -34,7 +34,7 @@ ABORT_SIGNAL: Final = signal.SIGUSR1
 
 
 class Report:
-    """The child's side of the pipe. ``report(keys)`` may be called as often as one likes."""
+    """The child's side of the pipe. ``report(keys)`` may be called at any rate."""
 
     def __init__(self, descriptor: int) -> None:
         self._descriptor = descriptor

@@ -1,6 +1,6 @@
 """Writes a snapshot atomically to a file, or to a descriptor.
 
-Both take the chunks of a ``shardkv.persist.rdb.writer.Snapshot`` and know nothing of forks; the same functions serve
+Both take the chunks of a ``shardkv.persist.rdb.writer.Snapshot`` and are independent of forks; the same functions serve
 SAVE in the node itself and BGSAVE in its child.
 """
 

@@ -1,7 +1,7 @@
 """Periodic jobs, all called by one task and at shared moments.
 
-Most of them find nothing to do most of the time. To wake a task of its own for each costs several times as much as the
-jobs themselves, and would be most of the CPU time of a node at rest.
+They usually have nothing to do. Waking a separate task for each would cost several times as much as the jobs
+themselves, and would be most of an idle node's CPU time.
 """
 
 from __future__ import annotations

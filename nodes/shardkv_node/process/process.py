@@ -58,7 +58,7 @@ def private_dirty_bytes() -> int:
 
 
 def trim_heap() -> None:
-    """Collect cycles, and have the C library give free memory back where it can (glibc)."""
+    """Collect cycles, and have the C library release free memory where it can (glibc)."""
     gc.collect()
     try:
         ctypes.CDLL(None).malloc_trim(0)

@@ -58,7 +58,7 @@ class Supervisor:
             return
         address = self._environment["NOTIFY_SOCKET"]
         if address.startswith("@"):
-            address = "\0" + address[1:]  # a name without a file
+            address = "\0" + address[1:]  # an abstract socket
         try:
             with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
                 sock.sendto(message.encode(), address)

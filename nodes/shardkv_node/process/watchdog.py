@@ -73,7 +73,7 @@ class Watchdog:
         faulthandler.dump_traceback_later(period, file=self._stacks)
 
     def _report(self) -> None:
-        """Log what the thread has seen, if anything."""
+        """Log the stack trace that the thread has captured, if any."""
         if self._stacks is None:
             return
         descriptor = self._stacks.fileno()

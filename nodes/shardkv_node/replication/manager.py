@@ -60,7 +60,7 @@ class LoggedOffset:
 
 
 class ReplicationManager:
-    """Implements ``shardkv.state.replication.replication.Transport``."""
+    """Implements ``shardkv.state.replication.transport.Transport``."""
 
     def __init__(
         self,
@@ -152,7 +152,8 @@ class ReplicationManager:
 
     async def _begin_snapshot(self) -> None:
         """Fork outside PSYNC, so that the other clients of that round get their replies first. The fork is the latency
-        event ``fork``, as when it follows ``repl-diskless-sync-delay``. Replicas may have come or gone meanwhile."""
+        event ``fork``, as when it follows ``repl-diskless-sync-delay``. Replicas may have connected or disconnected
+        meanwhile."""
         self._engine.time.begin(clock.unix_ms())
         order = self._replication.syncs.due_snapshot()
         if order is not None:

@@ -75,7 +75,7 @@ class ReplicaClient:
             try:
                 self._sock.shutdown(socket.SHUT_RDWR)
             except OSError:
-                pass  # it is lost already
+                pass  # already disconnected
 
     @property
     def _parted(self) -> bool:

@@ -191,7 +191,7 @@ class FileIntake:
                 yield None
             restore_definitions(engine, loader)
         except (RdbFault, OSError) as fault:
-            engine.keys.empty()  # a part of a data set is worse than none
+            engine.keys.empty()  # a partial data set must not be served
             raise IntakeFault(f"the snapshot cannot be loaded: {fault}") from None
 
     def _keep(self) -> None:

@@ -46,7 +46,7 @@ class Transfer:
         self.gone = False
 
     async def send(self, data: bytes, timeout: float) -> int:
-        """Send all of it; the bytes sent. Raises OSError, also when the replica takes none for ``timeout`` seconds."""
+        """Send all of it; the bytes sent. Raises OSError, also if the replica reads nothing for ``timeout`` seconds."""
         view = memoryview(data)
         while view:
             try:
@@ -90,7 +90,7 @@ class SnapshotSender:
         self._children = children
         self._log = log
         self._transfers: dict[int, Transfer] = {}
-        self._idle_file = False  #: a file is being written that is of use to replicas alone
+        self._idle_file = False  #: the file being written is only for replicas
 
     def make(self, order: Snapshot) -> None:
         """Start a snapshot, unless a child is running; it is then requested again soon."""
@@ -308,13 +308,13 @@ class SnapshotSender:
 
 
 def _is_apart(order: Snapshot) -> bool:
-    """Whether a snapshot leaves out what the node's own file must have."""
+    """Whether a snapshot is filtered, and so cannot be the node's own file."""
     lone = order.replicas[0]
     return lone.without_data or lone.without_functions
 
 
 class _Ending:
-    """Tells the pump how the child ended."""
+    """Passes the child's outcome to the task that reads the pipe."""
 
     def __init__(self) -> None:
         self.event = trio.Event()

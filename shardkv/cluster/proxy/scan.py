@@ -1,6 +1,6 @@
 """SCAN over all shards, from slot to slot.
 
-A cursor is a position in slot order and is valid on every node (``keyspace.database.scan``). The next slot's owner
+A cursor is a position in slot order and is valid on every node (``Database.scan``). The next slot's owner
 continues the scan, so keys that exist throughout are returned even if slots move. For a slot that migrates key by key,
 the source is scanned before the target, so a moving key is seen on one of them.
 """

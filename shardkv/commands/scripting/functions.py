@@ -113,7 +113,7 @@ def function_delete(ctx: Context, name: bytes) -> Simple:
     since="7.0.0",
     complexity="O(N) where N is the number of functions deleted",
     tips=_ALL_SHARDS,
-    raw=True,  # errors of its own
+    raw=True,  # it has its own errors
 )
 def function_flush(ctx: Context, words: list[bytes]) -> Simple:
     """Deletes all libraries."""
@@ -135,7 +135,7 @@ def function_flush(ctx: Context, words: list[bytes]) -> Simple:
     since="7.0.0",
     complexity="O(N) where N is the number of functions",
     tips=("nondeterministic_output_order",),
-    raw=True,  # errors of its own
+    raw=True,  # it has its own errors
 )
 def function_list(ctx: Context, words: list[bytes]) -> list[Any]:
     """Lists all libraries, or those whose name matches a pattern."""
@@ -198,7 +198,7 @@ def function_dump(ctx: Context) -> bytes:
     since="7.0.0",
     complexity="O(N) where N is the number of functions on the payload",
     tips=_ALL_SHARDS,
-    raw=True,  # errors of its own
+    raw=True,  # it has its own errors
 )
 def function_restore(ctx: Context, words: list[bytes]) -> Simple:
     """Loads the libraries of a dump: all of them or none."""

@@ -145,7 +145,7 @@ def script_show(ctx: Context, sha: bytes) -> bytes:
     complexity="O(N) for N cached scripts",
     tips=_ALL_NODES,
     history={"6.2.0": "Added the `ASYNC` and `SYNC` flushing mode modifiers."},
-    raw=True,  # errors of its own
+    raw=True,  # it has its own errors
 )
 def script_flush(ctx: Context, words: list[bytes]) -> Simple:
     """Removes all scripts from the script cache."""
@@ -174,7 +174,7 @@ def script_kill(ctx: Context) -> Simple:
     flags=Flags.NOSCRIPT,
     group="scripting",
     since="3.2.0",
-    raw=True,  # an error of its own
+    raw=True,  # it has its own error
 )
 def script_debug(ctx: Context, words: list[bytes]) -> Simple:
     """Turns the Lua debugger on or off for this connection."""

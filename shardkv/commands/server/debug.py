@@ -70,7 +70,7 @@ def debug(name: str, syntax: str, least: int, most: int | None) -> Callable[[Ver
 )
 def debug_(ctx: Context, words: list[bytes]) -> Reply:
     """A container for testing and inspection commands."""
-    refusal = refusal_of("debug", ctx.config, ctx.session)  # the fast path skips the gate
+    refusal = refusal_of("debug", ctx.config, ctx.session)  # a plain session skips the gates
     if refusal is not None:
         raise refusal
     found = _SUBCOMMANDS.get(words[1].upper())

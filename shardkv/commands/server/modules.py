@@ -75,6 +75,6 @@ def _load(ctx: Context, path: bytes, arguments: Sequence[bytes]) -> Simple:
 
 
 def _check_allowed(ctx: Context) -> None:
-    refusal = refusal_of("module", ctx.config, ctx.session)  # the fast path skips the gate
+    refusal = refusal_of("module", ctx.config, ctx.session)  # a plain session skips the gates
     if refusal is not None:
         raise refusal

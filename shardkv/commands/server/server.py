@@ -108,7 +108,9 @@ def swapdb(ctx: Context, first: bytes, second: bytes) -> Simple:
     numbers = [_named_index(first, "first"), _named_index(second, "second")]
     selected = ctx.session.db.index
     ctx.keys.swap(*numbers)
-    ctx.db = ctx.session.db = ctx.database(selected)  # ``swap`` knows only clients, not the session of an AOF replay
+    ctx.db = ctx.session.db = ctx.database(
+        selected
+    )  # ``swap`` updates only connected clients, not the session of an AOF replay
     ctx.dirty += 1
     return OK
 

@@ -62,7 +62,7 @@ def xack(ctx: Context, name: bytes, group_name: bytes, *words: bytes) -> int:
     complexity=("O(N) for N entries returned, or scanned with IDLE; the summary is O(C) for C consumers"),
     history={"6.2.0": "Added the `IDLE` option and exclusive range intervals."},
     tips=("nondeterministic_output",),
-    raw=True,  # two forms, told apart by the number of words
+    raw=True,  # two forms, distinguished by the number of arguments
 )
 def xpending(ctx: Context, words: list[bytes]) -> list[Any]:
     """Returns the pending entries list (PEL) of a consumer group: a summary, or the entries between two IDs."""

@@ -292,7 +292,7 @@ def _read_group(ctx: Context, request: _Request) -> Any:
         held, group, consumer = _enter(ctx, request, name)
         if id != _NEW:
             history = _history(ctx, request, held, group, consumer, id)
-            if history or request.limit.count:  # an empty list would say that nothing is pending
+            if history or request.limit.count:  # an empty list would mean that nothing is pending
                 found.append((name, history))
             continue
         entries: list[Any] = []

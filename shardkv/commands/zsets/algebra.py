@@ -86,7 +86,7 @@ class Request:
 
 
 def _read(ctx: Context, words: list[bytes], at: int, *, weights: bool, scores: bool, limit: bool = False) -> Request:
-    """Parse ``numkeys key [key ...] options`` from word ``at``; the flags say which options there are.
+    """Parse ``numkeys key [key ...] options`` from word ``at``; the flags select the allowed options.
 
     Raises ReplyError.
     """

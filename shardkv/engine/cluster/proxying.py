@@ -230,4 +230,4 @@ def _repeatable(command: Command) -> bool | None:
 
 
 def _wait_on(ctx: Context) -> None:
-    """No key of this node ends the wait."""
+    """The client blocks on no local key."""

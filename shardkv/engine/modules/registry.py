@@ -67,7 +67,7 @@ class Modules:
         return module.name
 
     def add(self, module: Module, path: str = "", arguments: Sequence[str] = ()) -> None:
-        """Load a module that is imported already. Raises ModuleError."""
+        """Load a module that is already imported. Raises ModuleError."""
         if module.name in self.tables.modules:
             raise ModuleError(f"a module named '{module.name}' is loaded already")
         options = parse_arguments(module, arguments)

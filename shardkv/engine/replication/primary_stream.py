@@ -95,7 +95,7 @@ class PrimaryFeed:
 
     @property
     def _stands_between(self) -> bool:
-        """Whether what comes next is the beginning of a request, and may be applied at once."""
+        """Whether the stream is at a request boundary, and may be applied at once."""
         engine = self._engine
         quiet = engine.readiness.pausing.until is None and not engine.observers.monitors.sessions
         return quiet and not self._upstream.raw_size and self.session.queue is None
@@ -200,7 +200,7 @@ class PrimaryFeed:
 
 
 def _whole(requests: list[list[bytes]]) -> int:
-    """How many of the requests are complete: all, or those before the MULTI whose EXEC has not come."""
+    """The number of complete requests: all, or those before a MULTI whose EXEC has not arrived."""
     opened = -1
     for at, words in enumerate(requests):
         if len(words) == 1:

@@ -21,7 +21,7 @@ _CRC: Final = Struct("<Q")
 _STRING: Final = bytes((opcodes.STRING,))
 _WRITTEN: Final = _VERSION.pack(opcodes.VERSION_WRITTEN)
 _FOOTER: Final = _VERSION.size + _CRC.size
-#: To send a shorter string as it is costs less than to compress it.
+#: Shorter strings are cheaper to send than to compress.
 SHORT_STRING: Final = 256
 _STRING_HEADS: Final = [_STRING + length_bytes(length) for length in range(SHORT_STRING)]
 
@@ -33,7 +33,7 @@ def dump(value: Any, config: Config, key: bytes = b"", *, whole: bool = False) -
 
 def dump_packed(value: Any, packing: Packing, key: bytes = b"", *, whole: bool = False) -> bytes:
     """Like ``dump``, with a ``Packing`` that can be reused for many values."""
-    if type(value) is bytes:  # the commonest by far
+    if type(value) is bytes:  # by far the most common
         body = _STRING + packing.text(value) + _WRITTEN
         return body + _CRC.pack(crc64(body))
     out = [b""]

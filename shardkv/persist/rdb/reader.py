@@ -35,7 +35,7 @@ class RdbReader:
     ``take(data, at)`` may consume any number of following keys itself, and returns the position after them.
 
     Valkey also saves the keys of slots that it is still importing. These belong to another node and are skipped, unless
-    ``keep_importing`` says that later writes follow the file and will complete or delete them.
+    ``keep_importing`` is set because later writes follow the file and will complete or delete them.
 
     ``feed`` takes chunks and gives events; ``finish`` is called when no more will come. Both raise RdbFault.
     """

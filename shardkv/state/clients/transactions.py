@@ -56,7 +56,7 @@ class Transactions:
             self._limits.weigh(session)
 
     def unwatch(self, session: Session) -> None:
-        """Forget what a session watches."""
+        """Remove a session's watches."""
         if session.watching:
             weighed = session.names_bytes
             self._watches.remove(session)
@@ -121,7 +121,7 @@ class Transactions:
         return encode(reply, session.resp3)
 
     def end(self, session: Session) -> None:
-        """Leave MULTI and forget the watches."""
+        """Leave MULTI and remove the watches."""
         session.queue = None
         session.queue_broken = False
         session.queue_bytes = 0

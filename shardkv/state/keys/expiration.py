@@ -78,7 +78,7 @@ class Expiring:
         self.cycles[database.index] = ExpireCycle(database)
 
     def swapped(self, first: int, second: int) -> None:
-        """Two databases have changed places."""
+        """Two databases were swapped."""
         cycles = self.cycles
         cycles[first], cycles[second] = cycles[second], cycles[first]
 

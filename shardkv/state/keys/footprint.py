@@ -141,7 +141,7 @@ class Footprint:
         elif more <= 0 and grown + self.beside < self._config.maxmemory:
             # The cause of the growth may have ended, so lower the estimate slowly.
             self._waste = max(LEAST_WASTE, self._waste - WASTE_STEP / WASTE_TRIALS)
-        if more > 0 or grown < self._grown_most * 3 // 4:  # much was given back to the system
+        if more > 0 or grown < self._grown_most * 3 // 4:  # much memory was released to the system
             self._grown_most = grown
         self._evicted = evicted
 

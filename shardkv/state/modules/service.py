@@ -31,13 +31,13 @@ class Service:
     # ---- changes of the keyspace
 
     def changed(self, db: int, keys: Iterable[bytes]) -> None:
-        """These followed keys may have changed: look at what they hold now."""
+        """These followed keys may have changed: read their current values."""
 
     def emptied(self, db: int) -> None:
         """A database is being flushed."""
 
     def swapped(self, a: int, b: int) -> None:
-        """Two databases were exchanged (SWAPDB)."""
+        """Two databases were swapped (SWAPDB)."""
 
     def loaded(self) -> None:
         """All keys were replaced by those of a snapshot or the AOF."""

@@ -25,9 +25,9 @@ from .service import Service
 
 T = TypeVar("T")
 
-#: Changed keys that are delivered between two looks at the clock.
+#: Changed keys delivered between two time checks.
 _BATCH: Final = 32
-#: A longer feed is cut down to this length whatever that takes, which slows writers down.
+#: A longer feed is drained to this length regardless of the time limit, which slows writers down.
 FEED_MAX: Final = 10_000
 TICK_MS: Final = 1000
 _DONE: Final = object()
@@ -125,7 +125,7 @@ class Services:
         self._each(lambda service: service.emptied(db))
 
     def swapped(self, a: int, b: int) -> None:
-        """Two databases were exchanged."""
+        """Two databases were swapped."""
         for db, keys in self.feed.take(len(self.feed)).items():
             for key in keys:
                 self.feed.add({a: b, b: a}.get(db, db), key)
@@ -212,7 +212,7 @@ class Services:
 
 
 def _report(service: Service, changed: dict[int, list[bytes]]) -> None:
-    """Tell a service of those changed keys that it follows."""
+    """Pass a service the changed keys that it follows."""
     keyspace = service.keyspace
     prefixes, types = keyspace.prefixes, keyspace.types
     for db, keys in changed.items():

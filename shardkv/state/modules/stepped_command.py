@@ -1,7 +1,7 @@
 """Runs commands that are generators (``Context.run_steps``).
 
 Between two slices, and while other shards answer, the client is blocked like one that waits for a key. The node may
-have changed meanwhile, so a write meets the gates again before each slice.
+have changed meanwhile, so a write passes the gates again before each slice.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from .steps import CHECKPOINT, AskShards, Steps
 
 #: How long a command runs before other clients are served.
 SLICE_SECONDS: Final = 0.004
-#: How often a write that has to wait looks again.
+#: The polling interval of a postponed write.
 _RETRY_MS: Final = 10
 _UNBLOCKED: Final = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
@@ -82,7 +82,8 @@ class SteppedCommand:
 
     @property
     def _blocked(self) -> Blocked | None:
-        """Its wait. A stored reference would make a cycle, which keeps the request's arguments in memory."""
+        """The client's blocked state. A stored reference would make a cycle, which keeps the request's arguments in
+        memory."""
         blocked = self._session.blocked
         return blocked if blocked is not None and blocked.attempt == self._resume else None
 

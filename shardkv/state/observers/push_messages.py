@@ -73,7 +73,7 @@ class Messages:
         self._interests.declare(Interest.MESSAGES, bool(self.tracking) or self.wanted is not None)
 
     def leave(self, session: Session) -> None:
-        """Forget what a client has subscribed to and what it may have cached."""
+        """Remove a client's subscriptions and tracking."""
         self.channels.forget(session)
         session.subscribed_bytes = 0
         self.tracking.leave(session.id)
@@ -199,7 +199,7 @@ class Messages:
             self._send(target, encode(Push([b"invalidate", keys]), True), last=True)
         elif tracking.redirect and target.subscribed:
             self._send(target, encode(Push([b"message", INVALIDATE_CHANNEL, keys]), False), last=True)
-        # Any other RESP2 connection could not tell the message from a reply.
+        # Any other RESP2 connection would mistake the message for a reply.
 
     # ---- sending
 

@@ -37,7 +37,7 @@ class Watches:
         self._interests.declare(Interest.WATCHES, bool(self._by_key))
 
     def remove(self, session: Session) -> None:
-        """Forget all that a session watches."""
+        """Remove all watches of a session."""
         for place in session.watching:
             held = self._by_key[place]
             del held[session]
@@ -66,7 +66,7 @@ class Watches:
         self._replaced(database.index, database, None)
 
     def exchanged(self, one: Database, two: Database) -> None:
-        """Two databases are about to change places."""
+        """Two databases are about to be swapped."""
         self._replaced(one.index, one, two)
         self._replaced(two.index, two, one)
 

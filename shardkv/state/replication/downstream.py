@@ -1,4 +1,5 @@
-"""The replication stream to this node's replicas. Without a backlog it is no sink, and costs writes nothing."""
+"""The replication stream to this node's replicas. Without a backlog it is not registered as a sink, and adds no cost to
+writes."""
 
 from __future__ import annotations
 

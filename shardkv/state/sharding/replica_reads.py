@@ -41,7 +41,7 @@ class ReplicaReads:
             self._readiness.update_lane()
 
     def route(self, readable: bytes) -> None:
-        """From now on these slots can be read here by who said READONLY, though another node serves them: 1 by slot."""
+        """Set the slots of the primary that READONLY clients may read here (1 by slot)."""
         if readable is not self._routed:
             self._routed = readable
             self._shard[:] = readable

@@ -1,4 +1,4 @@
-"""Chooses between the compiled inner loops and their plain twins."""
+"""Chooses between the compiled inner loops and their Python versions."""
 
 from __future__ import annotations
 

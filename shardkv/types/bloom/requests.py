@@ -32,7 +32,8 @@ def find_token(words: list[bytes], token: bytes, start: int) -> int:
 
 
 def insert_options(ctx: Context, words: list[bytes], known: Mapping[bytes, bool]) -> tuple[dict[bytes, bytes], int]:
-    """The options before ITEMS, and the index of the first item. ``known`` says which options take a value.
+    """The options before ITEMS, and the index of the first item. ``known`` maps each option to whether it takes a
+    value.
 
     As in Redis, the names can be abbreviated.
     """

@@ -1,4 +1,4 @@
-"""Counts the work of evaluating a path: when to pause, and when to give up."""
+"""Counts the work of evaluating a path, to pause it and to abort it."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _PER_BYTE: Final = 32
 
 
 class Budget:
-    """Stops paths such as ``$..*..*..*..*``, whose cost is out of all proportion to the document."""
+    """Stops paths such as ``$..*..*..*..*``, whose cost is disproportionate to the document."""
 
     __slots__ = ("_left", "_unpaused")
 

@@ -26,7 +26,7 @@ VALUES: Final = value("value", many=True)
 PER_MATCH: Final = "O(log N) for each value that the path visits"
 PER_BYTE: Final = f"{PER_MATCH}, plus the size of the values passed or returned"
 
-#: The first steps run without a look at the clock, so that a short command is never interrupted.
+#: The first steps run without a time check, so that a short command is never interrupted.
 _UNPAUSED: Final = range(16)
 
 

@@ -1,6 +1,6 @@
 """The index from labels to keys.
 
-It hears of series that are stored, but not of those that are deleted, so that other commands pay nothing for it.
+It is notified of stored series but not of deleted ones, so that it adds no cost to other commands.
 Queries therefore check each key that it names, and a sweep removes the entries of keys that are gone.
 """
 

@@ -15,7 +15,7 @@ from .codes import Code
 from .graph import TOP_LEVEL, Graph
 from .search import sound
 
-#: Since this version of an element the farthest of its links is stored.
+#: From this encoding version on, an element stores which link is the farthest.
 _FARTHEST_SINCE: Final = 1
 _SCALE_AND_LENGTH: Final = Struct("<ff")
 

@@ -115,7 +115,7 @@ def vinfo(ctx: Context, name: bytes) -> Any:
     flags=_SLOW,
     since="8.0.0",
     complexity="O(N) for N elements returned",
-    raw=True,  # an error of its own for the count
+    raw=True,  # the count has its own error
 )
 def vrandmember(ctx: Context, words: list[bytes]) -> Any:
     """Returns distinct random elements of a vector set. A negative count allows repeats and returns exactly that
@@ -142,7 +142,7 @@ def vrandmember(ctx: Context, words: list[bytes]) -> Any:
     flags=_SLOW,
     since="8.4.0",
     complexity="O(log(N)+M) for N elements of which M are returned",
-    raw=True,  # errors of its own
+    raw=True,  # it has its own errors
 )
 def vrange(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the elements of a vector set whose names lie in a range, in order."""

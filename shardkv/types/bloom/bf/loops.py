@@ -1,4 +1,4 @@
-"""The inner loops of Bloom filters; ``kernels.pyx`` has their compiled twins."""
+"""The inner loops of Bloom filters; ``kernels.pyx`` has the compiled versions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The inner loops of cuckoo filters; ``kernels.pyx`` has their compiled twins.
+"""The inner loops of cuckoo filters; ``kernels.pyx`` has the compiled versions.
 
 A table has a power of two of buckets, each of ``size`` slots. A slot is one byte: a fingerprint, or 0 if it is free.
 """

@@ -1,4 +1,4 @@
-"""The inner loops of t-digests; ``kernels.pyx`` has their compiled twins.
+"""The inner loops of t-digests; ``kernels.pyx`` has the compiled versions.
 
 They work on the first ``count`` nodes of two parallel arrays, whose weights add up to ``total``. Estimates treat the
 distribution as piecewise linear between the centres of the centroids; a centroid of weight 1 is an exact observation
@@ -11,7 +11,7 @@ from array import array
 from math import isfinite, log, pi
 from typing import Final
 
-#: Comparisons per node after which ``_sort`` gives up on quicksort. It is never reached up to a compression of 169.
+#: Comparisons per node after which ``_sort`` abandons quicksort. It is never reached up to a compression of 169.
 _SORT_BUDGET: Final = 512
 
 

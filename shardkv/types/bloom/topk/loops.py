@@ -1,4 +1,4 @@
-"""The inner loops of Top-K sketches; ``kernels.pyx`` has their compiled twins."""
+"""The inner loops of Top-K sketches; ``kernels.pyx`` has the compiled versions."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def _failures(chance: float, draw: float, trials: int) -> int:
 
 
 def _count_in(top: State, cell: int, fingerprint: int, increment: int) -> int:
-    """Count an item in one cell, wearing down another item's count first. Returns the item's count there."""
+    """Count an item in one cell, decaying another item's count first. Returns the item's count there."""
     table, owner, count = top.table, 2 * cell, 2 * cell + 1
     while table[count] and table[owner] != fingerprint:
         if increment:
