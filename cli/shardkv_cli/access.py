@@ -67,7 +67,7 @@ def access_options(command: Callable[..., R]) -> Callable[..., R]:
     ) -> R:
         for place in places_named():
             tls = tls or place.tls
-            if place.password is not None and not _typed("password"):
+            if place.password is not None and not _was_given("password"):
                 user, password = place.user, place.password
         context = tls_context(cacert, cert, key) if tls else None
         return command(*args, access=Access(password or None, user, timeout, context), **options)
@@ -75,7 +75,7 @@ def access_options(command: Callable[..., R]) -> Callable[..., R]:
     return with_access
 
 
-def _typed(parameter: str) -> bool:
+def _was_given(parameter: str) -> bool:
     """Whether an option was given on the command line. A URL there overrides the environment."""
     return click.get_current_context().get_parameter_source(parameter) is ParameterSource.COMMANDLINE
 

@@ -114,7 +114,7 @@ class Client:
         """
         try:
             await self._stream.send_all(b"SYNC\r\n")
-            line, data = await self._heading()
+            line, data = await self._first_line()
             if line[:1] != b"$" or not line[1:].isdigit():
                 raise Failure(f"{self.address} answered SYNC with: {line.decode('utf-8', 'replace').lstrip('-')}")
             size, got = int(line[1:]), 0
@@ -133,7 +133,7 @@ class Client:
         except (trio.BrokenResourceError, trio.ClosedResourceError):
             raise Failure(f"{self.address} closed the connection before the snapshot was complete") from None
 
-    async def _heading(self) -> tuple[bytes, bytes]:
+    async def _first_line(self) -> tuple[bytes, bytes]:
         """The first non-empty line and the bytes after it. Empty lines are keepalives while the snapshot is created."""
         data = b""
         while True:

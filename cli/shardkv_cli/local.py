@@ -125,10 +125,10 @@ async def make_cluster(places: Sequence[Address]) -> None:
         with Progress() as progress:
             await examine_and_apply(design, ACCESS, WHOLE_SECONDS, progress)
         return
-    await until_whole(places[0])
+    await until_healthy(places[0])
 
 
-async def until_whole(place: Address) -> Survey:
+async def until_healthy(place: Address) -> Survey:
     """Waits until a restarted cluster passes the check. Raises Failure."""
     deadline = trio.current_time() + WHOLE_SECONDS
     while True:
@@ -143,7 +143,7 @@ async def until_whole(place: Address) -> Survey:
         await trio.sleep(POLL_SECONDS)
 
 
-def tell(ports: Sequence[int], folder: Path) -> None:
+def print_cluster(ports: Sequence[int], folder: Path) -> None:
     """Prints the node table and how to connect to and stop the cluster."""
     seen = run(lambda: survey(addresses(ports)[0], ACCESS))
     show(nodes_table(seen.nodes, title="The local cluster"))
@@ -196,7 +196,7 @@ def start(folder: Path, port: int, node_command: str | None, modules: Sequence[s
         if modules:
             raise Failure("the local cluster is already running; stop it first to load modules")
         show("The local cluster is already running.")
-        tell(record.ports, folder)
+        print_cluster(record.ports, folder)
         return
     if record is not None and record.living:
         raise Failure("nodes of an earlier start still run without their launcher; run stop to end them")
@@ -212,7 +212,7 @@ def start(folder: Path, port: int, node_command: str | None, modules: Sequence[s
     except BaseException:
         stop_unfinished(launcher)
         raise
-    tell([place.port for place in places], folder)
+    print_cluster([place.port for place in places], folder)
 
 
 def stop_unfinished(launcher: subprocess.Popen[bytes]) -> None:
@@ -247,7 +247,7 @@ def status(folder: Path) -> None:
     if record is None or not record.launcher.alive or not record.nodes:
         show("No local cluster is running.")
         sys.exit(PROBLEM)
-    tell(record.ports, folder.absolute())
+    print_cluster(record.ports, folder.absolute())
 
 
 if __name__ == "__main__":

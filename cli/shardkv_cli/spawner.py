@@ -166,9 +166,9 @@ class _Parent:
                     return
                 *lines, rest = (rest + data).split(b"\n")
                 for line in lines:
-                    self._obey(json.loads(line))
+                    self._handle(json.loads(line))
 
-    def _obey(self, order: dict[str, Any]) -> None:
+    def _handle(self, order: dict[str, Any]) -> None:
         if "signal" in order:
             if order["pid"] in self._running:  # an unreaped process keeps its pid
                 os.kill(order["pid"], order["signal"])
@@ -181,7 +181,7 @@ class _Parent:
         if not pid:
             for end in (self._control.detach(), self._wakes, self._tells):
                 os.close(end)
-            _become(self._start, order)
+            _run_node(self._start, order)
         self._running.add(pid)
         self._control.sendall(_line(pid=pid))
 
@@ -201,7 +201,7 @@ class _Parent:
             os.waitpid(pid, 0)
 
 
-def _become(start: Callable[[list[str]], int], order: dict[str, Any]) -> NoReturn:
+def _run_node(start: Callable[[list[str]], int], order: dict[str, Any]) -> NoReturn:
     """Run a node in the forked child."""
     code = 1
     try:

@@ -60,8 +60,8 @@ class ClusterServer(Server):
 
     def facts(self) -> dict[str, str]:
         """CLUSTER INFO and INFO replication. Raises OSError when it is down."""
-        told = [*self.request("CLUSTER", "INFO").splitlines(), *self.request("INFO", "replication").splitlines()]
-        return dict(line.split(":", 1) for line in told if ":" in line)
+        reported = [*self.request("CLUSTER", "INFO").splitlines(), *self.request("INFO", "replication").splitlines()]
+        return dict(line.split(":", 1) for line in reported if ":" in line)
 
     def table(self) -> list[NodeLine]:
         """Its CLUSTER NODES table."""
@@ -195,8 +195,8 @@ class Cluster(Started):
 
     def replicas_of(self, node: ClusterServer) -> list[ClusterServer]:
         """The running replicas of a primary."""
-        told = {line.split()[0] for line in self._up()[0].request("CLUSTER", "REPLICAS", node.id)}
-        return [other for other in self.nodes if other.id in told and not other.ended]
+        reported = {line.split()[0] for line in self._up()[0].request("CLUSTER", "REPLICAS", node.id)}
+        return [other for other in self.nodes if other.id in reported and not other.ended]
 
     def is_ok(self) -> bool:
         """Whether all running nodes report ok and agree on the slot owners, the owners are running, and every replica
@@ -295,8 +295,8 @@ class Cluster(Started):
     @staticmethod
     def _moved(source: ClusterServer, slot: int) -> bool:
         """Whether the last move of a slot has ended. Raises ServerFault if that failed."""
-        for told in source.request("CLUSTER", "GETSLOTMIGRATIONS"):
-            job = dict(zip(told[::2], told[1::2], strict=True))
+        for reported in source.request("CLUSTER", "GETSLOTMIGRATIONS"):
+            job = dict(zip(reported[::2], reported[1::2], strict=True))
             if job["slot_ranges"] == f"{slot}-{slot}":
                 if job["state"] in ("failed", "canceled"):
                     raise ServerFault(f"slot {slot} could not be moved: {job['message']}")

@@ -143,7 +143,7 @@ class EngineHost:
     def has_logins(self) -> bool:
         """Whether a password or a user has been configured."""
         users = self.engine.clients.access.users
-        return not users.default.lets_everybody_in or any(user is not users.default for user in users)
+        return not users.default.is_passwordless or any(user is not users.default for user in users)
 
     def set_reachable(self, reachable: bool) -> None:
         """End an outage, or begin one, which closes all connections."""

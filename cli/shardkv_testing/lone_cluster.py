@@ -54,8 +54,8 @@ class LoneCluster:
         self._route()
         return next(effect.reply for effect in effects if isinstance(effect, Answer))
 
-    def when_lasting(self, told: Callable[[], None]) -> None:
-        told()
+    def when_lasting(self, callback: Callable[[], None]) -> None:
+        callback()
 
     def depart(self) -> None:
         """No keys are ever migrated."""

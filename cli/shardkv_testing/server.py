@@ -181,12 +181,12 @@ class Server(Started):
     def answers(self) -> bool:
         """Whether this process, rather than another on its port, is serving clients."""
         try:
-            told: str = self.request("INFO", "server", "persistence")
+            reported: str = self.request("INFO", "server", "persistence")
         except OSError:
             return False
         except ReplyError as refusal:
             return not refusal.text.startswith("LOADING")
-        return f"process_id:{self.pid}\r\n" in told and "\nloading:1" not in told
+        return f"process_id:{self.pid}\r\n" in reported and "\nloading:1" not in reported
 
     # ---- connecting
 
@@ -304,8 +304,8 @@ class _Options(MutableMapping[str, str]):
         self._server = server
 
     def _asked(self, pattern: str) -> dict[str, str]:
-        told = self._server.request("CONFIG", "GET", pattern)
-        return dict(zip(told[::2], told[1::2], strict=True))
+        reported = self._server.request("CONFIG", "GET", pattern)
+        return dict(zip(reported[::2], reported[1::2], strict=True))
 
     def __getitem__(self, name: str) -> str:
         return self._asked(name.replace("_", "-"))[name.replace("_", "-")]

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from shardkv.config import Config, ConfigFault, Line, cmdline, conffile
-from shardkv.config.texts import doubt
+from shardkv.config.texts import encoding_warning
 from shardkv.engine.engine import Engine
 from shardkv.engine.modules.tables import load_config, tables_of
 from shardkv.keyspace.table import seed_hash
@@ -45,7 +45,7 @@ from .process.supervision import Supervisor
 from .process.timers import (
     expire_keys,
     free_values,
-    rest_values,
+    pack_values,
     sample,
     sweep_clients,
     watch_memory,
@@ -91,10 +91,11 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
             raise StartFault(str(fault)) from fault
         return 1
     except OSError as error:  # any system error without a more specific message
-        told = f"the node cannot start: {error.strerror or error}" + (f" ({error.filename})" if error.filename else "")
-        log("warning", told)
+        where = f" ({error.filename})" if error.filename else ""
+        message = f"the node cannot start: {error.strerror or error}{where}"
+        log("warning", message)
         if log.path:
-            raise StartFault(told) from error
+            raise StartFault(message) from error
         return 1
     code = trio.run(node.serve)
     if node.fault is not None and log.path:
@@ -124,7 +125,7 @@ def prepare(config: Config, lines: Sequence[Line]) -> Log:
     except OSError as error:
         raise fault_of("logfile", lines, error) from error
     for line in lines:
-        if remark := doubt(line.source, line.number, line.text):
+        if remark := encoding_warning(line.source, line.number, line.text):
             log("warning", remark)
     return log
 
@@ -270,7 +271,7 @@ class Node:
                 self.engine, self.reactor, config, log, Path(config.cluster_config_file), self.world.tls
             )
             self.cluster.open()
-            self.replication.client.may_dial = self.cluster.may_copy
+            self.replication.client.may_dial = self.cluster.may_sync
         self.engine.time.begin(clock.unix_ms())
         self.engine.readiness.snapshots.last_save = self.world.started // 1000
         self._show_banner()
@@ -338,11 +339,11 @@ class Node:
                 nursery.start_soon(sweep_clients, self.reactor)
                 nursery.start_soon(watch_memory, self.engine, self.reactor)
                 nursery.start_soon(sample, self.engine)
-                nursery.start_soon(self._obey_signals, signals)
+                nursery.start_soon(self._handle_signals, signals)
                 nursery.start_soon(self._load_and_start, nursery)
                 await self.world.stopping.wait()
                 nursery.cancel_scope.cancel()
-        self._say_goodbye()
+        self._clean_up()
         return 0 if self.fault is None else 1
 
     async def _load_and_start(self, nursery: trio.Nursery) -> None:
@@ -365,7 +366,7 @@ class Node:
         nursery.start_soon(self.replication.run)
         nursery.start_soon(expire_keys, self.engine, self.reactor)
         nursery.start_soon(free_values, self.engine)
-        nursery.start_soon(rest_values, self.engine)
+        nursery.start_soon(pack_values, self.engine)
         nursery.start_soon(slow_down_when_idle, self.engine)
         nursery.start_soon(self._service_jobs.run, self.reactor)
         nursery.start_soon(self.snapshots.run)
@@ -378,7 +379,7 @@ class Node:
             self.log("notice", "Ready to accept connections unix")
         self.supervisor.ready()
 
-    async def _obey_signals(self, signals: AsyncIterator[int]) -> None:
+    async def _handle_signals(self, signals: AsyncIterator[int]) -> None:
         async for number in signals:
             if number == signal.SIGHUP:
                 continue  # keep running when the terminal closes
@@ -398,7 +399,7 @@ class Node:
                 stopping.by_signal = False  # the log has the reason, and the node goes on, as Redis does
             self.reactor.flush_woken()
 
-    def _say_goodbye(self) -> None:
+    def _clean_up(self) -> None:
         self.supervisor.stopping()
         self.engine.replication.flush()
         self.reactor.close_all()

@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 
 
 #: How long INFO's process memory figures are cached.
-WEIGHED_MS: Final = 100
+MEMORY_CACHE_MS: Final = 100
 #: The platform for INFO; Python is slow to determine it.
 _OS: Final = f"{platform.system()} {platform.release()} {platform.machine()}"
 _PYTHON, _COMPILER = platform.python_version(), platform.python_compiler()
@@ -84,7 +84,7 @@ class NodeWorld:
         self.on_options_changed: list[Callable[[frozenset[str]], None]] = []
         self.peak_memory = self.peak_at = 0
         self.startup_memory = 0
-        self._resident = self._weighed_at = 0
+        self._resident = self._measured_at = 0
         self.children = Children(log)
         self._log = log
 
@@ -330,19 +330,19 @@ class NodeWorld:
         """Unix time in microseconds (TIME)."""
         return clock.unix_us()
 
-    def _weigh(self) -> None:
+    def _measure_memory(self) -> None:
         """Read the process's memory size, at most ten times a second."""
         now = clock.unix_ms()
-        if 0 <= now - self._weighed_at < WEIGHED_MS:
+        if 0 <= now - self._measured_at < MEMORY_CACHE_MS:
             return
-        self._weighed_at = now
+        self._measured_at = now
         self._resident = process.resident_bytes()
         if self._resident > self.peak_memory:
             self.peak_memory, self.peak_at = self._resident, now
 
     def facts(self) -> Facts:
         """The process's figures for INFO."""
-        self._weigh()
+        self._measure_memory()
         system, user, children_system, children_user = process.cpu_seconds()
         return {
             "pid": os.getpid(),

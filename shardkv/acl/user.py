@@ -55,7 +55,7 @@ class User:
         )
 
     @property
-    def lets_everybody_in(self) -> bool:
+    def is_passwordless(self) -> bool:
         """Whether the user is enabled and needs no password."""
         return self.enabled and self.needs_no_password
 
@@ -122,6 +122,6 @@ class User:
         return f"user {to_text(self.name)} {self.shown()}"
 
 
-def nobody() -> User:
+def unknown_user() -> User:
     """A stand-in for an unknown user, so that authentication fails in the same time."""
     return User(b"")

@@ -10,7 +10,7 @@ from ..config.quoting import to_bytes, to_text
 from .catalog import Catalog
 from .rules import UNKNOWN, RuleFault, Unmatched, apply, is_name, joined
 from .selector import Selector
-from .user import User, nobody
+from .user import User, unknown_user
 
 DEFAULT: Final = b"default"
 
@@ -59,7 +59,7 @@ class Users:
     def authenticated(self, name: bytes, password: bytes) -> User | None:
         """The user with this name and password. An unknown name takes as long as a wrong password."""
         user = self._by_name.get(name)
-        return user if (user or nobody()).accepts(password) else None
+        return user if (user or unknown_user()).accepts(password) else None
 
     # ---- changing
 

@@ -181,7 +181,9 @@ def _set_slot_migrating(core: Core, order: SetSlotMigrating) -> Reply:
     if target.is_replica:
         raise ReplyError("ERR Target node is not a master")
     # From now on the target may claim the slot, even if this node took it from that same target.
-    core.view = core.view.for_good(1 << order.slot).but(migrating={**core.view.migrating, order.slot: target.id})
+    core.view = core.view.without_taken_mark(1 << order.slot).but(
+        migrating={**core.view.migrating, order.slot: target.id}
+    )
     return OK
 
 
@@ -248,7 +250,7 @@ def _take_slots(core: Core, order: TakeSlots) -> Reply:
 
 def _offer_slots(core: Core, order: OfferSlots) -> Reply:
     if order.withdrawn:
-        core.view = core.view.no_more_offered(order.target, order.slots)
+        core.view = core.view.withdraw_offer(order.target, order.slots)
     else:
         known(core, order.target, f"ERR Unknown node {order.target}")
         core.view = core.view.offer(order.target, order.slots)

@@ -84,7 +84,7 @@ class Core:
         self.forgotten: dict[NodeId, float] = {}
         self.agenda: list[tuple[float, int, NodeId]] = []
         self.next_random_ping = now
-        self.telling_since, self.told = now, 0
+        self.gossip_since, self.gossip_pings = now, 0
         self.health_due = now
         self.news_due = float("inf")
         self.address_confirmed = False
@@ -99,7 +99,7 @@ class Core:
         self._packed: tuple[int, bytes] = (0, pack_bitmap(0))
         for node in view.nodes.values():
             if node.id != view.myself:
-                self._attend(node)
+                self._add_peers(node)
 
     # The node table -------------------------------------------------------------------------------------------------
 
@@ -107,9 +107,9 @@ class Core:
         """Add nodes to the view and schedule an immediate check of each."""
         self.view = self.view.with_nodes(nodes)
         for node in nodes:
-            self._attend(node)
+            self._add_peers(node)
 
-    def _attend(self, node: Node) -> None:
+    def _add_peers(self, node: Node) -> None:
         # pong_received starts at now, so the time before a node was known does not count as silence.
         peer = self.peers[node.id] = Peer(node.id, born=self.now, pong_received=self.now, fail_time=self.now)
         self.ids.append(node.id)

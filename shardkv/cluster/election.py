@@ -45,13 +45,13 @@ def campaign(core: Core) -> None:
     core.election_due = float("inf")
     me = core.view.me
     primary = core.view.nodes.get(me.primary or "")
-    if primary is None or not _vacant(core, me, primary):
+    if primary is None or not _needs_failover(core, me, primary):
         core.candidacy = None
         return
     ordered = core.takeover_ordered
     candidacy = core.candidacy
     if candidacy is None or candidacy.primary != primary.id:
-        if not ordered and not _fit(core, primary):
+        if not ordered and not _is_fresh(core, primary):
             core.candidacy = None
             return
         candidacy = core.candidacy = _enter(core, primary)
@@ -71,14 +71,14 @@ def campaign(core: Core) -> None:
         core.election_due = asked if candidacy.epoch else candidacy.election_at
 
 
-def _vacant(core: Core, me: Node, primary: Node) -> bool:
+def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
     """Whether the primary needs replacing and this replica is eligible."""
     if not primary.slots or not may_stand(core):
         return False
     return core.takeover_ordered or bool(primary.flags & FAIL and not me.flags & NOFAILOVER)
 
 
-def _fit(core: Core, primary: Node) -> bool:
+def _is_fresh(core: Core, primary: Node) -> bool:
     """Whether this replica's data is recent enough for a failover."""
     peer = core.peers[primary.id]
     stale = core.replica_staleness.staleness(max(peer.data_received, peer.seen_alive))
@@ -182,10 +182,10 @@ def receive_vote(core: Core, voter: Peer, header: Header) -> None:
 def _count(core: Core, candidacy: Candidacy) -> None:
     if len(candidacy.votes) >= core.view.quorum:
         core.log("notice", f"Failover election won: I'm the new master, epoch {candidacy.epoch}.")
-        take_place(core, candidacy.primary, candidacy.epoch)
+        replace_primary(core, candidacy.primary, candidacy.epoch)
 
 
-def take_place(core: Core, primary: NodeId, epoch: int) -> None:
+def replace_primary(core: Core, primary: NodeId, epoch: int) -> None:
     """Take over all slots of ``primary`` under ``epoch`` and broadcast the change."""
     slots = core.view.nodes[primary].slots
     moves = (core.view.migrating, core.view.importing)

@@ -26,10 +26,10 @@ _REPORT_LIFE = 2
 def reports(core: Core, peer: Peer) -> int:
     """The number of failure reports for a node, after dropping expired ones."""
     horizon = core.now - _REPORT_LIFE * core.settings.node_timeout
-    told = peer.reports
-    while told and next(iter(told.values())) < horizon:  # oldest first
-        del told[next(iter(told))]
-    return len(told)
+    received = peer.reports
+    while received and next(iter(received.values())) < horizon:  # oldest first
+        del received[next(iter(received))]
+    return len(received)
 
 
 def suspect(core: Core, peer: Peer) -> None:

@@ -18,7 +18,7 @@ _SKEW = 0.5
 """Timestamps more than this many seconds in the future are ignored."""
 _TIME_TO_ANSWER = 0.25
 """Seconds for which a pending connect is not interrupted by an address from gossip."""
-_TOLD_MAX = 32
+_GOSSIP_PINGS_MAX = 32
 """Pings per second that may carry gossip. Bounds its cost at any cluster size."""
 _SILENT = PFAIL | UNKNOWN_YET
 
@@ -33,7 +33,7 @@ def ping(core: Core, peer: Peer) -> None:
         peer.ping_sent = core.now
 
 
-def ping_lightly(core: Core, peer: Peer) -> None:
+def ping_without_gossip(core: Core, peer: Peer) -> None:
     """Ping a peer without sending or requesting gossip."""
     assert peer.link is not None
     core.send(peer.link, Ping(core.header, briefly=True))
@@ -45,13 +45,13 @@ def ping_lightly(core: Core, peer: Peer) -> None:
 def may_gossip(core: Core) -> bool:
     """Whether the next ping may carry gossip; only the first few per second do. Otherwise a node that joins a thousand
     others would spend seconds exchanging the same entries with each."""
-    if core.now >= core.telling_since + 1.0:
-        core.telling_since, core.told = core.now, 0
-    core.told += 1
-    return core.told <= _TOLD_MAX
+    if core.now >= core.gossip_since + 1.0:
+        core.gossip_since, core.gossip_pings = core.now, 0
+    core.gossip_pings += 1
+    return core.gossip_pings <= _GOSSIP_PINGS_MAX
 
 
-def tell_replicas(core: Core, primary: Node) -> None:
+def notify_replicas(core: Core, primary: Node) -> None:
     """Notify a primary's replicas at once that it is suspected, since they must act when a majority agrees."""
     if not (core.view.me.votes and primary.slots):
         return
@@ -111,7 +111,7 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
         peer = peers.get(entry.id)
         if peer is None:
             if entry.id != myself:
-                _note_stranger(core, entry, strangers)
+                _add_unknown(core, entry, strangers)
             continue
         failing = entry.flags & FAILING
         if peer.seen_alive < entry.pong_received <= latest:
@@ -130,7 +130,7 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
         core.admit(list(strangers.values()))
 
 
-def _note_stranger(core: Core, entry: GossipEntry, strangers: dict[NodeId, Node]) -> None:
+def _add_unknown(core: Core, entry: GossipEntry, strangers: dict[NodeId, Node]) -> None:
     if entry.flags & UNKNOWN_YET or core.forgotten.get(entry.id, 0.0) > core.now or not valid_entry(entry):
         return
     strangers[entry.id] = Node(
@@ -165,7 +165,7 @@ def forgotten(core: Core) -> tuple[tuple[NodeId, float], ...]:
     return tuple((node, until - core.now) for node, until in core.forgotten.items())
 
 
-def forget_too(core: Core, pairs: tuple[tuple[NodeId, float], ...]) -> None:
+def apply_forgotten(core: Core, pairs: tuple[tuple[NodeId, float], ...]) -> None:
     """Forget the nodes that a peer has forgotten, except this node and its primary."""
     for node, seconds in pairs:
         if node in core.peers and node != core.view.me.primary and valid_id(node) and 0 < seconds <= 3600:

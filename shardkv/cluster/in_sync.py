@@ -73,11 +73,11 @@ class AwaitCopies:
 
 @dataclass(frozen=True, slots=True)
 class CopyState:
-    """The progress of a connected replica that has identified its copy. ``near``: it lacks only the latest writes.
+    """The progress of a connected replica that has identified its copy. ``caught_up``: it lacks only the latest writes.
     ``whole``: the last ``AwaitCopies`` includes it, and it has every write that may have been acknowledged. ``late``:
     seconds for which its acknowledgement has been outstanding."""
 
     copy: Copy
-    near: bool
+    caught_up: bool
     whole: bool
     late: float

@@ -20,7 +20,7 @@ class Leadership:
     """The ids of other nodes' copies, as reported since the start."""
     promises: dict[str, tuple[NodeId, float]] = field(default_factory=dict)
     """The leases granted, by shard: the leader, and until when no other node gets a vote."""
-    told: AwaitCopies = field(default_factory=lambda: AwaitCopies((), 0, float("inf")))
+    last_order: AwaitCopies = field(default_factory=lambda: AwaitCopies((), 0, float("inf")))
     """The last ``AwaitCopies`` sent to the engine."""
     replicas: tuple[CopyState, ...] = ()
     awaited: int = 0

@@ -71,19 +71,19 @@ def uncertain(core: Core) -> list[Copy]:
         return []
     others = [copy for copy in noted.copies if copy.node != myself and copy.node in core.view.nodes]
     if noted.names(myself):
-        return [copy for copy in others if _is_whole(core, copy)]
-    return [copy for copy in others if not _came_back_empty(core, copy)]
+        return [copy for copy in others if _may_be_intact(core, copy)]
+    return [copy for copy in others if not _restarted_empty(core, copy)]
 
 
-def _is_whole(core: Core, copy: Copy) -> bool:
+def _may_be_intact(core: Core, copy: Copy) -> bool:
     """Whether a copy may still be intact, as far as this node knows."""
     return core.leadership.lives.get(copy.node, copy.life) == copy.life
 
 
-def _came_back_empty(core: Core, copy: Copy) -> bool:
+def _restarted_empty(core: Core, copy: Copy) -> bool:
     """Whether a node restarted without its data, which makes this node's copy the better one."""
     loaded = bool(core.leadership.lives.get(copy.node))
-    return loaded and not _is_whole(core, copy) and not core.peers[copy.node].keys and core.keys > 0
+    return loaded and not _may_be_intact(core, copy) and not core.peers[copy.node].keys and core.keys > 0
 
 
 def lead_shard(core: Core) -> None:
@@ -101,7 +101,7 @@ def lead_shard(core: Core) -> None:
     if lead.life and not lead.term:
         _request_leadership(core)
     if lead.term:
-        _tend_set(core)
+        _maintain_set(core)
     _update_awaited(core)
 
 
@@ -109,7 +109,7 @@ def _retire(core: Core) -> None:
     """Stop leading, because another node owns the slots or quorum durability is off. In the first case held replies are
     discarded, so the next leader need not wait for the lease to expire."""
     lead = core.leadership
-    waited = lead.told.copies != () or lead.told.until < _NEVER
+    waited = lead.last_order.copies != () or lead.last_order.until < _NEVER
     _answer(core, (), _NEVER, abandon=waited and not core.view.me.votes)
     if lead.term and lead.settled and core.view.me.is_replica:
         noted = core.view.in_sync.get(core.view.me.shard_id)
@@ -164,7 +164,7 @@ def _request_leadership(core: Core) -> None:
         return
     lead.ask_at = lead.due = core.now + (_ASK_SOON if core.now < lead.since + _ROUND else _ASK_AGAIN)
     doubts = uncertain(core)
-    all_restarted = not any(_is_whole(core, copy) for copy in doubts)
+    all_restarted = not any(_may_be_intact(core, copy) for copy in doubts)
     for copy in doubts:
         if all_restarted or lead.lives.get(copy.node) == copy.life:
             _send(core, copy.node, StepAside(core.header))
@@ -195,7 +195,7 @@ def _request_leadership(core: Core) -> None:
 # Leading ------------------------------------------------------------------------------------------------------------
 
 
-def _tend_set(core: Core) -> None:
+def _maintain_set(core: Core) -> None:
     """Have the nodes record the in-sync set, and renew the lease."""
     lead, view = core.leadership, core.view
     noted = view.in_sync[view.me.shard_id]
@@ -221,7 +221,7 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
     lead = core.leadership
     members = noted.copies if noted.number else ()
     patience = core.settings.node_timeout / 2
-    certain = lead.awaited == lead.told.serial
+    certain = lead.awaited == lead.last_order.serial
     return (
         Copy(core.view.myself, lead.life),
         *(
@@ -251,17 +251,17 @@ def _update_awaited(core: Core) -> None:
     until = backed + settings.node_timeout * (1 - DRIFT) if backed is not None else 0.0
     others = None
     if lead.settled is not None:
-        near = (state.copy for state in lead.replicas if state.near)
-        awaited = dict.fromkeys((*lead.settled, *lead.asked, *near))
+        caught_up = (state.copy for state in lead.replicas if state.caught_up)
+        awaited = dict.fromkeys((*lead.settled, *lead.asked, *caught_up))
         others = tuple(sorted(copy for copy in awaited if copy.node != core.view.myself))
         if until > core.now:
             lead.trouble_at = until
     if core.now < lead.trouble_at < _NEVER:
         lead.due = min(lead.due, lead.trouble_at)
-    _answer(core, others, until, _trouble(core) if core.now >= lead.trouble_at else "")
+    _answer(core, others, until, _refusal_reason(core) if core.now >= lead.trouble_at else "")
 
 
-def _trouble(core: Core) -> str:
+def _refusal_reason(core: Core) -> str:
     doubts = uncertain(core)
     if doubts:
         names = ", ".join(copy.node for copy in doubts)
@@ -272,8 +272,8 @@ def _trouble(core: Core) -> str:
 def _answer(
     core: Core, copies: tuple[Copy, ...] | None, until: float, refusal: str = "", *, abandon: bool = False
 ) -> None:
-    told = core.leadership.told
-    if (copies, until, refusal) != (told.copies, told.until, told.refusal):
-        serial = told.serial + (copies != told.copies)
-        core.leadership.told = AwaitCopies(copies, serial, until, refusal, abandon)
-        core.out.append(core.leadership.told)
+    last_order = core.leadership.last_order
+    if (copies, until, refusal) != (last_order.copies, last_order.until, last_order.refusal):
+        serial = last_order.serial + (copies != last_order.copies)
+        core.leadership.last_order = AwaitCopies(copies, serial, until, refusal, abandon)
+        core.out.append(core.leadership.last_order)

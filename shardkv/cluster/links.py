@@ -15,7 +15,7 @@ from heapq import heappop
 
 from .core import Core
 from .failure_detection import suspect
-from .gossip import may_gossip, ping, ping_lightly, ping_random_peer, tell_replicas
+from .gossip import may_gossip, notify_replicas, ping, ping_random_peer, ping_without_gossip
 from .nodes import FAILING, HANDSHAKE, NOADDR, Node
 from .peers import Peer
 from .write_lease import RENEWAL, partners
@@ -66,7 +66,7 @@ def link_up(core: Core, peer: Peer) -> None:
     if peer.meet or may_gossip(core):
         ping(core, peer)
     else:
-        ping_lightly(core, peer)
+        ping_without_gossip(core, peer)
     if core.view.nodes[peer.id].flags & HANDSHAKE:
         core.schedule_check(peer, core.now + _GREET_EVERY)
 
@@ -95,7 +95,7 @@ def _look(core: Core, peer: Peer) -> None:
         core.dial(peer)
     if peer.ping_sent and not node.flags & (FAILING | HANDSHAKE) and core.now >= _silent_since(peer) + timeout:
         suspect(core, peer)
-        tell_replicas(core, node)
+        notify_replicas(core, node)
     moment = _next_look(core, core.view.nodes[peer.id], peer, timeout)
     if moment < _NEVER:
         core.schedule_check(peer, max(moment, core.now + _AGAIN))
@@ -111,13 +111,13 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
         elif core.now >= peer.last_gossip + timeout / 2 and may_gossip(core):
             ping(core, peer)
         else:
-            ping_lightly(core, peer)
+            ping_without_gossip(core, peer)
     elif peer.link is not None and core.now >= _link_stale_at(peer, timeout):
         core.cut(peer.link)
         peer.redial_at = core.now
     elif peer.link_up and core.now >= peer.last_ping + timeout / 2:
         # The peer is active on its own link but has not answered on ours: the ping may have been lost.
-        ping_lightly(core, peer)
+        ping_without_gossip(core, peer)
 
 
 def _ping_due(core: Core, peer: Peer, timeout: float) -> float:

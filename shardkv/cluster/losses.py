@@ -47,7 +47,7 @@ def settle_losses(core: Core, owner: Node) -> None:
 
 def hand_over(core: Core, owner: NodeId, slots: int) -> None:
     """Another node owns these slots and has received all of their keys: delete them here."""
-    view = core.view.no_more_offered(owner, slots)
+    view = core.view.withdraw_offer(owner, slots)
     core.view = view.but(strays=view.strays | slots)
     core.out.append(DropSlots(slots_of(slots)))
 
@@ -89,7 +89,7 @@ def _led(core: Core) -> bool:
     return primary is not None and not primary.failing
 
 
-def serve_anew(core: Core) -> None:
+def prepare_to_serve(core: Core) -> None:
     """Prepare to accept writes that other nodes will lack. Leave a shard that has a second primary, and withdraw slot
     offers made before a restart."""
     view = core.view

@@ -69,9 +69,9 @@ from .events import (
 from .failure_detection import assess, reports
 from .leading import lead_shard, leads, progressed
 from .links import deadline, link_lost, link_up, tend
-from .losses import follow_successor, keep, serve_anew
-from .manual_failover import send_paused_offset, tend_manual, time_out, weigh
-from .message_handling import hear
+from .losses import follow_successor, keep, prepare_to_serve
+from .manual_failover import compare_with_replicas, send_paused_offset, tend_manual, time_out
+from .message_handling import handle_message
 from .messages import COUNTER_NAMES
 from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
@@ -181,7 +181,7 @@ class ClusterMachine:
         self._started = True
         time_out(core)
         if isinstance(event, Received):
-            hear(core, event)
+            handle_message(core, event)
         elif isinstance(event, Tick):
             tend(core)
             search(core)
@@ -196,7 +196,7 @@ class ClusterMachine:
         elif isinstance(event, Resolved):
             ask(core, event.places)
         elif isinstance(event, Ordered):
-            core.out.append(Answer(event.ticket, self._obey(event)))
+            core.out.append(Answer(event.ticket, self._perform_order(event)))
         elif isinstance(event, Progress):
             self._progress(event)
         elif isinstance(event, Strayed):
@@ -220,7 +220,7 @@ class ClusterMachine:
             self._assessed = core.view
             self._breath_until = core.now + len(core.peers) * _BREATH
         if core.view.state == "ok" and (core.parted or core.offered_before):
-            serve_anew(core)
+            prepare_to_serve(core)
         if core.now >= core.news_due:
             announce(core)
         lead_shard(core)
@@ -243,7 +243,7 @@ class ClusterMachine:
         core = self._core
         waited = core.now - core.started
         if not core.loading or waited >= core.settings.writable_delay:
-            weigh(core)  # during a long load, let a replica with all the data take over
+            compare_with_replicas(core)  # during a long load, let a replica with all the data take over
         resigned = waited >= _PATIENCE * core.settings.node_timeout + core.settings.writable_delay
         if (
             not core.view.me.votes
@@ -267,7 +267,7 @@ class ClusterMachine:
         core.health_due = min(core.health_due, self._breath_until)
         return False
 
-    def _obey(self, event: Ordered) -> Reply:
+    def _perform_order(self, event: Ordered) -> Reply:
         try:
             return perform(self._core, event.order)
         except ReplyError as refusal:

@@ -16,7 +16,7 @@ from shardkv.resp.replies import OK, Reply
 
 from .core import Core
 from .effects import PauseWrites
-from .election import take_place
+from .election import replace_primary
 from .leading import take_over
 from .messages import FORCEACK, PAUSED, Header, MfStart, Ping, StepAside
 from .nodes import FAIL, FAILING, NOFAILOVER, NodeId
@@ -49,7 +49,7 @@ def fail_over(core: Core, order: Failover) -> Reply:
         bump_without_consensus(core)
         epoch = core.view.me.config_epoch or core.view.current_epoch
         reset_manual_failover(core)
-        take_place(core, primary.id, epoch)
+        replace_primary(core, primary.id, epoch)
         take_over(core)
     elif order.force:
         core.log("notice", "Forced failover user request accepted.")
@@ -57,11 +57,11 @@ def fail_over(core: Core, order: Failover) -> Reply:
     else:
         assert link is not None
         core.log("notice", "Manual failover user request accepted.")
-        _ask_to_stop(core, primary.id)
+        _request_pause(core, primary.id)
     return OK
 
 
-def _ask_to_stop(core: Core, primary: NodeId) -> None:
+def _request_pause(core: Core, primary: NodeId) -> None:
     """Ask the primary to pause writes. Repeated until it reports its offset, since messages may be lost."""
     core.insist_at = core.now + _INSIST_EVERY
     link = core.peers[primary].link
@@ -101,7 +101,7 @@ def tend_manual(core: Core) -> None:
             core.log("notice", "All master replication stream processed, manual failover can start.")
         _start_election(core)
     elif _unanswered(core) and me.primary in core.peers:
-        _ask_to_stop(core, me.primary)
+        _request_pause(core, me.primary)
 
 
 def _unanswered(core: Core) -> bool:
@@ -149,7 +149,7 @@ def receive_paused(core: Core, header: Header) -> None:
 # After a restart ----------------------------------------------------------------------------------------------------
 
 
-def weigh(core: Core) -> None:
+def compare_with_replicas(core: Core) -> None:
     """If a replica has more data than was restored, ask it to take over. Called while ``hesitates``."""
     core.aside_for = _better(core)
     if core.aside_for is not None and core.now >= core.insist_at:

@@ -16,7 +16,7 @@ from .effects import Follow
 from .election import receive_vote, receive_vote_request
 from .events import Received
 from .failure_detection import receive_fail, trust
-from .gossip import absorb, compose, forget_too, forgotten, ping
+from .gossip import absorb, apply_forgotten, compose, forgotten, ping
 from .leading import receive_sync_ack
 from .manual_failover import receive_mfstart, receive_paused, receive_step_aside
 from .messages import (
@@ -53,7 +53,7 @@ _NUDGE_EVERY = 1.0
 """A failing node is pinged as soon as it is heard from, at most once in this many seconds."""
 
 
-def hear(core: Core, event: Received) -> None:
+def handle_message(core: Core, event: Received) -> None:
     """Process one message."""
     link, message = event.link, event.message
     header = message.header
@@ -67,7 +67,7 @@ def hear(core: Core, event: Received) -> None:
         return
     core.received[type(message)] += 1
     if peer is not None:
-        _note_speaker(core, peer, link, header)
+        _note_sender(core, peer, link, header)
     if isinstance(message, Ping | Meet | Pong):
         _receive_ping(core, event, message, known)
     elif peer is None:
@@ -101,12 +101,12 @@ def hear(core: Core, event: Received) -> None:
         receive_publish_part(core, peer, message)
 
 
-def _note_speaker(core: Core, peer: Peer, link: int, header: Header) -> None:
+def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     peer.data_received = core.now
     peer.offset = header.offset
     peer.keys = header.keys
     if peer.id == core.view.me.primary:
-        core.replica_staleness.told(core.now, header.offset, core.offset)
+        core.replica_staleness.record_primary_offset(core.now, header.offset, core.offset)
         receive_paused(core, header)
     if link < 0 and peer.inbound != link:
         peer.inbound = link
@@ -144,7 +144,7 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
         _learn(core, peer, header, link)
     absorb(core, core.view.nodes[peer.id], message.gossip)
     if message.forgotten:
-        forget_too(core, message.forgotten)
+        apply_forgotten(core, message.forgotten)
 
 
 def _answered(core: Core, peer: Peer, pong: Pong) -> None:
@@ -274,14 +274,14 @@ def _learn_role(core: Core, peer: Peer, header: Header) -> None:
 
 def _learn_names(core: Core, node: Node, header: Header) -> None:
     shard = header.shard_id or node.shard_id
-    told = {
+    announced = {
         "hostname": header.hostname,
         "human_nodename": header.human_nodename,
         "shard_id": shard,
         "zone": header.zone,
     }
-    if (node.hostname, node.human_nodename, node.shard_id, node.zone) != tuple(told.values()):
-        core.view = core.view.amend(node.id, **told)
+    if (node.hostname, node.human_nodename, node.shard_id, node.zone) != tuple(announced.values()):
+        core.view = core.view.amend(node.id, **announced)
     me = core.view.me
     if me.primary == node.id and me.shard_id != shard:
         core.view = core.view.amend(me.id, shard_id=shard)

@@ -59,14 +59,16 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
         for node in view.nodes.values()
         if not node.flags & HANDSHAKE
     ]
-    said = f" {_STRAYS} {_ranges_text(view.strays)}" if view.strays else ""
-    for name, told in ((_TAKEN, view.taken), (_OFFERED, view.offered)):
-        if told:
-            said += f" {name} {';'.join(f'{node}:{_ranges_text(slots)}' for node, slots in told.items())}"
+    extra_vars = f" {_STRAYS} {_ranges_text(view.strays)}" if view.strays else ""
+    for name, given in ((_TAKEN, view.taken), (_OFFERED, view.offered)):
+        if given:
+            extra_vars += f" {name} {';'.join(f'{node}:{_ranges_text(slots)}' for node, slots in given.items())}"
     if view.in_sync:
-        said += f" {_IN_SYNC} {';'.join(f'{shard}:{_noted_text(noted)}' for shard, noted in view.in_sync.items())}"
-    said += f" {_NEWBORN} 1" if view.newborn else ""
-    lines.append(f"vars currentEpoch {view.current_epoch} lastVoteEpoch {view.last_vote_epoch}{said}")
+        extra_vars += (
+            f" {_IN_SYNC} {';'.join(f'{shard}:{_noted_text(noted)}' for shard, noted in view.in_sync.items())}"
+        )
+    extra_vars += f" {_NEWBORN} 1" if view.newborn else ""
+    lines.append(f"vars currentEpoch {view.current_epoch} lastVoteEpoch {view.last_vote_epoch}{extra_vars}")
     return "\n".join(lines) + "\n"
 
 
@@ -194,13 +196,13 @@ class _Reader:
     def _take_vars(self, words: list[str]) -> None:
         if len(words) % 2:
             raise ValueError("vars come in pairs")
-        told = dict(zip(words[::2], words[1::2], strict=True))
-        self.strays = _parse_slots(told.pop(_STRAYS, ""))
-        self.taken = _slots_by_node(told.pop(_TAKEN, ""))
-        self.offered = _slots_by_node(told.pop(_OFFERED, ""))
-        self.newborn = told.pop(_NEWBORN, "0") == "1"
-        self.in_sync = dict(map(_noted, filter(None, told.pop(_IN_SYNC, "").split(";"))))
-        self.epochs = {name: _number(value) for name, value in told.items()}
+        given = dict(zip(words[::2], words[1::2], strict=True))
+        self.strays = _parse_slots(given.pop(_STRAYS, ""))
+        self.taken = _slots_by_node(given.pop(_TAKEN, ""))
+        self.offered = _slots_by_node(given.pop(_OFFERED, ""))
+        self.newborn = given.pop(_NEWBORN, "0") == "1"
+        self.in_sync = dict(map(_noted, filter(None, given.pop(_IN_SYNC, "").split(";"))))
+        self.epochs = {name: _number(value) for name, value in given.items()}
         if "currentEpoch" not in self.epochs or "lastVoteEpoch" not in self.epochs:
             raise ValueError("vars lack currentEpoch or lastVoteEpoch")
 
@@ -261,19 +263,19 @@ def _parse_slots(text: str) -> int:
 
 def _slots_by_node(text: str) -> dict[NodeId, int]:
     """The slots in ``ID:5,7-9;ID:20``."""
-    told: dict[NodeId, int] = {}
+    given: dict[NodeId, int] = {}
     for word in filter(None, text.split(";")):
         node, _, slots = word.partition(":")
         if not valid_id(node):
             raise ValueError(f"not a node with slots: {word}")
-        told[node] = _parse_slots(slots)
-    return told
+        given[node] = _parse_slots(slots)
+    return given
 
 
 def _noted(text: str) -> tuple[str, InSync]:
     """A shard and its set, from ``SHARD:term,LEADER,term,LEADER,number/NODE=life``."""
-    shard, _, told = text.partition(":")
-    first, *words = told.split("/")
+    shard, _, given = text.partition(":")
+    first, *words = given.split("/")
     term, leader, since, then, number = (first.split(",") + [""] * 5)[:5]
     copies = tuple(Copy(node, life) for node, _, life in (word.partition("=") for word in words))
     if not all(map(valid_id, (shard, leader, then or leader, *(copy.node for copy in copies)))):

@@ -16,17 +16,17 @@ def claims_of(view: ClusterView, filled: Iterable[int]) -> tuple[list[Order], li
     filled = [slot for slot in filled if not view.strays >> slot & 1]
     free: list[int] = []
     orders: list[Order] = []
-    said: list[str] = []
+    log_lines: list[str] = []
     for slot in sorted(filled):
         owner = view.owners[slot]
         if owner is None:
             free.append(slot)
-            said.append(f"I have keys for unassigned slot {slot}. Taking responsibility for it.")
+            log_lines.append(f"I have keys for unassigned slot {slot}. Taking responsibility for it.")
         elif owner != view.myself and slot not in view.importing:
             orders.append(SetSlotImporting(slot, owner))
-            said.append(
+            log_lines.append(
                 f"I have keys for slot {slot}, but the slot is assigned to another node. Setting it to importing state."
             )
     if free:
         orders.insert(0, AddSlots(tuple((slot, slot) for slot in free)))
-    return orders, said
+    return orders, log_lines

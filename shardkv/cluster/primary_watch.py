@@ -8,7 +8,7 @@ them then detect a hung primary together, one node timeout later.
 from __future__ import annotations
 
 from .core import Core
-from .gossip import ping, ping_lightly
+from .gossip import ping, ping_without_gossip
 from .messages import Alert, Pong
 from .nodes import FAIL
 from .peers import Peer
@@ -16,14 +16,14 @@ from .peers import Peer
 _PATIENCE_MAX = 0.15
 
 
-def _patience(core: Core) -> float:
+def _pong_timeout(core: Core) -> float:
     """Seconds that a pong may take before other nodes are alerted. The rest of the interval lies between two pings."""
     return min(core.settings.watch_interval / 2, _PATIENCE_MAX)
 
 
 def primary_answered(core: Core, primary: Peer) -> None:
     """Nothing needs checking until the next ping."""
-    core.watch_due = primary.last_ping + core.settings.watch_interval - _patience(core)
+    core.watch_due = primary.last_ping + core.settings.watch_interval - _pong_timeout(core)
 
 
 def watch(core: Core) -> None:
@@ -39,11 +39,11 @@ def watch(core: Core) -> None:
         core.watch_due = core.now + interval if view.me.is_replica else float("inf")
         return
     peer = core.peers[primary.id]
-    late_at = (max(peer.ping_sent, peer.data_received) if peer.ping_sent else core.now) + _patience(core)
+    late_at = (max(peer.ping_sent, peer.data_received) if peer.ping_sent else core.now) + _pong_timeout(core)
     if core.now < late_at:
         core.alerted = False
         if peer.link_up and not peer.ping_sent:
-            ping_lightly(core, peer)
+            ping_without_gossip(core, peer)
         if peer.ping_sent:
             core.watch_due = late_at
         return

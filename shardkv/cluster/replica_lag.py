@@ -28,7 +28,7 @@ class ReplicaLag:
         while self.marks and self.marks[0][1] <= offset:
             self.fresh = self.marks.popleft()[0]
 
-    def told(self, when: float, offset: int) -> None:
+    def record_primary_offset(self, when: float, offset: int) -> None:
         """Record the primary's offset at, or shortly after, this time."""
         if len(self.marks) == _MARKS:
             self.marks.pop()  # the oldest are reached first

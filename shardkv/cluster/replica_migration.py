@@ -2,7 +2,7 @@
 
 Each replica evaluates Redis's rule once a second, and migrates if all of these hold:
 
-- A primary with slots once had replicas, and has had no working one for ``_PATIENCE``.
+- A primary with slots once had replicas, and has had no working one for ``_ORPHANED_SECONDS``.
 - No primary has more working replicas than ours, which has at least two and keeps ``cluster-migration-barrier`` without
   us.
 - Our id is the smallest among the replicas of primaries with that many.
@@ -16,7 +16,7 @@ from .core import Core
 from .nodes import FAIL, FAILING, HANDSHAKE, MIGRATE_TO, Node, NodeId
 
 _EVERY = 1.0
-_PATIENCE = 5.0
+_ORPHANED_SECONDS = 5.0
 
 
 def adopt(core: Core) -> None:
@@ -68,7 +68,7 @@ def _longest_orphaned(core: Core, working: dict[NodeId, list[NodeId]]) -> NodeId
             peer.orphaned_at = 0.0
         elif not peer.orphaned_at:
             peer.orphaned_at = core.now
-        elif core.now >= peer.orphaned_at + _PATIENCE and (found is None or peer.orphaned_at < found[0]):
+        elif core.now >= peer.orphaned_at + _ORPHANED_SECONDS and (found is None or peer.orphaned_at < found[0]):
             found = (peer.orphaned_at, primary)
     return found[1] if found is not None else None
 

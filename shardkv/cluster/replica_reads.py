@@ -48,7 +48,7 @@ def receive_offset_reply(core: Core, peer: Peer, reply: OffsetReply) -> None:
     """Record the offset that the primary reported."""
     lag = core.replica_lag
     if peer.id == core.view.me.primary and core.replica_staleness.linked and lag.fresh < reply.sent <= core.now:
-        lag.told(reply.sent, reply.header.offset)
+        lag.record_primary_offset(reply.sent, reply.header.offset)
         lag.reached(core.offset)
 
 

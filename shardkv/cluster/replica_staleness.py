@@ -29,7 +29,7 @@ class ReplicaStaleness:
         self.linked = False
         self._marks: deque[tuple[float, int]] = deque()  # (time, the primary's offset then), not yet reached
 
-    def told(self, now: float, theirs: int, ours: int) -> None:
+    def record_primary_offset(self, now: float, theirs: int, ours: int) -> None:
         """Record the offset ``theirs`` from the primary's bus header."""
         if theirs <= ours and not self._marks:
             if self.whole:

@@ -47,7 +47,7 @@ def search(core: Core) -> None:
     missing = [node for node in missing if not node.flags & HANDSHAKE]
     for link, since in list(state.dialled.items()):
         if not missing or core.now >= since + _PATIENCE:
-            _hang_up(core, link)
+            _close_probe(core, link)
     if not missing:
         state.places.clear()
     elif len(missing) > state.missing:
@@ -129,7 +129,7 @@ def found(core: Core, event: Received) -> bool:
     if peer is None or peer.link_up or not valid_header(header):
         if peer is None and header.sender != core.view.myself and core.search.places.get(place) != header.sender:
             core.log("notice", f"Ignoring unknown node at {place[0]}, bus port {place[1]}.")
-        _hang_up(core, event.link)
+        _close_probe(core, event.link)
     else:
         update_address(core, peer, event, header)
         lose(core, event.link)
@@ -138,6 +138,6 @@ def found(core: Core, event: Received) -> bool:
     return peer is not None and peer.link == event.link
 
 
-def _hang_up(core: Core, link: int) -> None:
+def _close_probe(core: Core, link: int) -> None:
     lose(core, link)
     core.cut(link)

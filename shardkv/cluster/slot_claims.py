@@ -44,7 +44,7 @@ def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -
     if node.is_primary:
         core.peers[sender].unclaimed = node.slots & ~claimed
         if core.view.taken:
-            core.view = core.view.given_up(sender, claimed)
+            core.view = core.view.released_by(sender, claimed)
     if claimed == speaks_for.slots:
         if node.is_primary:
             settle_losses(core, node)
@@ -67,8 +67,8 @@ def take_slots(core: Core, claimant: NodeId, epoch: int, claimed: int) -> None:
     for owner in before.nodes.values() if won & before.assigned else ():
         contested = owner.slots & won
         if contested and owner.id != claimant and owner.config_epoch >= epoch:
-            given_up = core.peers[owner.id].unclaimed if owner.id in core.peers else 0
-            won &= ~contested | given_up
+            released_by = core.peers[owner.id].unclaimed if owner.id in core.peers else 0
+            won &= ~contested | released_by
     if not won:
         return
     core.view = before.assign(claimant, won)

@@ -167,11 +167,11 @@ class ClusterView:
         view = self.but(nodes={**self.nodes, **fresh})
         if any(node.slots or node.id in self.nodes for node in fresh.values()):
             return view
-        return view._knowing(self.assigned, self.size)
+        return view._with_cached(self.assigned, self.size)
 
     def in_epoch(self, current: int) -> ClusterView:
         """With this current epoch."""
-        return self.but(current_epoch=current)._knowing(self.assigned, self.size)
+        return self.but(current_epoch=current)._with_cached(self.assigned, self.size)
 
     def amend(self, node: NodeId, **changes: Any) -> ClusterView:
         """With fields of one node changed; the same view if they were so already."""
@@ -180,9 +180,9 @@ class ClusterView:
         if new == old:
             return self
         view = self.but(nodes={**self.nodes, node: new})
-        return view._knowing(self.assigned, self.size) if new.slots == old.slots else view
+        return view._with_cached(self.assigned, self.size) if new.slots == old.slots else view
 
-    def _knowing(self, assigned: int, size: int) -> ClusterView:
+    def _with_cached(self, assigned: int, size: int) -> ClusterView:
         """With cached properties filled in. In a large cluster, recomputing them costs more than the update."""
         self.__dict__.update(assigned=assigned, size=size)
         return self
@@ -219,7 +219,7 @@ class ClusterView:
     def rename(self, old: NodeId, new: Node) -> ClusterView:
         """With a node's temporary id replaced by its real one, at the same position."""
         view = self.but(nodes={n.id: n for n in (new if i == old else n for i, n in self.nodes.items())})
-        return view._knowing(self.assigned, self.size) if new.slots == self.nodes[old].slots else view
+        return view._with_cached(self.assigned, self.size) if new.slots == self.nodes[old].slots else view
 
     def assign(self, node: NodeId, slots: int) -> ClusterView:
         """With these slots assigned to ``node``. Slots that leave this node lose their migrating and taken marks."""
@@ -232,7 +232,7 @@ class ClusterView:
         had = nodes[node].slots
         size += bool(slots) and not had
         nodes[node] = replace(nodes[node], slots=had | slots if had else slots)
-        return self.but(nodes=nodes)._knowing(assigned | slots, size)._settled()
+        return self.but(nodes=nodes)._with_cached(assigned | slots, size)._settled()
 
     def unassign(self, slots: int) -> ClusterView:
         """With these slots unassigned."""
@@ -244,28 +244,28 @@ class ClusterView:
         migrating = {slot: to for slot, to in self.migrating.items() if mine >> slot & 1}
         view = self
         if len(migrating) != len(self.migrating):
-            view = self.but(migrating=migrating)._knowing(self.assigned, self.size)
-        return view.for_good(~self.me.slots)
+            view = self.but(migrating=migrating)._with_cached(self.assigned, self.size)
+        return view.without_taken_mark(~self.me.slots)
 
     def take(self, slots: int, previous: Iterable[NodeId]) -> ClusterView:
         """With these slots taken by this node by command. The ``previous`` owners may still claim them."""
         taken = {**self.taken, **{node: self.taken.get(node, 0) | slots for node in previous}}
         return self.assign(self.myself, slots).but(taken=taken)
 
-    def given_up(self, node: NodeId, claimed: int) -> ClusterView:
+    def released_by(self, node: NodeId, claimed: int) -> ClusterView:
         """With the taken mark cleared from slots that the previous owner's shard no longer claims."""
-        return self.for_good(self.taken_from(node) & ~claimed)
+        return self.without_taken_mark(self.taken_from(node) & ~claimed)
 
-    def for_good(self, slots: int) -> ClusterView:
+    def without_taken_mark(self, slots: int) -> ClusterView:
         """With the taken mark cleared from these slots, so that only epochs decide their owner."""
         taken = {node: had & ~slots for node, had in self.taken.items() if had & ~slots}
-        return self if taken == self.taken else self.but(taken=taken)._knowing(self.assigned, self.size)
+        return self if taken == self.taken else self.but(taken=taken)._with_cached(self.assigned, self.size)
 
     def offer(self, node: NodeId, slots: int) -> ClusterView:
         """With this set of slots about to be taken by ``node``, which has their keys."""
         return self.but(offered={**self.offered, node: self.offered.get(node, 0) | slots})
 
-    def no_more_offered(self, node: NodeId, slots: int) -> ClusterView:
+    def withdraw_offer(self, node: NodeId, slots: int) -> ClusterView:
         """With the offer of these slots to ``node`` withdrawn."""
         left = self.offered.get(node, 0) & ~slots
         offered = {**self.offered, node: left} if left else {n: s for n, s in self.offered.items() if n != node}

@@ -232,7 +232,7 @@ class Table:
             option = self.names[name]
             words = text.split(" ") if option.kind.many else [text]
             try:
-                self._give(option, words, again=False)
+                self._assign_all(option, words, again=False)
             except BadValue as bad:
                 self.restore(before)
                 raise _set_failed(name, bad.reason) from None
@@ -264,7 +264,7 @@ class Table:
         answer = self.__dict__.get("enable_protected_configs", "no")
         return answer == "yes" or (answer == "local" and local)
 
-    def _give(self, option: Option[T], words: Sequence[str], again: bool) -> None:
+    def _assign_all(self, option: Option[T], words: Sequence[str], again: bool) -> None:
         value = option.parse(words)
         self.__dict__[option.attribute] = option.kind.merge(self.__dict__[option.attribute], value, again)
 
@@ -274,13 +274,13 @@ class Table:
         """Apply configuration lines in order; later ones win. Raises ConfigFault at the first invalid line."""
         for line in lines:
             try:
-                self._obey(line.words[0].lower(), line.words[1:])
+                self._apply_line(line.words[0].lower(), line.words[1:])
             except BadValue as bad:
                 meant = hint(line.words, self.names)
                 reason = f"{bad.reason} ({meant})" if meant else bad.reason
                 raise ConfigFault(line.source, line.number, line.text, reason) from None
 
-    def _obey(self, name: str, words: Sequence[str]) -> None:
+    def _apply_line(self, name: str, words: Sequence[str]) -> None:
         option = self.names.get(name)
         if option is None:
             raise BadValue("Bad directive or wrong number of arguments")
@@ -291,7 +291,7 @@ class Table:
             if inner is None:
                 raise BadValue("Unbalanced quotes in configuration line")
             words = inner or [""]
-        self._give(option, words, again=option.name in self._given)
+        self._assign_all(option, words, again=option.name in self._given)
         self._given.add(option.name)
 
 

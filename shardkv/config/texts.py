@@ -36,7 +36,7 @@ def _without_mark(start: bytes) -> str:
     return "utf-16-be" if zeros == (True, False, True, False) else "utf-8"
 
 
-def doubt(source: str, number: int, line: str) -> str:
+def encoding_warning(source: str, number: int, line: str) -> str:
     """A warning about a line that is not valid UTF-8, or an empty string."""
     try:
         line.encode()

@@ -78,7 +78,7 @@ class Engine:
         if session.waiting:
             self.hold_back(session, requests)
         else:
-            self._carry_out(session, requests, 0)
+            self._run_from(session, requests, 0)
 
     def hold_back(self, session: Session, requests: list[list[bytes]]) -> None:
         """Queue requests behind a waiting one, subject to the query buffer limit."""
@@ -90,11 +90,11 @@ class Engine:
         """Run at most ``most`` of a session's waiting requests."""
         waiting = session.waiting
         if waiting and not session.held and not session.closed:
-            self._carry_out(session, [waiting.popleft() for _ in range(min(most, len(waiting)))], 0)
+            self._run_from(session, [waiting.popleft() for _ in range(min(most, len(waiting)))], 0)
             if not waiting:
                 session.waiting_bytes = 0
 
-    def _carry_out(self, session: Session, requests: list[list[bytes]], at: int) -> None:
+    def _run_from(self, session: Session, requests: list[list[bytes]], at: int) -> None:
         """Run requests from index ``at``, with or without the gates."""
         end = len(requests)
         while True:

@@ -25,7 +25,7 @@ def protected(ctx: Context, session: Session, command: Command, words: list[byte
 
 def authenticated(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """NOAUTH for a client that has to log in first."""
-    if session.authenticated or ctx.clients.access.knows(session):
+    if session.authenticated or ctx.clients.access.is_authenticated(session):
         return None
     return ReplyError("NOAUTH Authentication required.")
 

@@ -32,14 +32,14 @@ class Processor:
 
     def perform(self, session: Session, words: list[bytes]) -> None:
         """Run one request through the gates and append its encoded reply."""
-        queue, carried_out = session.queue, session.commands
+        queue, commands_before = session.queue, session.commands
         reply = self.answer(session, words)
         if reply is POSTPONED:
             return
         if session.is_replica and reply is not NO_REPLY:
             self._replication.downstream.answered(session)
             return
-        ran = session.commands != carried_out
+        ran = session.commands != commands_before
         if ran and (session.bulky or self._statistics.instruments.weighs_each):
             self._statistics.instruments.asked(session, words)
         if reply is not NO_REPLY and not session.reply_off and not session.reply_skip:

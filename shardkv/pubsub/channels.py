@@ -52,33 +52,33 @@ class Channels(Generic[S]):
 
     # ---- changing
 
-    def subscribe(self, who: S, name: bytes, way: Way = Way.EXACT) -> bool:
+    def subscribe(self, subscriber: S, name: bytes, way: Way = Way.EXACT) -> bool:
         """Add a subscription; False if it already existed."""
-        own = own_names(who, way)
+        own = own_names(subscriber, way)
         if name in own:
             return False
         own[name] = None
         held = self._subscribers[way]
         if way is Way.PATTERN and name not in held:
             self._matchers[name] = glob(name)
-        held.setdefault(name, {})[who] = None
+        held.setdefault(name, {})[subscriber] = None
         return True
 
-    def unsubscribe(self, who: S, name: bytes, way: Way = Way.EXACT) -> bool:
+    def unsubscribe(self, subscriber: S, name: bytes, way: Way = Way.EXACT) -> bool:
         """Remove a subscription; False if there was none."""
-        own = own_names(who, way)
+        own = own_names(subscriber, way)
         if name not in own:
             return False
         del own[name]
-        self._remove(who, name, way)
+        self._remove(subscriber, name, way)
         return True
 
-    def forget(self, who: S) -> None:
+    def forget(self, subscriber: S) -> None:
         """Remove all subscriptions of a subscriber."""
         for way in Way:
-            own = own_names(who, way)
+            own = own_names(subscriber, way)
             for name in own:
-                self._remove(who, name, way)
+                self._remove(subscriber, name, way)
             own.clear()
 
     def drop_shards(self, gone: Callable[[bytes], bool]) -> list[tuple[S, bytes, int]]:
@@ -88,15 +88,15 @@ class Channels(Generic[S]):
         held = self._subscribers[Way.SHARD]
         dropped = []
         for name in [name for name in held if gone(name)]:
-            for who in self.listeners(name, Way.SHARD):
-                self.unsubscribe(who, name, Way.SHARD)
-                dropped.append((who, name, len(who.shard_channels)))
+            for subscriber in self.listeners(name, Way.SHARD):
+                self.unsubscribe(subscriber, name, Way.SHARD)
+                dropped.append((subscriber, name, len(subscriber.shard_channels)))
         return dropped
 
-    def _remove(self, who: S, name: bytes, way: Way) -> None:
+    def _remove(self, subscriber: S, name: bytes, way: Way) -> None:
         held = self._subscribers[way]
         subscribers = held[name]
-        del subscribers[who]
+        del subscribers[subscriber]
         if not subscribers:
             del held[name]
             if way is Way.PATTERN:
@@ -135,13 +135,13 @@ class Channels(Generic[S]):
         """Assert that both sides agree. ``subscribers``: all subscribers."""
         for way, held in self._subscribers.items():
             assert all(held.values()), "a name without subscribers is kept"
-            pairs = {(who, name) for name, several in held.items() for who in several}
-            assert pairs == {(who, name) for who in subscribers for name in own_names(who, way)}
+            pairs = {(subscriber, name) for name, several in held.items() for subscriber in several}
+            assert pairs == {(subscriber, name) for subscriber in subscribers for name in own_names(subscriber, way)}
         assert self._matchers.keys() == self._subscribers[Way.PATTERN].keys()
 
 
-def own_names(who: Subscriber, way: Way) -> dict[bytes, None]:
+def own_names(subscriber: Subscriber, way: Way) -> dict[bytes, None]:
     """The subscriber's own set for one kind of subscription."""
     if way is Way.EXACT:
-        return who.channels
-    return who.patterns if way is Way.PATTERN else who.shard_channels
+        return subscriber.channels
+    return subscriber.patterns if way is Way.PATTERN else subscriber.shard_channels

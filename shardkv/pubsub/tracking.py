@@ -38,7 +38,7 @@ class Tracking:
     @property
     def flags(self) -> list[bytes]:
         """The flags for CLIENT TRACKINGINFO."""
-        told = [
+        found = [
             (b"on", True),
             (b"bcast", self.broadcast),
             (b"optin", self.optin),
@@ -48,7 +48,7 @@ class Tracking:
             (b"noloop", self.noloop),
             (b"broken_redirect", self.broken),
         ]
-        return [name for name, holds in told if holds]
+        return [name for name, holds in found if holds]
 
 
 @dataclass(slots=True)
@@ -204,13 +204,13 @@ class InvalidationTable:
         """The readers of a removed key that must be notified."""
         readers = [held] if isinstance(held, int) else list(held)
         self.items -= len(readers)
-        told = []
+        found = []
         for client in readers:
             tracking = self.clients.get(client)
             # Skip clients that have since switched to broadcast mode.
             if tracking is not None and not tracking.broadcast and not (tracking.noloop and client == running):
-                told.append(client)
-        return told
+                found.append(client)
+        return found
 
     def _clear(self) -> None:
         self._readers = OrderedDict()

@@ -53,7 +53,7 @@ class Replica:
     copy: tuple[str, str] | None = None  #: node id and copy id, with quorum durability (``cluster.in_sync``)
     heard: int = 0  #: when it last acknowledged
     since: int = 0  #: when it began to wait
-    told: int = 0  #: when it was last sent a keepalive while waiting
+    keepalive_at: int = 0  #: when it was last sent a keepalive while waiting
     base: int = 0  #: the offset of the snapshot that it gets
     in_snapshot: bool = False  #: a snapshot that it will get has begun, so the stream is kept for it
     piped: bool = False  #: that snapshot is diskless
@@ -179,7 +179,7 @@ class Primary:
         if not self.replicas:
             self._pinged = now  # the first PING is due one period after the first replica attaches
         replica.phase = phase
-        replica.heard = replica.since = replica.told = now
+        replica.heard = replica.since = replica.keepalive_at = now
         self.replicas[replica.id] = replica
 
     def detach(self, replica: Replica, now: int) -> None:
@@ -192,7 +192,7 @@ class Primary:
             self.empty_since = now
 
     def acknowledged(self, replica: Replica, offset: int, log_offset: int, now: int) -> bool:
-        """REPLCONF ACK. True if the replica's queue was waiting for it: call ``goes_on`` then."""
+        """REPLCONF ACK. True if the replica's queue was waiting for it: call ``start_streaming`` then."""
         replica.heard = now
         replica.acked = max(replica.acked, offset)
         replica.log_acked = max(replica.log_acked, log_offset)
@@ -236,7 +236,7 @@ class Primary:
         replica.heard = now
         replica.start_on_ack = wait_for_ack
 
-    def goes_on(self, replica: Replica) -> list[bytes]:
+    def start_streaming(self, replica: Replica) -> list[bytes]:
         """Start streaming to a replica. Returns its buffered data."""
         replica.start_on_ack = False
         queue, replica.queue, replica.queued = replica.queue, [], 0
@@ -281,8 +281,8 @@ class Primary:
             self._pinged = now
             due.append(Ping())
         for replica in self.replicas.values():
-            if replica.phase is Phase.WAITING and now - replica.told >= WAITING_PING:
-                replica.told = now
+            if replica.phase is Phase.WAITING and now - replica.keepalive_at >= WAITING_PING:
+                replica.keepalive_at = now
                 due.append(KeepWaiting(replica))
             elif replica.phase is Phase.ONLINE and replica.speaks and now - replica.heard > rules.timeout:
                 due.append(Drop(replica))

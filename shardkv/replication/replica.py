@@ -15,7 +15,7 @@ A snapshot is passed to the loader as ``Chunk`` effects followed by ``Transferre
 ``loaded``. The stream then follows as ``Streamed``, unparsed.
 
 A refused handshake is retried with a delay that doubles up to ``PAUSE_MAX``. After unusable data (``fail``) the delay
-doubles up to ``SETBACK_MAX``. An established link that breaks is reconnected at once. Input is untrusted: lines,
+doubles up to ``FAILURE_DELAY_MAX``. An established link that breaks is reconnected at once. Input is untrusted: lines,
 lengths and marks have limits, and a violation closes the link.
 """
 
@@ -48,7 +48,7 @@ PAUSE: Final = 1.0
 PAUSE_MAX: Final = 8.0
 #: The maximum delay after unusable data, since each retry costs the primary a snapshot. A link that stays up this long
 #: resets the delay.
-SETBACK_MAX: Final = 60.0
+FAILURE_DELAY_MAX: Final = 60.0
 #: Seconds between acknowledgements, and between keepalives during loading.
 ACK_SECONDS: Final = 1.0
 #: The maximum length of a handshake reply.
@@ -56,7 +56,7 @@ LINE_MAX: Final = 4096
 MARK_SIZE: Final = 40
 #: The version announced to a Valkey primary. Without one it uses a format that lacks hash field expiry, and refuses to
 #: sync if any field has one.
-SPEAKS: Final = b"9.0.0"
+ANNOUNCED_VERSION: Final = b"9.0.0"
 #: Announced to a shardkv primary: Redis's format for field expiry is supported too.
 READS: Final = b"rdb-12"
 #: Announces support for Redis 8.8's data and commands, which earlier releases lack.
@@ -134,13 +134,13 @@ class ReplicaLink:
         self._offer: tuple[str, int] | None = None
         self._retry_at = now
         self._pause = PAUSE
-        self._setback = PAUSE
-        self._whole_since = now
-        self._told = ""  #: the ongoing failure that was last logged
+        self._failure_delay = PAUSE
+        self._stable_since = now
+        self._logged_failure = ""  #: the ongoing failure that was last logged
         self._buffer = b""
         self._expected: list[str] = []  #: handshake commands that await replies
         self._mark = b""
-        self._told_at = now  #: when the last acknowledgement or keepalive was sent
+        self._ack_sent_at = now  #: when the last acknowledgement or keepalive was sent
 
     @property
     def deadline(self) -> float:
@@ -149,7 +149,7 @@ class ReplicaLink:
             case State.CONNECT:
                 return self._retry_at
             case State.LOADING | State.CONNECTED:
-                return min(self._told_at + ACK_SECONDS, self._silent_at)
+                return min(self._ack_sent_at + ACK_SECONDS, self._silent_at)
             case _:
                 return self._silent_at
 
@@ -178,9 +178,9 @@ class ReplicaLink:
             self.attempts_in_all += 1
             return [Dial()]
         if self.state is not State.LOADING and now >= self._silent_at:
-            return self._give_up(now, _SILENT[self.state])
-        if self.state in (State.LOADING, State.CONNECTED) and now >= self._told_at + ACK_SECONDS:
-            self._told_at = now
+            return self._disconnect(now, _SILENT[self.state])
+        if self.state in (State.LOADING, State.CONNECTED) and now >= self._ack_sent_at + ACK_SECONDS:
+            self._ack_sent_at = now
             return [Send(b"\n" if self.state is State.LOADING else acknowledgement(offset, log_offset))]
         return []
 
@@ -219,7 +219,7 @@ class ReplicaLink:
         """The connection closed or could not be established."""
         if self.state is State.CONNECT:
             return []
-        return [effect for effect in self._give_up(now, reason) if not isinstance(effect, Hangup)]
+        return [effect for effect in self._disconnect(now, reason) if not isinstance(effect, Hangup)]
 
     def loaded(self, now: float, offset: int) -> list[Effect]:
         """The snapshot is loaded; the stream continues at ``offset``."""
@@ -228,11 +228,11 @@ class ReplicaLink:
 
     def fail(self, now: float, reason: str) -> list[Effect]:
         """What the primary has sent could not be used."""
-        if self.state is State.CONNECTED and now - self._whole_since >= SETBACK_MAX:
-            self._setback = PAUSE
-        effects = self._give_up(now, reason)
-        self._retry_at = now + self._setback
-        self._setback = min(self._setback * 2, SETBACK_MAX)
+        if self.state is State.CONNECTED and now - self._stable_since >= FAILURE_DELAY_MAX:
+            self._failure_delay = PAUSE
+        effects = self._disconnect(now, reason)
+        self._retry_at = now + self._failure_delay
+        self._failure_delay = min(self._failure_delay * 2, FAILURE_DELAY_MAX)
         return effects
 
     def cancel(self) -> list[Effect]:
@@ -259,7 +259,7 @@ class ReplicaLink:
         end = self._buffer.find(b"\n", 0, LINE_MAX)
         if end < 0:
             if len(self._buffer) >= LINE_MAX:
-                return self._give_up(now, "the primary's reply line is too long: " + _shown(self._buffer[:64]))
+                return self._disconnect(now, "the primary's reply line is too long: " + _shown(self._buffer[:64]))
             return None
         line, self._buffer = self._buffer[:end].removesuffix(b"\r"), self._buffer[end + 1 :]
         match self.state:
@@ -274,7 +274,7 @@ class ReplicaLink:
 
     def _ping_answered(self, line: bytes, now: float) -> list[Effect]:
         if not line.startswith((b"+", b"-NOAUTH", b"-NOPERM", b"-ERR operation not permitted")):
-            return self._give_up(now, f"Error reply to PING from master: '{_shown(line)}'")
+            return self._disconnect(now, f"Error reply to PING from master: '{_shown(line)}'")
         settings = self.settings
         requests: list[tuple[str, tuple[bytes, ...]]] = []
         if settings.password:
@@ -285,7 +285,7 @@ class ReplicaLink:
             requests.append(("REPLCONF ip-address", (b"REPLCONF", b"ip-address", settings.announce_ip)))
         abilities = [word for ability in (b"eof", b"psync2", READS, READS_EXTENDED) for word in (b"capa", ability)]
         requests.append(("REPLCONF capa", (b"REPLCONF", *abilities)))
-        requests.append(("REPLCONF version", (b"REPLCONF", b"version", SPEAKS)))
+        requests.append(("REPLCONF version", (b"REPLCONF", b"version", ANNOUNCED_VERSION)))
         self._expected = [name for name, _ in requests]
         self.state = State.GREETING
         return [
@@ -298,16 +298,16 @@ class ReplicaLink:
         effects: list[Effect] = []
         if line.startswith(b"-"):
             if name == "AUTH":
-                return self._give_up(now, f"Unable to AUTH to MASTER: {_shown(line)}")
+                return self._disconnect(now, f"Unable to AUTH to MASTER: {_shown(line)}")
             effects.append(Note("verbose", f"(Non critical) Master does not understand {name}: {_shown(line)}"))
         elif not line.startswith(b"+"):
-            return self._give_up(now, f"Unexpected reply to {name}: '{_shown(line)}'")
+            return self._disconnect(now, f"Unexpected reply to {name}: '{_shown(line)}'")
         if self._expected:
             return effects
         self.state = State.PSYNC
-        return [*effects, *self._ask()]
+        return [*effects, *self._send_psync()]
 
-    def _ask(self) -> list[Effect]:
+    def _send_psync(self) -> list[Effect]:
         if self._offer is None:
             return [
                 Note("verbose", "Partial resynchronization not possible (no cached master)"),
@@ -323,12 +323,12 @@ class ReplicaLink:
     def _psync_answered(self, line: bytes, now: float) -> list[Effect]:
         words = line.split()
         if self._failover and line.startswith(b"-"):
-            return [FailoverRefused(_shown(line)), *self._give_up(now, f"The failover was refused: {_shown(line)}")]
+            return [FailoverRefused(_shown(line)), *self._disconnect(now, f"The failover was refused: {_shown(line)}")]
         if line.startswith(b"+"):
             self._failover = False
         if words and words[0] == b"+FULLRESYNC":
             if len(words) != 3 or not _is_id(words[1]) or not words[2].isdigit() or len(words[2]) > 18:
-                return self._give_up(now, "Master replied with wrong +FULLRESYNC syntax: " + _shown(line))
+                return self._disconnect(now, "Master replied with wrong +FULLRESYNC syntax: " + _shown(line))
             self.state = State.HEADER
             replication_id, offset = words[1].decode(), int(words[2])
             return [
@@ -337,7 +337,7 @@ class ReplicaLink:
             ]
         if words and words[0] == b"+CONTINUE":
             if self._offer is None or (len(words) > 1 and not _is_id(words[1])):
-                return self._give_up(now, "Master replied with an unexpected +CONTINUE: " + _shown(line))
+                return self._disconnect(now, "Master replied with an unexpected +CONTINUE: " + _shown(line))
             replication_id = words[1].decode() if len(words) > 1 else self._offer[0]
             return [
                 Note("notice", "Successful partial resynchronization with master."),
@@ -345,7 +345,7 @@ class ReplicaLink:
                 *self._go_online(now, self._offer[1]),
             ]
         if line.startswith((b"-NOMASTERLINK", b"-LOADING", b"-MASTERDOWN")):
-            return self._give_up(
+            return self._disconnect(
                 now, f"Master is currently unable to PSYNC but should be in the future: {_shown(line)}"
             )
         if line.startswith(b"-ERR unknown command"):
@@ -356,11 +356,11 @@ class ReplicaLink:
                 FullSync("", 0),
                 Send(pack_request((b"SYNC",))),
             ]
-        return self._give_up(now, f"Unexpected reply to PSYNC from master: {_shown(line)}")
+        return self._disconnect(now, f"Unexpected reply to PSYNC from master: {_shown(line)}")
 
     def _header(self, line: bytes, now: float) -> list[Effect]:
         if line.startswith(b"-"):
-            return self._give_up(now, f"MASTER aborted replication with an error: {_shown(line[1:])}")
+            return self._disconnect(now, f"MASTER aborted replication with an error: {_shown(line[1:])}")
         if line.startswith(b"$EOF:") and len(line) == 5 + MARK_SIZE:
             self._mark, size = line[5:], None
             note = "MASTER <-> REPLICA sync: receiving streamed RDB from master with EOF"
@@ -368,7 +368,7 @@ class ReplicaLink:
             size = int(line[1:])
             note = f"MASTER <-> REPLICA sync: receiving {size} bytes from master"
         else:
-            return self._give_up(
+            return self._disconnect(
                 now,
                 f"Bad protocol from MASTER, the first byte is not '$' (we received '{_shown(line[:64])}'), "
                 "are you sure the host and port are right?",
@@ -406,31 +406,31 @@ class ReplicaLink:
         self.online_once = True
         self._was_down = self.seconds_down(now)
         self.down_since, self.up_since = None, now
-        self.last_io = self.streamed = self._told_at = self._whole_since = now
+        self.last_io = self.streamed = self._ack_sent_at = self._stable_since = now
         self._pause = PAUSE
-        self._told = ""
+        self._logged_failure = ""
         data, self._buffer = self._buffer, b""
         effects: list[Effect] = [Online(), Send(acknowledgement(offset))]
         return [*effects, Streamed(data)] if data else effects
 
-    def _give_up(self, now: float, reason: str) -> list[Effect]:
+    def _disconnect(self, now: float, reason: str) -> list[Effect]:
         """Close the connection. Reconnect at once if the link was up, otherwise after a delay."""
-        was_whole = self.state is State.CONNECTED
-        if was_whole or (self.down_since is None and self.online_once):
+        was_up = self.state is State.CONNECTED
+        if was_up or (self.down_since is None and self.online_once):
             self.down_since = now
-        if was_whole:
+        if was_up:
             self.up_since, self.attempts = None, 0
         self.state = State.CONNECT
         self._buffer = b""
-        if was_whole:
+        if was_up:
             self._retry_at = now
         else:
             self._retry_at = now + self._pause
             self._pause = min(self._pause * 2, PAUSE_MAX)
         effects: list[Effect] = [Hangup()]
-        if reason != self._told:
+        if reason != self._logged_failure:
             effects.append(Note("warning", reason))
-        self._told = "" if was_whole else reason
+        self._logged_failure = "" if was_up else reason
         return effects
 
 

@@ -15,7 +15,7 @@ from ..errors import ReplyError
 #: The most mixed-case spellings that are cached.
 SPELLINGS_MAX: Final = 4096
 #: How many bytes of an unknown command its error quotes.
-TOLD_MAX: Final = 128
+QUOTED_MAX: Final = 128
 
 
 class Names:
@@ -65,13 +65,13 @@ class Names:
             return ReplyError(f"ERR unknown subcommand '{_shown(words[1])}'. Try {container.name.upper()} HELP.")
         if len(words) == 1:
             return ReplyError(f"ERR unknown command '{_shown(words[0])}'")
-        told = ""
+        arguments = ""
         for word in words[1:]:
-            if len(told) >= TOLD_MAX:
+            if len(arguments) >= QUOTED_MAX:
                 break
-            told += f"'{_shown(word[: TOLD_MAX - len(told)])}' "
-        return ReplyError(f"ERR unknown command '{_shown(words[0])}', with args beginning with: {told}")
+            arguments += f"'{_shown(word[: QUOTED_MAX - len(arguments)])}' "
+        return ReplyError(f"ERR unknown command '{_shown(words[0])}', with args beginning with: {arguments}")
 
 
 def _shown(word: bytes) -> str:
-    return word[:TOLD_MAX].decode("utf-8", "surrogateescape")
+    return word[:QUOTED_MAX].decode("utf-8", "surrogateescape")

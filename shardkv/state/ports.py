@@ -32,7 +32,7 @@ class ClusterPort(Protocol):
     def lasting(self) -> bool:
         """Whether the cluster state that this node is committed to is on disk."""
 
-    def when_lasting(self, told: Callable[[], None]) -> None:
+    def when_lasting(self, callback: Callable[[], None]) -> None:
         """Call back once ``lasting`` is true."""
 
     def depart(self) -> None:

@@ -101,7 +101,7 @@ class ListValue(Quicklist):
         if size and size <= PACKED_MAX:
             packed = pack_list(elements)
             if len(packed) <= PACKED_MAX:
-                made = cls._asleep(packed, len(elements), size, fill)
+                made = cls._packed_list(packed, len(elements), size, fill)
                 if made is not None:
                     return made
         return cls.of(elements, fill)
@@ -110,10 +110,10 @@ class ListValue(Quicklist):
     def kept(cls, blob: bytes, fill: int) -> Self | None:
         """A list that decodes this listpack on first access; None if the listpack is too long or invalid."""
         pack = keep(blob, KEPT_MOST)
-        return None if pack is None else cls._asleep(pack, pack.elements, len(blob), fill)
+        return None if pack is None else cls._packed_list(pack, pack.elements, len(blob), fill)
 
     @classmethod
-    def _asleep(cls, packed: bytes, count: int, size: int, fill: int) -> Self | None:
+    def _packed_list(cls, packed: bytes, count: int, size: int, fill: int) -> Self | None:
         """A packed list, or None if it is too long to be a listpack."""
         if not _fits(size, count, fill, 1):
             return None

@@ -134,7 +134,7 @@ class DurableWorld(Cluster):
         for host in self.hosts.values():
             if host.machine is not None and self.now >= self.stores[host.name].frozen_until:
                 self._replicate(host, by_id.get(host.following or ""))
-                self._tell_progress(host)
+                self._report_progress(host)
         self._at(self.now + STEP, self._flow)
 
     def _replicate(self, host: Host, primary: Host | None) -> None:
@@ -185,7 +185,7 @@ class DurableWorld(Cluster):
             self.stores[primary.name].answers.acknowledged(copy, offset, self.now)
             self._release(primary)
 
-    def _tell_progress(self, host: Host) -> None:
+    def _report_progress(self, host: Host) -> None:
         store = self.stores[host.name]
         host.data = list(range(len(store.log)))
         linked = [

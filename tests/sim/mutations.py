@@ -26,14 +26,14 @@ def answer_without_a_lease(patch: pytest.MonkeyPatch) -> None:
 
 def change_the_set_alone(patch: pytest.MonkeyPatch) -> None:
     """A copy is not waited for any more before a majority knows that it is out."""
-    tend_set = leading._tend_set
+    maintain_set = leading._maintain_set
 
     def hasty(core: Core) -> None:
-        tend_set(core)
+        maintain_set(core)
         core.leadership.settled = core.view.in_sync[core.view.me.shard_id].copies
         core.leadership.asked = {}
 
-    patch.setattr(leading, "_tend_set", hasty)
+    patch.setattr(leading, "_maintain_set", hasty)
 
 
 def admit_who_lags(patch: pytest.MonkeyPatch) -> None:

@@ -151,7 +151,7 @@ class SimNode(EngineClient):
         if self.connection is not None:
             self.sim.end(self.connection, told=False)
 
-    def tell(self, data: bytes) -> None:
+    def send_to_primary(self, data: bytes) -> None:
         """See ``Transport``."""
         if self.connection is not None and self.connection.open:
             self.connection.up += data
@@ -174,7 +174,7 @@ class SimNode(EngineClient):
                 except StreamFault as fault:
                     self._fail(str(fault))
             case Send(data):
-                self.tell(data)
+                self.send_to_primary(data)
             case Dial():
                 self.todo += self.sim.dial(self)
             case Hangup():

@@ -8,7 +8,7 @@ from collections import Counter
 import pytest
 from shardkv_cli.cluster.atomic_moves import groups
 from shardkv_cli.cluster.fix import repairs
-from shardkv_cli.cluster.moves import Move, MoveError, empty_out, rebalance, reshard, shares_of, slots_of
+from shardkv_cli.cluster.moves import Move, MoveError, drain, rebalance, reshard, shares_of, slots_of
 from shardkv_cli.cluster.survey import NodeReport, Survey
 from shardkv_cli.cluster.view import NodeLine
 
@@ -65,14 +65,14 @@ def test_what_goes_from_one_node_to_another_goes_together(keys: int, steps: int)
 
 
 def test_a_removed_primary_hands_out_all_its_slots_evenly_and_in_ranges() -> None:
-    moves = empty_out(THREE[0], THREE[1:])
+    moves = drain(THREE[0], THREE[1:])
     assert len(moves) == 5461
     counts = after(THREE, moves)
     assert counts[THREE[0].line.id] == 0
     assert abs(counts[THREE[1].line.id] - counts[THREE[2].line.id]) <= 1
     assert sum(a.target is not b.target for a, b in itertools.pairwise(moves)) == 1
     with pytest.raises(MoveError):
-        empty_out(THREE[0], [])
+        drain(THREE[0], [])
 
 
 def test_an_even_cluster_is_left_alone() -> None:

@@ -329,7 +329,7 @@ def test_a_file_that_was_left_and_cannot_be_synced_does_not_refuse_writes_for_ev
 
 
 async def _sync(logged: Logged) -> None:
-    await logged.log.writer.sync_aside()
+    await logged.log.writer.sync_in_background()
 
 
 def test_under_everysec_a_failed_fsync_refuses_writes_until_it_works_and_triggers_a_rewrite(

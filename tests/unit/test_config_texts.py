@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shardkv.config.quoting import to_bytes
-from shardkv.config.texts import doubt, read_text
+from shardkv.config.texts import encoding_warning, read_text
 
 TEXT = "port 7000\nrequirepass straße\n"
 
@@ -41,6 +41,6 @@ def test_what_is_no_utf8_keeps_its_bytes(data: bytes) -> None:
     try:
         data.decode()
     except UnicodeDecodeError:
-        assert "a.conf, line 7 is not in UTF-8" in doubt("a.conf", 7, text)
+        assert "a.conf, line 7 is not in UTF-8" in encoding_warning("a.conf", 7, text)
     else:
-        assert doubt("a.conf", 7, text) == ""
+        assert encoding_warning("a.conf", 7, text) == ""

@@ -21,7 +21,7 @@ from shardkv_cli.keeping.election import KeeperElection, keepers_in
 from shardkv_cli.keeping.execution import carry_out
 from shardkv_cli.keeping.forming import form
 from shardkv_cli.keeping.home import Shape, create_files, plan_home
-from shardkv_cli.keeping.keeper import Keeper, Limits, wants_like
+from shardkv_cli.keeping.keeper import Keeper, Limits, default_goal
 from shardkv_cli.keeping.keeper_log import KeeperLog
 from shardkv_cli.keeping.model import Attach, Member, Release, Step
 from shardkv_cli.keeping.planner import Goal
@@ -97,8 +97,8 @@ def test_a_cluster_that_is_not_whole_or_moves_slots_is_in_doubt() -> None:
 
 def test_the_goal_defaults_to_the_current_shape_of_the_cluster() -> None:
     picture = model_of(seen(A, B, C, line("x", primary="a"), line("y", primary="b")))
-    assert (wants_like(picture, None, None, 0.2).shards, wants_like(picture, None, None, 0.2).replicas) == (3, 1)
-    assert (wants_like(picture, 4, 0, 0.2).shards, wants_like(picture, 4, 0, 0.2).replicas) == (4, 0)
+    assert (default_goal(picture, None, None, 0.2).shards, default_goal(picture, None, None, 0.2).replicas) == (3, 1)
+    assert (default_goal(picture, 4, 0, 0.2).shards, default_goal(picture, 4, 0, 0.2).replicas) == (4, 0)
 
 
 def kept(monkeypatch: pytest.MonkeyPatch, *looks: Survey) -> tuple[list[str], list[set[Address]]]:
@@ -125,7 +125,7 @@ def kept(monkeypatch: pytest.MonkeyPatch, *looks: Survey) -> tuple[list[str], li
         raise Failure("no")
 
     async def keep() -> None:
-        wants = partial(wants_like, shards=None, replicas=None, tolerance=0.2)
+        wants = partial(default_goal, shards=None, replicas=None, tolerance=0.2)
         with scope:
             await Keeper([A.address], Access(), Limits(512, 0, 0), wants, list).run(
                 KeeperLog(said.append, as_json=False)
@@ -159,7 +159,7 @@ def test_a_replica_that_takes_too_long_to_become_a_spare_is_a_failure(monkeypatc
     async def dismiss(*_: object) -> None:
         await trio.sleep_forever()
 
-    monkeypatch.setattr("shardkv_cli.keeping.execution.dismiss", dismiss)
+    monkeypatch.setattr("shardkv_cli.keeping.execution.remove_from_cluster", dismiss)
     whole = seen(A, B, C, *REPLICAS)
     members = {member.id: member for member in model_of(whole).members}
     with pytest.raises(Failure, match="was not a spare after 15 s"):

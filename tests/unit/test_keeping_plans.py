@@ -9,7 +9,7 @@ from random import Random
 import pytest
 from shardkv_cli.address import Address
 from shardkv_cli.keeping.model import Attach, ClusterModel, Cost, Forget, Join, Member, MoveSlots, Release, Step
-from shardkv_cli.keeping.planner import Goal, Idle, milder, next_step, plan
+from shardkv_cli.keeping.planner import Goal, Idle, next_step, plan, tightened
 
 SLOTS = 512  # fewer than there are: the rules don't know how many there should be
 HOT = (0.5, 0.0)
@@ -71,7 +71,7 @@ def settled(picture: ClusterModel, wants: Goal) -> tuple[ClusterModel, list[Step
     steps: list[Step] = []
     while len(steps) < 1000:
         begun = bool(steps) and isinstance(steps[-1], MoveSlots)
-        step = next_step(picture, milder(wants) if begun else wants)
+        step = next_step(picture, tightened(wants) if begun else wants)
         if isinstance(step, Idle):
             return picture, steps
         picture = made(picture, step, wants)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from shardkv_cli.live.changes import Change, Cutter, NotUnderstood, Way, written_by
+from shardkv_cli.live.changes import Change, Cutter, UnsupportedChange, Way, written_by
 
 from shardkv.resp.request_bytes import pack_request
 
@@ -85,5 +85,5 @@ def test_however_the_bytes_are_cut_the_changes_are_the_same(sizes: list[int]) ->
 
 @pytest.mark.parametrize("data", [stream("NEWER a 1"), b"*1\r\n$x\r\n", stream("SET")])
 def test_a_stream_that_cannot_be_followed_is_reported(data: bytes) -> None:
-    with pytest.raises(NotUnderstood):
+    with pytest.raises(UnsupportedChange):
         Cutter(0).feed(data)

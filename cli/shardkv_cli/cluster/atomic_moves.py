@@ -74,7 +74,7 @@ async def wait_until(holds: Callable[[], Awaitable[bool]]) -> None:
         await trio.sleep(POLL_SECONDS)
 
 
-async def understood(client: Client) -> bool:
+async def supports_atomic(client: Client) -> bool:
     """Whether a node supports atomic slot migration."""
     return not isinstance(await client.call("CLUSTER", "GETSLOTMIGRATIONS"), ReplyError)
 
@@ -106,7 +106,7 @@ async def slots_at(client: Client) -> frozenset[int]:
     return frozenset(slot for first, last in own.slots for slot in range(first, last + 1))
 
 
-async def move_whole(group: Sequence[Move], source: Client, target: Client) -> int:
+async def move_atomically(group: Sequence[Move], source: Client, target: Client) -> int:
     """Move a group of slots and return their number of keys. On Failure none has moved."""
     wanted = {move.slot for move in group}
 

@@ -74,6 +74,6 @@ def primaries_of(seen: Survey) -> list[NodeReport]:
     return [node for node in seen.nodes if node.line.is_primary and node.line.joined and node.failure is None]
 
 
-def tell(as_json: bool, *lines: str) -> None:
+def print_lines(as_json: bool, *lines: str) -> None:
     """Print lines of text, on stderr if stdout is reserved for JSON."""
     show(*lines, err=as_json)

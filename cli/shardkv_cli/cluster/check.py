@@ -36,9 +36,9 @@ def examine(seen: Survey) -> list[Finding]:
         *disagreements(seen),
         *open_slots(seen),
         *unlinked(seen),
-        *undurable(seen),
+        *without_quorum(seen),
         *missing_modules(seen),
-        *thin_shards(seen),
+        *shards_without_replicas(seen),
     ]
 
 
@@ -115,7 +115,7 @@ def unlinked(seen: Survey) -> Iterator[Finding]:
             yield Finding("unlinked", text, place)
 
 
-def undurable(seen: Survey) -> Iterator[Finding]:
+def without_quorum(seen: Survey) -> Iterator[Finding]:
     """Primaries that refuse key commands because ``durability quorum`` cannot be met."""
     for node in seen.nodes:
         if node.durability == "refusing":
@@ -132,7 +132,7 @@ def missing_modules(seen: Survey) -> Iterator[Finding]:
             yield Finding("modules", text, (str(node.address),), serious=False)
 
 
-def thin_shards(seen: Survey) -> Iterator[Finding]:
+def shards_without_replicas(seen: Survey) -> Iterator[Finding]:
     """A primary without a replica where others have some: its slots go down with it."""
     copies = replicas_of(seen)
     bare = tuple(str(n.address) for n in seen.nodes if n.line.slots and not copies[n.line.id])
@@ -158,7 +158,7 @@ def document(seen: Survey, findings: list[Finding]) -> dict[str, Any]:
     """The result of a check as a JSON document."""
     copies = replicas_of(seen)
 
-    def told(serious: bool) -> list[dict[str, Any]]:
+    def listed(serious: bool) -> list[dict[str, Any]]:
         return [
             {"kind": finding.kind, "text": finding.text, "nodes": list(finding.nodes)}
             for finding in findings
@@ -169,8 +169,8 @@ def document(seen: Survey, findings: list[Finding]) -> dict[str, Any]:
         "command": "check",
         "address": str(seen.asked),
         "ok": not any(finding.serious for finding in findings),
-        "problems": told(True),
-        "warnings": told(False),
+        "problems": listed(True),
+        "warnings": listed(False),
         "nodes": [{**node_document(node), "replicas": copies[node.line.id]} for node in seen.nodes],
     }
 

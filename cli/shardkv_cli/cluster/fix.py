@@ -17,7 +17,7 @@ from ..access import Access
 from ..address import Address, address_word
 from ..exits import run
 from ..render import Progress, errors_as_json
-from .change_options import changing_options, confirmed, primaries_of, tell
+from .change_options import changing_options, confirmed, primaries_of, print_lines
 from .members import finish
 from .moving import Mover
 from .survey import NodeReport, Survey, survey
@@ -104,11 +104,11 @@ async def apply_repair(mover: Mover, repair: Repair, heads: Sequence[NodeReport]
     if repair.target is not None:
         target = mover.client(repair.target)
         if repair.how == "finish":
-            await mover.carry_keys(slot, repair.source, repair.target)
+            await mover.move_keys(slot, repair.source, repair.target)
             await mover.settle(slot, repair.target, first=(target, source))
             return
         # The owner takes its own keys back: for that it needs no open slot, since it serves the slot.
-        await mover.carry_keys(slot, repair.target, repair.source, replace=False)
+        await mover.move_keys(slot, repair.target, repair.source, replace=False)
         await target.ask("CLUSTER", "SETSLOT", slot, "STABLE")
     await source.ask("CLUSTER", "SETSLOT", slot, "STABLE")
 
@@ -133,7 +133,7 @@ def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: boo
         count = len({repair.slot for repair in todo})
         if not as_json or not (yes or dry_run):
             shown = [f"  {repair}" for repair in todo]
-            tell(as_json, f"{count} slot(s) to fix:", *shown[:40], *(["  ..."] if len(shown) > 40 else []))
+            print_lines(as_json, f"{count} slot(s) to fix:", *shown[:40], *(["  ..."] if len(shown) > 40 else []))
         if dry_run:
             finish("fix", "planned", as_json, "Nothing was changed (--dry-run).", repairs=[str(r) for r in todo])
             return

@@ -74,14 +74,18 @@ def call(address: Address, words: tuple[str, ...], only: str | None, access: Acc
         ]
 
     with errors_as_json(as_json, command="call", result="failed"):
-        told = run(go)
+        results = run(go)
     if as_json:
         emit(
-            {"command": "call", "words": list(words), "replies": {str(node.address): reply for node, reply, _ in told}}
+            {
+                "command": "call",
+                "words": list(words),
+                "replies": {str(node.address): reply for node, reply, _ in results},
+            }
         )
     else:
-        show(*(f"{node.address}: {reply}" for node, reply, _ in told))
-    if any(wrong for _, _, wrong in told):
+        show(*(f"{node.address}: {reply}" for node, reply, _ in results))
+    if any(wrong for _, _, wrong in results):
         raise SystemExit(PROBLEM)
 
 
@@ -203,10 +207,10 @@ def import_keys(
     limit = access.timeout + MIGRATE_TIMEOUT_MS / 1000
     tls = secure if any(files) else access.tls or secure
     there = Access(*credentials, limit, tls)
-    bring_in(address.address, source.address, there, access, copy, replace, yes, dry_run, as_json)
+    migrate_all(address.address, source.address, there, access, copy, replace, yes, dry_run, as_json)
 
 
-def bring_in(
+def migrate_all(
     address: Address,
     server: Address,
     outside: Access,

@@ -15,9 +15,9 @@ from ..address import Address, address_word
 from ..client import Client, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json
-from .change_options import changing_options, confirmed, find, look, primaries_of, tell
+from .change_options import changing_options, confirmed, find, look, primaries_of, print_lines
 from .create import POLL_SECONDS, examine_one
-from .moves import MoveError, empty_out
+from .moves import MoveError, drain
 from .moving import Mover
 from .plan import Member
 from .reshard import lines_of
@@ -32,7 +32,7 @@ def finish(verb: str, result: str, as_json: bool, line: str, **more: Any) -> Non
     if as_json:
         emit({"command": verb, "result": result, **more})
     else:
-        tell(as_json, line)
+        print_lines(as_json, line)
 
 
 async def until(what: str, condition: Callable[[], Awaitable[bool]], seconds: float = PATIENCE) -> None:
@@ -85,7 +85,7 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
             )
 
 
-def thinnest(seen: Survey) -> NodeReport:
+def fewest_replicas(seen: Survey) -> NodeReport:
     """The primary with slots that has the fewest replicas."""
     copies = {node.line.id: 0 for node in primaries_of(seen) if node.line.slots}
     for node in seen.nodes:
@@ -115,7 +115,7 @@ def add_node(
     """Add a running, empty node to the cluster of HOST:PORT: as a primary without slots, or as a replica."""
     with errors_as_json(as_json, command="add-node", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
-        head = find(seen, primary) if primary else thinnest(seen) if replica else None
+        head = find(seen, primary) if primary else fewest_replicas(seen) if replica else None
         if head is not None and not head.line.is_primary:
             raise Failure(f"{head.address} is itself a replica (nothing was changed)")
         member = run(lambda: examine_one(new, access))
@@ -132,7 +132,7 @@ def add_node(
 # remove-node --------------------------------------------------------------------------------------------------------
 
 
-async def dismiss(seen: Survey, leaving: NodeReport, access: Access) -> None:
+async def remove_from_cluster(seen: Survey, leaving: NodeReport, access: Access) -> None:
     """Make all nodes forget a node that has no slots, give its replicas new primaries, and reset it."""
     others = [node for node in seen.nodes if node.line.id != leaving.line.id and node.failure is None]
     heads = [node for node in others if node.line.is_primary and node.line.slots]
@@ -182,13 +182,13 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
         leaving = find(seen, node)
         others = [head for head in primaries_of(seen) if head is not leaving and head.line.slots]
         try:
-            moves = empty_out(leaving, others)
+            moves = drain(leaving, others)
         except MoveError as error:
             raise Failure(f"{error} (nothing was changed)") from None
         if moves and leaving.failure is not None:
             raise Failure(f"{leaving.address} has slots and cannot be reached: {leaving.failure} (nothing was changed)")
         if not as_json or not (yes or dry_run):
-            tell(as_json, f"{leaving.address} leaves the cluster.", *lines_of(moves))
+            print_lines(as_json, f"{leaving.address} leaves the cluster.", *lines_of(moves))
         if dry_run:
             finish("remove-node", "planned", as_json, "Nothing was changed (--dry-run).", slots=len(moves))
             return
@@ -199,7 +199,7 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
                 with Progress(quiet=as_json) as progress:
                     async with Mover(seen.nodes, access) as mover:
                         await mover.carry_out(moves, progress)
-            await dismiss(await survey(address, access), leaving, access)
+            await remove_from_cluster(await survey(address, access), leaving, access)
 
         run(go)
     finish("remove-node", "done", as_json, f"{leaving.address} has left; {len(moves)} slot(s) moved.", slots=len(moves))
@@ -221,7 +221,7 @@ async def best_replica(seen: Survey, primary: NodeReport, access: Access) -> Nod
     return max(found, key=lambda pair: (pair[0], pair[1].line.id))[1]
 
 
-async def hand_over(heir: NodeReport, access: Access, *words: str) -> None:
+async def promote_replica(heir: NodeReport, access: Access, *words: str) -> None:
     """Have a replica take its primary's place; ``words`` as for CLUSTER FAILOVER. Raises Failure."""
     async with connect(heir.address, access) as client:
         await client.ask("CLUSTER", "FAILOVER", *words)
@@ -270,7 +270,7 @@ def failover(
             return
         confirmed(f"{line}: continue?", yes=yes)
 
-        run(lambda: hand_over(heir, access, *(["TAKEOVER"] if takeover else ["FORCE"] if force else [])))
+        run(lambda: promote_replica(heir, access, *(["TAKEOVER"] if takeover else ["FORCE"] if force else [])))
     finish("failover", "done", as_json, f"Done: {line}.", node=heir.line.id)
 
 

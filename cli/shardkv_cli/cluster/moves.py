@@ -46,7 +46,7 @@ def reshard(sources: Sequence[NodeReport], target: NodeReport, count: int) -> tu
     )
 
 
-def empty_out(source: NodeReport, others: Sequence[NodeReport]) -> tuple[Move, ...]:
+def drain(source: NodeReport, others: Sequence[NodeReport]) -> tuple[Move, ...]:
     """All slots of a primary to the others, the emptiest of them first. Raises MoveError."""
     slots = slots_of(source)
     if slots and not others:

@@ -20,7 +20,7 @@ from ..access import Access
 from ..client import Client, connect, is_loading
 from ..exits import Failure
 from ..render import Progress
-from .atomic_moves import groups, keys_by_slot, move_whole, understood, wait_until
+from .atomic_moves import groups, keys_by_slot, move_atomically, supports_atomic, wait_until
 from .moves import Move
 from .survey import NodeReport
 from .view import parse_nodes
@@ -69,10 +69,12 @@ class Mover:
         await self._load(moves, progress)
         done = 0
         for group in groups(moves, await self._keys_of(moves)):
-            if await self._can_be_whole(group):
+            if await self._can_be_atomic(group):
                 progress.update(phase, done, len(moves))
                 try:
-                    self.keys += await move_whole(group, self.client(group[0].source), self.client(group[0].target))
+                    self.keys += await move_atomically(
+                        group, self.client(group[0].source), self.client(group[0].target)
+                    )
                 except Failure as failure:
                     raise Failure(
                         f"{failure.message} ({done} of {len(moves)} slots were moved: run the same command again)"
@@ -90,7 +92,7 @@ class Mover:
                         "the same command again, or fix)"
                     ) from None
                 done += 1
-        await self._agree(moves)
+        await self._await_agreement(moves)
         progress.update(phase, len(moves), len(moves))
 
     async def _load(self, moves: Sequence[Move], progress: Progress) -> None:
@@ -117,7 +119,7 @@ class Mover:
             keys |= await keys_by_slot(self.client(same[0].source), [move.slot for move in same])
         return keys
 
-    async def _can_be_whole(self, group: Sequence[Move]) -> bool:
+    async def _can_be_atomic(self, group: Sequence[Move]) -> bool:
         """Whether both nodes support atomic migration and no slot is open. A key-by-key move must be finished that
         way."""
         source, target = group[0].source, group[0].target
@@ -126,11 +128,11 @@ class Mover:
             own = node.own
             if own is not None and slots & dict((*own.migrating, *own.importing)).keys():
                 return False
-            if not await understood(self.client(node)):
+            if not await supports_atomic(self.client(node)):
                 return False
         return True
 
-    async def _agree(self, moves: Sequence[Move]) -> None:
+    async def _await_agreement(self, moves: Sequence[Move]) -> None:
         """Wait for all primaries to see the new owners. Any that do not in time will learn it by gossip."""
         owners = {move.slot: move.target.line.id for move in moves}
         heads = [self._clients[node.line.id] for node in self._nodes if node.line.is_primary]
@@ -144,20 +146,20 @@ class Mover:
         text = await client.call("CLUSTER", "NODES")
         if not isinstance(text, bytes):
             return True
-        told = {
+        reported = {
             slot: line.id
             for line in parse_nodes(text.decode())
             for first, last in line.slots
             for slot in range(first, last + 1)
         }
-        return all(told.get(slot) == owner for slot, owner in owners.items())
+        return all(reported.get(slot) == owner for slot, owner in owners.items())
 
     async def move(self, move: Move) -> None:
         """Move one slot, or finish moving it."""
         source, target = self.client(move.source), self.client(move.target)
         await self._open(target, move.slot, "IMPORTING", move.source.line.id)
         await self._open(source, move.slot, "MIGRATING", move.target.line.id)
-        await self.carry_keys(move.slot, move.source, move.target)
+        await self.move_keys(move.slot, move.source, move.target)
         await self.settle(move.slot, move.target, first=(target, source))
         self.moved += 1
 
@@ -167,7 +169,7 @@ class Mover:
         if isinstance(reply, ReplyError) and "already the owner" not in reply.text:
             raise Failure(f"{client.address} answered CLUSTER SETSLOT with: {reply.text}")
 
-    async def carry_keys(self, slot: int, source: NodeReport, target: NodeReport, *, replace: bool = True) -> None:
+    async def move_keys(self, slot: int, source: NodeReport, target: NodeReport, *, replace: bool = True) -> None:
         """Move the keys that a slot has at ``source``, of all databases.
 
         ``replace``: a key that exists on ``target`` is an old copy from an interrupted run. Otherwise it is the newer

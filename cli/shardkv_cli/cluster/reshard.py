@@ -13,7 +13,7 @@ from ..client import Client, connect
 from ..exits import Failure, run
 from ..numbers import FloatRange
 from ..render import Progress, emit, errors_as_json
-from .change_options import changing_options, confirmed, find, look, primaries_of, tell
+from .change_options import changing_options, confirmed, find, look, primaries_of, print_lines
 from .moves import Move, MoveError, rebalance, reshard, slots_of, summary
 from .moving import Mover
 from .survey import NodeReport, Survey
@@ -57,15 +57,15 @@ def carry_out(
         if as_json:
             emit(document(verb, "nothing to do", moves))
         else:
-            tell(as_json, "Nothing to do.")
+            print_lines(as_json, "Nothing to do.")
         return
     if not as_json or not (yes or dry_run):
-        tell(as_json, f"{len(moves)} slot(s) to move:", *lines_of(moves))
+        print_lines(as_json, f"{len(moves)} slot(s) to move:", *lines_of(moves))
     if dry_run:
         if as_json:
             emit(document(verb, "planned", moves))
         else:
-            tell(as_json, "Nothing was changed (--dry-run).")
+            print_lines(as_json, "Nothing was changed (--dry-run).")
         return
     confirmed("Move them?", yes=yes)
 
@@ -79,7 +79,7 @@ def carry_out(
     if as_json:
         emit(document(verb, "done", moves, keys=mover.keys))
     else:
-        tell(as_json, f"{mover.moved} slot(s) with {mover.keys} key(s) moved.")
+        print_lines(as_json, f"{mover.moved} slot(s) with {mover.keys} key(s) moved.")
 
 
 @click.command("reshard")

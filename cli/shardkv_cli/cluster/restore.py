@@ -29,7 +29,7 @@ from ..files.rdb_walk import readable
 from ..module_data import requests_for
 from ..render import Progress, errors_as_json
 from ..restoring import events_of, restore_request
-from .change_options import changing_options, confirmed, look, primaries_of, tell
+from .change_options import changing_options, confirmed, look, primaries_of, print_lines
 from .members import finish
 from .moves import slots_of
 from .survey import NodeReport, Survey
@@ -153,8 +153,10 @@ def restore(
         keys, highest = sum(contents.keys for contents in found), max(contents.database for contents in found)
         libraries = list(dict.fromkeys(code for contents in found for code in contents.libraries))
         definitions = requests_for([record for contents in found for record in contents.module_data], replace=replace)
-        tell(as_json, *(f"  {path.name}: {contents.keys} key(s)" for path, contents in zip(files, found, strict=True)))
-        tell(as_json, *(f"  repaired: {remark}" for contents in found for remark in contents.remarks))
+        print_lines(
+            as_json, *(f"  {path.name}: {contents.keys} key(s)" for path, contents in zip(files, found, strict=True))
+        )
+        print_lines(as_json, *(f"  repaired: {remark}" for contents in found for remark in contents.remarks))
         run(lambda: refuse_too_many_databases(seen, highest, access))
         if dry_run:
             finish("restore", "planned", as_json, "Nothing was changed (--dry-run).", keys=keys)

@@ -84,13 +84,13 @@ class Findings:
     def lines(self) -> list[str]:
         """The findings as lines of text."""
         document = self.document()
-        told = [f"RDB version {self.version}, checksum: {document['check_sum']}"] if self.version else []
-        told += [f"  {name}: {text}" for name, text in self.remarks.items()]
+        output = [f"RDB version {self.version}, checksum: {document['check_sum']}"] if self.version else []
+        output += [f"  {name}: {text}" for name, text in self.remarks.items()]
         if self.libraries:
-            told.append(f"{self.libraries} function libraries")
-        told += [f"database {index}: {count} keys" for index, count in sorted(self.keys.items())]
-        told += [f"  {count} of type {name}" for name, count in sorted(self.types.items())]
-        return [*told, f"{self.expiring} keys have an expiry, {self.expired} of them have expired"]
+            output.append(f"{self.libraries} function libraries")
+        output += [f"database {index}: {count} keys" for index, count in sorted(self.keys.items())]
+        output += [f"  {count} of type {name}" for name, count in sorted(self.types.items())]
+        return [*output, f"{self.expiring} keys have an expiry, {self.expired} of them have expired"]
 
 
 @click.command("check-rdb")

@@ -89,7 +89,7 @@ def rdb(file: Path, db: int | None, match: str | None, largest: int | None, as_j
     def wanted(database: int, key: bytes) -> bool:
         return (db is None or database == db) and (matches is None or matches(key))
 
-    told = as_json_line if as_json else as_text_line
+    format_row = as_json_line if as_json else as_text_line
     try:
         found = rows(Walk(file), wanted)
         if largest is not None:
@@ -97,6 +97,6 @@ def rdb(file: Path, db: int | None, match: str | None, largest: int | None, as_j
         if not as_json:
             click.echo(HEADING)
         for row in found:
-            click.echo(told(row))
+            click.echo(format_row(row))
     except RdbFault as fault:
         raise Failure(f"{file} is damaged at byte {fault.offset}: {fault.reason}") from None

@@ -31,13 +31,13 @@ JOIN_SECONDS: Final = 15.0
 KeeperOf: TypeAlias = Callable[[Sequence[Address], Callable[[], Collection[Address]]], Keeper]
 
 
-async def refuse_no_cluster(seed: Address, access: Access) -> None:
+async def require_cluster(seed: Address, access: Access) -> None:
     """Raises Failure unless a node belongs to a cluster, or to one that is being made."""
     async with connect(seed, access) as client:
         if parse_info(await client.text("INFO", "cluster")).get("cluster_enabled") != "1":
             raise Failure(f"{seed} is not a cluster member: it does not run in cluster mode")
-        told = parse_info(await client.text("CLUSTER", "INFO"))
-        if told.get("cluster_slots_assigned") == "0" and told.get("cluster_known_nodes") == "1":
+        info = parse_info(await client.text("CLUSTER", "INFO"))
+        if info.get("cluster_slots_assigned") == "0" and info.get("cluster_known_nodes") == "1":
             raise Failure(f"{seed} is not a cluster member: it has no peers and no slots")
 
 
@@ -75,7 +75,7 @@ class Companion:
                 launcher.say(how_to_reach(own[0]))
             await keeper.run(KeeperLog(launcher.say, self.as_json, self.folder / LOG))
         else:
-            tell(launcher, await trouble(keeper), own[0], self.as_json)
+            print_state(launcher, await trouble(keeper), own[0], self.as_json)
 
 
 async def bring_in(keeper: Keeper) -> None:
@@ -104,7 +104,7 @@ async def trouble(keeper: Keeper) -> str:
         await trio.sleep(POLL_SECONDS)
 
 
-def tell(launcher: Launcher, wrong: str, place: Address, as_json: bool) -> None:
+def print_state(launcher: Launcher, wrong: str, place: Address, as_json: bool) -> None:
     """Prints the cluster's state and how to connect."""
     if as_json:
         launcher.say(json.dumps({"address": str(place), "state": "idle", "why": wrong}))
@@ -118,7 +118,7 @@ def how_to_reach(place: Address) -> str:
     return f"Connect with: redis-cli -c -h {place.host} -p {place.port}"
 
 
-async def keep_alone(keeper: Keeper, as_json: bool) -> None:
+async def run_keeper_only(keeper: Keeper, as_json: bool) -> None:
     """Runs a keeper without local nodes, until SIGINT or SIGTERM."""
     with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
         async with trio.open_nursery() as nursery:

@@ -90,8 +90,8 @@ async def _statistics(client: Client, node: NodeReport) -> tuple[dict[int, int],
             keys.update((slot, count) for slot, count in zip(portion, counts, strict=True) if isinstance(count, int))
             continue
         for slot, flat in (entry for reply in replies for entry in reply):
-            told = dict(zip(flat[::2], flat[1::2], strict=True))
-            keys[slot] = told[b"key-count"]
-            if b"cpu-usec" in told:
-                taken[slot] = told[b"cpu-usec"] / 1e6
+            stats = dict(zip(flat[::2], flat[1::2], strict=True))
+            keys[slot] = stats[b"key-count"]
+            if b"cpu-usec" in stats:
+                taken[slot] = stats[b"cpu-usec"] / 1e6
     return keys, taken

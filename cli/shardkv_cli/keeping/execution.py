@@ -10,7 +10,7 @@ from ..access import Access
 from ..address import Address
 from ..client import connect
 from ..cluster.create import examine_one
-from ..cluster.members import attach, dismiss, hand_over, join
+from ..cluster.members import attach, join, promote_replica, remove_from_cluster
 from ..cluster.moves import Move
 from ..cluster.moving import Mover
 from ..cluster.survey import Survey, read_view
@@ -33,15 +33,15 @@ async def carry_out(step: Step, seen: Survey, access: Access) -> None:
             await attach(seen, nodes[spare.id], nodes[primary.id], access)
         case Release(replica):
             with trio.CancelScope(shield=True, deadline=trio.current_time() + FINISHING_SECONDS) as finishing:
-                await dismiss(seen, nodes[replica.id], access)
+                await remove_from_cluster(seen, nodes[replica.id], access)
                 left = tuple(node for node in seen.nodes if node.line.id != replica.id)
                 await admit(replica.address, Survey(seen.asked, left), access)
             if finishing.cancelled_caught:
                 raise Failure(f"{replica.address} was not a spare after {FINISHING_SECONDS:g} s")
         case Forget(member):
-            await dismiss(seen, nodes[member.id], access)
+            await remove_from_cluster(seen, nodes[member.id], access)
         case HandOver(replica):
-            await hand_over(nodes[replica.id], access)
+            await promote_replica(nodes[replica.id], access)
         case MoveSlots(slots, source, target):
             moves = [Move(slot, nodes[source.id], nodes[target.id]) for slot in slots]
             async with Mover(seen.nodes, access) as mover:

@@ -34,7 +34,7 @@ async def form(keeper: Keeper, shape: Shape, patience: float, access: Access) ->
         there = [node for node in seen.nodes if node.failure is None]
         hosts = {node.address.host for node in there}
         are_enough = len(hosts) >= shape.hosts and len(there) >= shape.working
-        if are_enough and they_agree(seen):
+        if are_enough and all_nodes_met(seen):
             break
         if trio.current_time() > deadline:
             trouble = "not all nodes know each other" if are_enough else "too few hosts"
@@ -50,7 +50,7 @@ async def form(keeper: Keeper, shape: Shape, patience: float, access: Access) ->
     await send("Replicas attached", design.attachments(), access, QUIET)
 
 
-def they_agree(seen: Survey) -> bool:
+def all_nodes_met(seen: Survey) -> bool:
     """Whether every node knows all the others."""
     return all(node.failure is None for node in seen.nodes) and not any(disagreements(seen))
 

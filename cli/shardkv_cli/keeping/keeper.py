@@ -22,7 +22,7 @@ from .election import KeeperElection
 from .execution import admit, carry_out
 from .keeper_log import KeeperLog
 from .model import ClusterModel, Join, MoveSlots, Release, Step
-from .planner import Goal, Idle, milder, next_step, plan
+from .planner import Goal, Idle, next_step, plan, tightened
 
 MINUTE: Final = 60.0
 #: The minimum seconds between the two readings of a load.
@@ -41,7 +41,7 @@ class Limits:
     patience: float = 60.0
 
 
-def wants_like(picture: ClusterModel, shards: int | None, replicas: int | None, tolerance: float) -> Goal:
+def default_goal(picture: ClusterModel, shards: int | None, replicas: int | None, tolerance: float) -> Goal:
     """The default goal: the current shape, with as many replicas as most shards have."""
     usual = Counter(len(picture.replicas_of(owner)) for owner in picture.owners)
     return Goal(
@@ -112,7 +112,7 @@ class Keeper:
         picture = model_of(seen, lost, strangers)
         if self._wants is None and not picture.doubts:
             self._wants = self._wants_of(picture)  # also on standby, so that the shape is known after a takeover
-        step = await self._next(seen, picture) if is_ours else self._beside_another(picture)
+        step = await self._next(seen, picture) if is_ours else self._stand_by(picture)
         self._begun = isinstance(step, MoveSlots)
         if isinstance(step, Idle):
             diary.idle(step.why)
@@ -120,7 +120,7 @@ class Keeper:
             await self._do(step, seen, diary)
 
     @staticmethod
-    def _beside_another(picture: ClusterModel) -> Step | Idle:
+    def _stand_by(picture: ClusterModel) -> Step | Idle:
         """A standby keeper's only work: joining its own nodes, which other keepers do not know."""
         if picture.strangers and picture.is_sound:
             return next_step(picture, Goal(0, 0))
@@ -128,13 +128,13 @@ class Keeper:
 
     async def _next(self, seen: Survey, picture: ClusterModel) -> Step | Idle:
         """The next step. Slot statistics cost the nodes time, so they are read only if there is no other work."""
-        wants = replace(self._wants or self._wants_of(picture), slots=self._allowance())
+        wants = replace(self._wants or self._wants_of(picture), slots=self._slot_budget())
         step = next_step(picture, wants)
         if isinstance(step, Idle) and picture.is_sound:
             picture = replace(picture, costs=await self._costs(seen))
             if not self._meter.is_settled:
                 return Idle("load is being measured")
-            step = next_step(picture, milder(wants) if self._begun else wants)
+            step = next_step(picture, tightened(wants) if self._begun else wants)
         return step
 
     async def _do(self, step: Step, seen: Survey, diary: KeeperLog) -> None:
@@ -200,7 +200,7 @@ class Keeper:
         shy = {place for place, since in self._refused.items() if now - since < RETRY_SECONDS}
         return {*self._own(), *self._astray} - shy
 
-    def _allowance(self) -> int:
+    def _slot_budget(self) -> int:
         """How many slots may move now."""
         now = trio.current_time()
         while self._moved and now - self._moved[0][0] >= MINUTE:

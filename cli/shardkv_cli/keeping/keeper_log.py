@@ -31,7 +31,7 @@ class KeeperLog:
         """A step is ``planned``, ``done``, or has ``failed``."""
         self._idle = self._seen = ""
         line = {"planned": f"{step}: {step.why}", "done": f"Done. To undo: {step.back(friend)}"}
-        self._tell(line.get(state, f"Failed: {more.get('error')}"), state=state, **step_document(step, friend), **more)
+        self._write(line.get(state, f"Failed: {more.get('error')}"), state=state, **step_document(step, friend), **more)
 
     def idle(self, why: str) -> None:
         """Log why nothing is done, once, after two checks with the same reason. An empty reason means healthy."""
@@ -39,9 +39,9 @@ class KeeperLog:
         is_passing, self._seen = text != self._seen and bool(why), text
         if text != self._idle and not is_passing:
             self._idle = text
-            self._tell(text, state="idle", why=why)
+            self._write(text, state="idle", why=why)
 
-    def _tell(self, line: str, **facts: Any) -> None:
+    def _write(self, line: str, **facts: Any) -> None:
         now = datetime.now(UTC).astimezone()
         document = json.dumps({"time": now.isoformat(timespec="seconds"), **facts})
         self._say(document if self._as_json else f"{now:%H:%M:%S} {line}")

@@ -57,11 +57,11 @@ def next_step(picture: ClusterModel, wants: Goal) -> Step | Idle:
             return Idle(f"{member.address} is down and has the only copy of its {len(member.slots)} slots")
     for place in picture.strangers:
         return Join(place, "it was started for this cluster")
-    for rule in (_repair, _forget, _spread_primaries, _thin_out, _spread_replicas, _grow, _even_out):
+    for rule in (_repair, _forget, _spread_primaries, _release_surplus, _spread_replicas, _grow, _rebalance):
         step = rule(picture, wants)
         if step is not None:
             return step
-    return Idle(_lack(picture, wants))
+    return Idle(_missing_spares(picture, wants))
 
 
 def plan(picture: ClusterModel, wants: Goal) -> tuple[tuple[Step, ...], Idle]:
@@ -76,7 +76,7 @@ def plan(picture: ClusterModel, wants: Goal) -> tuple[tuple[Step, ...], Idle]:
     return tuple(steps), Idle("more steps would follow")
 
 
-def _crowd(host: str, shard: Sequence[Member], but: Member | None = None) -> int:
+def _nodes_on_host(host: str, shard: Sequence[Member], but: Member | None = None) -> int:
     """How many nodes of a shard are on a host."""
     return sum(member.host == host for member in shard if member is not but)
 
@@ -99,7 +99,7 @@ def _best(picture: ClusterModel, owner: Member, spares: Sequence[Member]) -> Mem
     """The spare on the host least used by the shard, preferring hosts with more spares."""
     shard = _shard(picture, owner)
     hosts = Counter(spare.host for spare in spares)
-    return min(spares, key=lambda spare: (_crowd(spare.host, shard), -hosts[spare.host], spare.id))
+    return min(spares, key=lambda spare: (_nodes_on_host(spare.host, shard), -hosts[spare.host], spare.id))
 
 
 def _forget(picture: ClusterModel, wants: Goal) -> Step | None:
@@ -131,13 +131,13 @@ def _spread_primaries(picture: ClusterModel, wants: Goal) -> Step | None:
     return None
 
 
-def _thin_out(picture: ClusterModel, wants: Goal) -> Step | None:
+def _release_surplus(picture: ClusterModel, wants: Goal) -> Step | None:
     for owner in picture.owners:
         replicas = picture.replicas_of(owner)
         # A goal of zero replicas does not remove the last one.
         if len(replicas) > max(wants.replicas, 1):
             shard = _shard(picture, owner)
-            worst = max(replicas, key=lambda replica: (_crowd(replica.host, shard), replica.id))
+            worst = max(replicas, key=lambda replica: (_nodes_on_host(replica.host, shard), replica.id))
             return Release(worst, owner, f"{owner.address} has {len(replicas)} replicas, and needs {wants.replicas}")
     return None
 
@@ -149,9 +149,9 @@ def _spread_replicas(picture: ClusterModel, wants: Goal) -> Step | None:
         shard = _shard(picture, owner)
         if len(shard) - 1 != wants.replicas or not wants.replicas:
             continue
-        worst = max(shard[1:], key=lambda replica: (_crowd(replica.host, shard), replica.id))
+        worst = max(shard[1:], key=lambda replica: (_nodes_on_host(replica.host, shard), replica.id))
         spare = _best(picture, owner, picture.spares)
-        if _crowd(spare.host, shard, worst) < _crowd(worst.host, shard, worst):
+        if _nodes_on_host(spare.host, shard, worst) < _nodes_on_host(worst.host, shard, worst):
             return Attach(spare, owner, f"several nodes of its shard are on {worst.host}")
     return None
 
@@ -166,7 +166,7 @@ def _grow(picture: ClusterModel, wants: Goal) -> Step | Idle | None:
     return None if found is None else _move(found, f"there are {len(owners)} of {wants.shards} shards", wants)
 
 
-def _even_out(picture: ClusterModel, wants: Goal) -> Step | Idle | None:
+def _rebalance(picture: ClusterModel, wants: Goal) -> Step | Idle | None:
     found = None if picture.costs is None else shift(picture.owners, picture.costs, wants.tolerance)
     return (
         None
@@ -181,7 +181,7 @@ def _move(found: Shift, why: str, wants: Goal) -> Step | Idle:
     return MoveSlots(found.slots[: wants.slots], found.source, found.target, why)
 
 
-def _lack(picture: ClusterModel, wants: Goal) -> str:
+def _missing_spares(picture: ClusterModel, wants: Goal) -> str:
     """What cannot be done because spares are missing."""
     for owner in picture.owners:
         count = len(picture.replicas_of(owner))
@@ -193,6 +193,6 @@ def _lack(picture: ClusterModel, wants: Goal) -> str:
     return ""
 
 
-def milder(wants: Goal) -> Goal:
+def tightened(wants: Goal) -> Goal:
     """The goal with a tighter tolerance, used during rebalancing so that it does not start again soon."""
     return replace(wants, tolerance=wants.tolerance / 2)

@@ -18,11 +18,11 @@ from ..exits import run
 from ..launcher.launch import NODE_COMMAND, start
 from ..numbers import FloatRange
 from ..render import errors_as_json
-from .companion import Companion, keep_alone, refuse_no_cluster
+from .companion import Companion, require_cluster, run_keeper_only
 from .dry_run import show_dry_run
 from .forming import form
 from .home import COUNTING, Shape, create_files, options_of, plan_home
-from .keeper import Keeper, wants_like
+from .keeper import Keeper, default_goal
 from .keeping_options import Keeping, keeping_options
 
 
@@ -118,7 +118,7 @@ def up(
     command = tuple(shlex.split(node_command)) if node_command else NODE_COMMAND
     with errors_as_json(as_json, command="up", result="failed"):
         if seed is not None:
-            run(lambda: refuse_no_cluster(seed, access))
+            run(lambda: require_cluster(seed, access))
         try:
             words = [*options_of(host, access, options), *(COUNTING if keeping.on else ()), *options]
             home = plan_home(shape, port, folder.absolute(), words, command, joins=seed is not None)
@@ -126,7 +126,7 @@ def up(
             raise click.UsageError(str(error)) from None
 
         def keeper_of(places: Sequence[Address], own: Callable[[], Collection[Address]]) -> Keeper:
-            wants = partial(wants_like, shards=shards, replicas=replicas, tolerance=keeping.tolerance)
+            wants = partial(default_goal, shards=shards, replicas=replicas, tolerance=keeping.tolerance)
             return Keeper(places, access, keeping.limits, wants, own)
 
         if dry_run:
@@ -140,7 +140,7 @@ def up(
                 )
             )
         elif seed is not None:
-            run(lambda: keep_alone(keeper_of([seed], list), as_json))
+            run(lambda: run_keeper_only(keeper_of([seed], list), as_json))
 
 
 if __name__ == "__main__":

@@ -67,7 +67,7 @@ class Launcher:
         ):
             try:
                 async with trio.open_nursery() as helpers:
-                    helpers.start_soon(self._obey, signals)
+                    helpers.start_soon(self._handle_signals, signals)
                     if self._board.live:
                         helpers.start_soon(self._refresh)
                     async with trio.open_nursery() as keepers:
@@ -102,7 +102,7 @@ class Launcher:
             self.failure = reason
             self._begin_stop(signal.SIGTERM)
 
-    async def _obey(self, signals: AsyncIterator[int]) -> None:
+    async def _handle_signals(self, signals: AsyncIterator[int]) -> None:
         async for number in signals:
             if number == signal.SIGHUP:
                 continue  # the terminal has closed; the nodes keep running
@@ -139,14 +139,14 @@ class Launcher:
             if self._stop.is_set() or (code == 0 and node.port in self._ready):
                 break
             if node.port not in self._ready:
-                self._give_up(node, last_line(spec.home, log_before) or f"it ended ({how})")
+                self._abort_start(node, last_line(spec.home, log_before) or f"it ended ({how})")
                 return
             wait = backoff.crashed(trio.current_time())
-            self._tell(node, "crashed", f"{how}, next start in {wait:g} s")
+            self._report(node, "crashed", f"{how}, next start in {wait:g} s")
             node.restarts += 1
             with trio.move_on_after(wait):
                 await self._stop.wait()
-        self._tell(node, "stopped")
+        self._report(node, "stopped")
 
     async def _run_once(self, spec: NodeSpec, node: NodeStatus) -> int:
         """One run of one node, from its start to its exit code. Raises OSError if it cannot be spawned."""
@@ -162,7 +162,7 @@ class Launcher:
         if self._stop.is_set():  # a stop was requested during its start
             process.send_signal(self._stop_signal)
         node.pid, node.since = process.pid, trio.current_time()
-        self._tell(node, "starting")
+        self._report(node, "starting")
         self._write_record()
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._watch_start, spec, node)
@@ -185,16 +185,16 @@ class Launcher:
             if not is_loading(reply):
                 break
         self._ready.add(node.port)
-        self._tell(node, "ready")
+        self._report(node, "ready")
         if not node.restarts and len(self._ready) == len(self.nodes):
             self._all_ready.set()
             self._board.say(f"All {len(self.nodes)} node(s) answer.")
 
-    def _give_up(self, node: NodeStatus, reason: str) -> None:
-        self._tell(node, "failed", reason)
+    def _abort_start(self, node: NodeStatus, reason: str) -> None:
+        self._report(node, "failed", reason)
         self.fail(f"the node on port {node.port} cannot be started: {reason}")
 
-    def _tell(self, node: NodeStatus, state: str, note: str = "") -> None:
+    def _report(self, node: NodeStatus, state: str, note: str = "") -> None:
         node.state, node.note = state, note
         self._board.changed(node, trio.current_time())
 

@@ -62,7 +62,7 @@ class Change:
     way: Way = Way.AS_IT_IS
 
 
-class NotUnderstood(Exception):
+class UnsupportedChange(Exception):
     """The stream has a command that cannot be applied; ``str()`` is the reason."""
 
 
@@ -93,7 +93,7 @@ class Cutter:
             else:
                 self._take(rule, words, changes)
         if self._parser.fault is not None:
-            raise NotUnderstood(f"invalid replication stream from the source: {self._parser.fault}")
+            raise UnsupportedChange(f"invalid replication stream from the source: {self._parser.fault}")
         return changes
 
     def _take(self, rule: Rule, words: list[bytes], changes: list[Change]) -> None:
@@ -200,7 +200,7 @@ def names_of(step: Step) -> list[Name]:
         command = command.subcommands.get(words[1].lower())
     if command is None or len(words) < command.fewest:
         shown = b" ".join(words[:2])[:64].decode("utf-8", "backslashreplace")
-        raise NotUnderstood(f"the source replicated an unknown command: {shown}")
+        raise UnsupportedChange(f"the source replicated an unknown command: {shown}")
     if command.name == "trimslots":
-        raise NotUnderstood("slots of the source moved during the copy: run the import again after resharding")
+        raise UnsupportedChange("slots of the source moved during the copy: run the import again after resharding")
     return [(database, words[at]) for at in command.key_positions(words)]

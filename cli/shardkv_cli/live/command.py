@@ -8,7 +8,7 @@ from typing import Final
 
 from ..access import Access
 from ..address import Address
-from ..cluster.change_options import confirmed, tell
+from ..cluster.change_options import confirmed, print_lines
 from ..cluster.members import finish
 from ..exits import Failure, run
 from .display import Display
@@ -42,7 +42,7 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, w
     access, outside = _with_long_timeout(access), _with_long_timeout(outside)
     path = wishes.position or usual_path(to)
     plan = run(lambda: plan_import(source, outside, to, access, path, replace=wishes.replace))
-    tell(wishes.as_json, *_described(plan, source, to))
+    print_lines(wishes.as_json, *_described(plan, source, to))
     if wishes.dry_run:
         finish("import", "planned", wishes.as_json, "Nothing was changed (--dry-run).", keys=plan.total)
         return
@@ -50,7 +50,7 @@ def import_live(source: Address, outside: Access, to: Address, access: Access, w
     display = Display(plan.total, quiet=wishes.as_json)
 
     async def go() -> Following:
-        carriers = await _carriers(plan, outside, access, replace=wishes.replace)
+        carriers = await _importers(plan, outside, access, replace=wishes.replace)
         following = Following(carriers, outside, plan.position, path, display.update)
 
         def in_step(seen: ImportProgress) -> None:
@@ -131,7 +131,9 @@ def _moment(seen: ImportProgress, source: Address, to: Address, wishes: ImportOp
     return lines
 
 
-async def _carriers(plan: Plan, outside: Access, access: Access, *, replace: bool) -> list[tuple[Shard, ShardImporter]]:
+async def _importers(
+    plan: Plan, outside: Access, access: Access, *, replace: bool
+) -> list[tuple[Shard, ShardImporter]]:
     """One for each primary of the source, each with connections of its own."""
     position = plan.position
     carriers = []

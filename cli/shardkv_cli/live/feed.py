@@ -130,11 +130,11 @@ class Feed:
                 elif data:
                     todo += self._link.received(data, now)
                 else:
-                    await self._hang_up()
+                    await self._disconnect()
                     todo += self._link.lost(now, "it has closed the connection")
         finally:
             with trio.CancelScope(shield=True):
-                await self._hang_up()
+                await self._disconnect()
             if self.snapshot is not None:
                 self.snapshot.file.close()
 
@@ -162,7 +162,7 @@ class Feed:
             case Dial():
                 todo += await self._dial()
             case Hangup():
-                await self._hang_up()
+                await self._disconnect()
             case FullSync():
                 self._sync = effect
             case Incoming(size):
@@ -177,11 +177,11 @@ class Feed:
             case Online():
                 self.online = True
             case Note("warning", text):
-                self._judge(text)
+                self._handle_failure(text)
             case _:
                 pass
 
-    def _judge(self, reason: str) -> None:
+    def _handle_failure(self, reason: str) -> None:
         """Handle a failed link. Raises Failure if retrying is pointless."""
         self._reason = reason
         if any(word in reason for word in ("NOPERM", "WRONGPASS", "NOAUTH", "Unable to AUTH")):
@@ -209,10 +209,10 @@ class Feed:
                 await self._stream.send_all(data)
         except (trio.BrokenResourceError, trio.ClosedResourceError, trio.TooSlowError):
             todo.clear()
-            await self._hang_up()
+            await self._disconnect()
             todo += self._link.lost(trio.current_time(), "nothing can be sent to it")
 
-    async def _hang_up(self) -> None:
+    async def _disconnect(self) -> None:
         self.online = False
         stream, self._stream = self._stream, None
         if stream is not None:

@@ -55,12 +55,12 @@ def usual_path(target: Address) -> Path:
 def read_position(path: Path, target: Address) -> Position | None:
     """An earlier run's position, or None. Raises Failure for an invalid file."""
     try:
-        told = json.loads(path.read_bytes())
+        document = json.loads(path.read_bytes())
         parts = [
             Part(_ranges(part["slots"]), str(part["history"]), int(part["offset"]), int(part["database"]))
-            for part in told.pop("parts")
+            for part in document.pop("parts")
         ]
-        position = Position(**told, parts=tuple(parts))
+        position = Position(**document, parts=tuple(parts))
     except FileNotFoundError:
         return None
     except OSError as error:

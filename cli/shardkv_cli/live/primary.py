@@ -15,7 +15,7 @@ from ..exits import Failure
 from .changes import Name, Step
 from .feed import PATIENCE, PAUSE, Feed
 from .reading import Value, place_in, steps_for, values_in
-from .servers import Answer, RequestBatch, Servers, error_in, passes
+from .servers import Answer, RequestBatch, Servers, error_in, is_temporary
 
 _INFO: Final[Step] = (0, [b"INFO", b"replication"])
 
@@ -91,7 +91,7 @@ class Primary:
             await self._look_for_slots()
             raise SourceChanged
         self._astray_since = None
-        if isinstance(answer, Failure) or passes(answer):
+        if isinstance(answer, Failure) or is_temporary(answer):
             await trio.sleep(PAUSE)
             raise SourceChanged
         if error:

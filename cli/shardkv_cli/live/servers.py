@@ -44,7 +44,7 @@ class IncompatibleTarget(Failure):
     """The target can never accept this data."""
 
 
-def passes(answer: Answer) -> bool:
+def is_temporary(answer: Answer) -> bool:
     """Whether an error is temporary, such as a failed node or a moved slot."""
     if isinstance(answer, Failure):
         return True

@@ -13,13 +13,13 @@ from shardkv.keyspace.slots import key_slot
 from ..access import Access
 from ..exits import Failure
 from ..module_data import requests_for
-from .changes import Change, Cutter, Name, NotUnderstood, Place, Way, written_by
+from .changes import Change, Cutter, Name, Place, UnsupportedChange, Way, written_by
 from .doubts import Doubts
 from .feed import PAUSE, Feed, Snapshot
 from .primary import Primary, SourceChanged
 from .reading import Value, repacked, same, steps_for, values_in
 from .sending import agrees, batch_of, writing
-from .servers import PORTION, RequestBatch, Servers, error_in, keys_by_database, page_in, passes
+from .servers import PORTION, RequestBatch, Servers, error_in, is_temporary, keys_by_database, page_in
 from .snapshot import Restores
 from .target import Target
 
@@ -101,7 +101,7 @@ class ShardImporter:
                     await self._turn()
                 except SourceChanged:
                     continue
-                except NotUnderstood as error:
+                except UnsupportedChange as error:
                     raise Failure(str(error)) from None
         finally:
             with trio.CancelScope(shield=True):
@@ -132,7 +132,7 @@ class ShardImporter:
         await self._advance()
         self.feed.acknowledge(self.offset)
         if self._doubts:
-            await self._renew()
+            await self._recopy()
         if not self.whole and len(self._doubts) < KEYS_READ[-1]:
             await self._compare_on()
         elif not self._doubts:
@@ -169,7 +169,7 @@ class ShardImporter:
         for request in requests_for(restores.module_data, replace=False):
             await self._target.everywhere((0, request))
         for change in self._later:
-            await self._apply_apart(change)
+            await self._apply_keyless(change)
         self.copying = False
 
     async def _restore(self, parcels: list[RequestBatch], snapshot: Snapshot, restores: Restores) -> None:
@@ -216,7 +216,7 @@ class ShardImporter:
             else:
                 await self._send(sent)
                 sent.append(change)
-                await self._apply_apart(change)
+                await self._apply_keyless(change)
                 sent.clear()
         await self._send(sent)
 
@@ -250,12 +250,12 @@ class ShardImporter:
             sound = agrees(parcel, answer)
             if not sound or any(name in self._doubts for name in change.names):
                 self._doubt(change)
-                troubled = troubled or (not sound and passes(answer))
+                troubled = troubled or (not sound and is_temporary(answer))
         changes.clear()
         if troubled:
             await self._target.refresh_topology()
 
-    async def _apply_apart(self, change: Change) -> None:
+    async def _apply_keyless(self, change: Change) -> None:
         """Apply a change that is not about individual keys."""
         for step in change.steps:
             match change.way:
@@ -293,10 +293,10 @@ class ShardImporter:
         changed, self._watched = self._watched, {}
         return {name: value for name, (value, offset) in read.items() if changed[name] <= offset}
 
-    async def _renew(self) -> None:
+    async def _recopy(self) -> None:
         """Copy some of the keys in doubt from the source."""
         values = await self._read(self._doubts.first(self._at_once))
-        self._judge(values)
+        self._adjust_batch(values)
         parcels = [RequestBatch(key_slot(name[1]), [writing(name, value)]) for name, value in values.items()]
         answers = await self._target.servers.send(parcels)
         for at, (name, value) in enumerate(values.items()):
@@ -309,7 +309,7 @@ class ShardImporter:
                 self._doubts.settle(name)
         await self._target.back_off(parcels, answers)
 
-    def _judge(self, values: dict[Name, Value | None]) -> None:
+    def _adjust_batch(self, values: dict[Name, Value | None]) -> None:
         """Adjust the batch size for the next read."""
         size = sum(len(value.payload) for value in values.values() if value is not None)
         factor = 2 if size < READ_BYTES // 4 else 0.5 if size > READ_BYTES else 1
@@ -345,7 +345,7 @@ class ShardImporter:
     async def _compare(self, names: list[Name]) -> None:
         """Compare source and target at the same stream position. Raises SourceChanged."""
         values = await self._read(names)
-        self._judge(values)
+        self._adjust_batch(values)
         certain = [(name, value) for name, value in values.items() if value is not None and name not in self._doubts]
         parcels = [RequestBatch(key_slot(name[1]), steps_for([name])) for name, _ in certain]
         soon = time() * 1000 + SOON

@@ -15,7 +15,7 @@ from ..exits import Failure
 from .changes import Name, Step
 from .feed import PATIENCE, PAUSE
 from .sending import with_replace
-from .servers import Answer, RequestBatch, Servers, error_in, passes
+from .servers import Answer, RequestBatch, Servers, error_in, is_temporary
 
 T = TypeVar("T")
 
@@ -55,15 +55,15 @@ class Target:
         """Wait briefly after an error. Raises Failure if it is permanent or has lasted too long."""
         for parcel, answer in zip(parcels, answers, strict=True):
             if error_in(answer):
-                await self._bear(answer, parcel.steps[0])
+                await self._tolerate(answer, parcel.steps[0])
                 return
         if parcels:
             self._trouble_since = None
 
-    async def _bear(self, answer: Answer, step: Step) -> None:
+    async def _tolerate(self, answer: Answer, step: Step) -> None:
         now = trio.current_time()
         self._trouble_since = self._trouble_since or now
-        if not passes(answer) or now - self._trouble_since > PATIENCE:
+        if not is_temporary(answer) or now - self._trouble_since > PATIENCE:
             raise Failure(f"the target answered {step[1][0].decode()} with: {error_in(answer)}{_about_key(step)}")
         self.distrusted = True
         await trio.sleep(PAUSE)
@@ -79,7 +79,7 @@ class Target:
             if not wrong:
                 self._trouble_since = None
                 return
-            await self._bear(wrong[0], step)
+            await self._tolerate(wrong[0], step)
 
     async def names(self, scope: frozenset[int] | None) -> set[Name]:
         """The keys that it has in these slots, or in all."""
@@ -100,7 +100,7 @@ class Target:
             try:
                 answer = await ask()
             except Failure as failure:
-                await self._bear(failure, (0, [b"SCAN"]))
+                await self._tolerate(failure, (0, [b"SCAN"]))
             else:
                 self._trouble_since = None
                 return answer

@@ -57,7 +57,7 @@ class Node:
 
     address: Address
     line: NodeLine | None
-    told: Reading | Failure
+    polled: Reading | Failure
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,9 +85,11 @@ class Observer:
         addresses = list(self._lines)
         for address in self._clients.keys() - self._lines:  # it has left, or has another address
             await self._forget(address)
-        told = await each(addresses, self._read)
+        polled = await each(addresses, self._read)
         return ClusterSample(
-            tuple(Node(address, self._lines[address], answer) for address, answer in zip(addresses, told, strict=True)),
+            tuple(
+                Node(address, self._lines[address], answer) for address, answer in zip(addresses, polled, strict=True)
+            ),
             state,
         )
 
@@ -155,8 +157,8 @@ class Observer:
             failure = Failure(f"{address} did not answer within {self._patience:g} s")
         except ValueError as error:
             failure = Failure(f"{address}: {error}")
-        except Failure as told:
-            failure = told
+        except Failure as polled:
+            failure = polled
         await self._forget(address)
         raise failure
 

@@ -72,11 +72,11 @@ class Overview:
 
 def overview(before: ClusterSample, now: ClusterSample) -> Overview:
     """The rates and changes between two polls."""
-    earlier = {node.address: node.told for node in before.nodes}
+    earlier = {node.address: node.polled for node in before.nodes}
     offsets = {
-        node.line.id: int(node.told.number("master_repl_offset"))
+        node.line.id: int(node.polled.number("master_repl_offset"))
         for node in now.nodes
-        if node.line is not None and isinstance(node.told, Reading)
+        if node.line is not None and isinstance(node.polled, Reading)
     }
     rates = [_rates(node, earlier.get(node.address), offsets) for node in now.nodes]
     return Overview(
@@ -89,50 +89,54 @@ def overview(before: ClusterSample, now: ClusterSample) -> Overview:
 
 
 def _rates(node: Node, before: Reading | Failure | None, offsets: dict[str, int]) -> NodeRates:
-    told, line = node.told, node.line
+    polled, line = node.polled, node.line
     failed = line is not None and "fail" in line.flags
-    if isinstance(told, Failure):
+    if isinstance(polled, Failure):
         return NodeRates(node, trouble="failed" if failed else "no answer")
-    if not isinstance(before, Reading) or before.at >= told.at or told.info.get("run_id") != before.info.get("run_id"):
+    if (
+        not isinstance(before, Reading)
+        or before.at >= polled.at
+        or polled.info.get("run_id") != before.info.get("run_id")
+    ):
         before = None
 
     def rate(*fields: str) -> float:
         if before is None:
             return 0.0
-        passed = sum(told.number(field) - before.number(field) for field in fields)
-        return max(0.0, passed / (told.at - before.at))  # below 0 after CONFIG RESETSTAT
+        passed = sum(polled.number(field) - before.number(field) for field in fields)
+        return max(0.0, passed / (polled.at - before.at))  # below 0 after CONFIG RESETSTAT
 
     return NodeRates(
         node,
         rate("total_commands_processed"),
         rate("used_cpu_user", "used_cpu_sys"),
-        int(told.number("used_memory")),
-        int(told.number("maxmemory")),
-        keys_in(told.info),
-        int(told.number("connected_clients")),
+        int(polled.number("used_memory")),
+        int(polled.number("maxmemory")),
+        keys_in(polled.info),
+        int(polled.number("connected_clients")),
         rate("keyspace_hits"),
         rate("keyspace_misses"),
-        _lag(node, told, offsets),
-        _trouble(node, told),
+        _lag(node, polled, offsets),
+        _trouble(node, polled),
     )
 
 
-def _trouble(node: Node, told: Reading) -> str:
+def _trouble(node: Node, polled: Reading) -> str:
     flags = () if node.line is None else node.line.flags
     if "fail" in flags:
         return "failed"
     if "fail?" in flags:
         return "suspected"
-    if told.info.get("loading") == "1":
+    if polled.info.get("loading") == "1":
         return "loading"
-    if told.info.get("master_link_status", "up") != "up":
-        return "copying" if told.info.get("master_sync_in_progress") == "1" else "link down"
+    if polled.info.get("master_link_status", "up") != "up":
+        return "copying" if polled.info.get("master_sync_in_progress") == "1" else "link down"
     return ""
 
 
-def _lag(node: Node, told: Reading, offsets: dict[str, int]) -> int | None:
+def _lag(node: Node, polled: Reading, offsets: dict[str, int]) -> int | None:
     primary = None if node.line is None else offsets.get(node.line.primary or "")
-    return None if primary is None else max(0, primary - int(told.number("slave_repl_offset")))
+    return None if primary is None else max(0, primary - int(polled.number("slave_repl_offset")))
 
 
 def _shards(rates: list[NodeRates]) -> Iterator[Shard]:
@@ -159,20 +163,20 @@ def _commands(earlier: Mapping[Address, Reading | Failure], now: ClusterSample) 
         before = earlier.get(node.address)
         if node.line is not None and not node.line.is_primary:
             continue  # replicated commands are counted on the primary
-        if not isinstance(node.told, Reading) or not isinstance(before, Reading) or before.at >= node.told.at:
+        if not isinstance(node.polled, Reading) or not isinstance(before, Reading) or before.at >= node.polled.at:
             continue
-        for name, (count, microseconds) in node.told.commands.items():
+        for name, (count, microseconds) in node.polled.commands.items():
             count_before, microseconds_before = before.commands.get(name, (0, 0))
             if count > count_before:
-                calls[name] += (count - count_before) / (node.told.at - before.at)
-                spent[name] += (microseconds - microseconds_before) / (node.told.at - before.at)
+                calls[name] += (count - count_before) / (node.polled.at - before.at)
+                spent[name] += (microseconds - microseconds_before) / (node.polled.at - before.at)
     total = sum(spent.values()) or 1.0
     found = [CommandRates(name, count, spent[name] / count, spent[name] / total) for name, count in calls.items()]
     return sorted(found, key=lambda command: (-command.share, command.name))
 
 
 def _slow(now: ClusterSample) -> list[tuple[Node, SlowCommand]]:
-    found = [(node, entry) for node in now.nodes if isinstance(node.told, Reading) for entry in node.told.slow]
+    found = [(node, entry) for node in now.nodes if isinstance(node.polled, Reading) for entry in node.polled.slow]
     return sorted(found, key=lambda pair: (-pair[1].at, -pair[1].microseconds))
 
 
@@ -180,11 +184,11 @@ def _moves(now: ClusterSample) -> Iterator[str]:
     """The running migrations, as reported by their sources."""
     names = {node.line.id: str(node.address) for node in now.nodes if node.line is not None}
     for node in now.nodes:
-        if not isinstance(node.told, Reading):
+        if not isinstance(node.polled, Reading):
             continue
-        for job in node.told.jobs:
+        for job in node.polled.jobs:
             if job.operation.lower() == "export":
                 target = names.get(job.target, job.target[:8])
                 yield f"{show_ranges(to_ranges(job.slots))} from {node.address} to {target}: {job.state}"
-        for slot, other in node.told.own.migrating if node.told.own is not None else ():
+        for slot, other in node.polled.own.migrating if node.polled.own is not None else ():
             yield f"{slot} from {node.address} to {names.get(other, other[:8])}: opened manually"

@@ -41,7 +41,7 @@ class Terminal:
         return self
 
     def __exit__(self, *error: object) -> None:
-        self._give_back()
+        self._restore()
         self._listening.close()
 
     def _take(self) -> None:
@@ -53,7 +53,7 @@ class Terminal:
             termios.tcsetattr(self._keys, termios.TCSANOW, mode)
         self._write(_ENTER)
 
-    def _give_back(self) -> None:
+    def _restore(self) -> None:
         try:
             self._write(_LEAVE)
         except OSError:
@@ -103,7 +103,7 @@ class Terminal:
         resumes."""
         async for number in self._received:
             if number == signal.SIGTSTP:
-                self._give_back()
+                self._restore()
                 os.kill(os.getpid(), signal.SIGSTOP)
                 self._take()
             yield QUIT if number in _ENDS else RESIZED

@@ -89,7 +89,7 @@ class Watch:
             with self._terminal:
                 async with trio.open_nursery() as nursery:
                     for source in (self._terminal.pressed, self._terminal.signals):
-                        nursery.start_soon(self._obey, source, nursery)
+                        nursery.start_soon(self._handle_keys, source, nursery)
                     self._draw()
                     await self._look(first)
         finally:
@@ -106,7 +106,7 @@ class Watch:
                 self._wishes.remark = failure.message
             self._draw()
 
-    async def _obey(self, source: Callable[[], AsyncIterator[str]], nursery: trio.Nursery) -> None:
+    async def _handle_keys(self, source: Callable[[], AsyncIterator[str]], nursery: trio.Nursery) -> None:
         async for word in source():
             if word in (QUIT, "Q", "\x03", "\x04"):
                 nursery.cancel_scope.cancel()

@@ -191,7 +191,7 @@ def document(seen: Overview) -> dict[str, Any]:
 
 def node_document(node: NodeRates) -> dict[str, Any]:
     """One node as a JSON document."""
-    told = node.node.told
+    polled = node.node.polled
     return {
         "address": str(node.node.address),
         "ops_per_second": node.operations,
@@ -202,5 +202,5 @@ def node_document(node: NodeRates) -> dict[str, Any]:
         "clients": node.clients,
         "lag": node.lag,
         "state": node.trouble or "ok",
-        "error": told.message if isinstance(told, Failure) else None,
+        "error": polled.message if isinstance(polled, Failure) else None,
     }

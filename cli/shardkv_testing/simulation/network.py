@@ -82,7 +82,7 @@ class Cluster:
         self._heap: list[tuple[float, int, Callable[..., None], tuple[Any, ...]]] = []
         self._sequence = 0
         self._tickets = 0
-        self._dissenter = ""
+        self._last_disagreeing = ""
         self.hosts: dict[str, Host] = {}
         self.by_ip: dict[str, Host] = {}
         self.invariants = Invariants(seed)
@@ -116,7 +116,7 @@ class Cluster:
         host.copy_of = None
         host.paused_until = 0.0
         if self.flowing:
-            self._tell_progress(host)
+            self._report_progress(host)
         self._schedule_tick(host)
 
     def form(self, slots_for: Iterable[str] | None = None) -> None:
@@ -309,10 +309,10 @@ class Cluster:
         if not ids <= set(views[0].nodes):
             return False
         # Check the node that last disagreed first: a full comparison takes seconds in a large cluster.
-        views.sort(key=lambda view: view.myself != self._dissenter)
+        views.sort(key=lambda view: view.myself != self._last_disagreeing)
         for view in views:
             if shared_state(view) != first:
-                self._dissenter = view.myself
+                self._last_disagreeing = view.myself
                 return False
         return True
 
@@ -359,7 +359,7 @@ class Cluster:
             filled = bitmap_of(slot for slot, keys in host.keys.items() if keys and slots >> slot & 1)
             if filled:
                 self._handle(host, KeysLeft(filled))
-            self._tell_progress(host)
+            self._report_progress(host)
         self._schedule_tick(host)
 
     def _perform(self, host: Host, effect: Effect) -> None:
@@ -451,7 +451,7 @@ class Cluster:
     def _deliver(self, link: Link, host: Host, number: int, peer_ip: str, message: Message) -> None:
         if link.open and host.machine is not None:
             if isinstance(message, OffsetRequest | OffsetReply):
-                self._tell_progress(host)  # offset messages need the current offset
+                self._report_progress(host)  # offset messages need the current offset
             self._handle(host, Received(number, message, peer_ip, host.ip))
 
     def _inform(self, host: Host, life: int, event: Event) -> None:
@@ -475,12 +475,12 @@ class Cluster:
         for host in self.hosts.values():
             if host.machine is not None:
                 self._replicate(host, self.by_ip.get(host.source))
-                self._tell_progress(host)
+                self._report_progress(host)
         self._at(self.now + 0.1, self._flow)
 
     def _progress_soon(self, host: Host, life: int) -> None:
         if host.lives == life and host.machine is not None:
-            self._tell_progress(host)
+            self._report_progress(host)
 
     def _replicate(self, host: Host, primary: Host | None) -> None:
         """One step of a replica's copying, if its primary can be reached."""
@@ -491,7 +491,7 @@ class Cluster:
             return
         host.replicate(primary, self.now)
 
-    def _tell_progress(self, host: Host) -> None:
+    def _report_progress(self, host: Host) -> None:
         self._handle(host, host.progress(self.now))
 
 
@@ -499,8 +499,8 @@ def _trace_entry(effect: Effect) -> bytes:
     """An effect for the trace: enough to distinguish two histories."""
     if isinstance(effect, Persist | Route):
         view = effect.view
-        told = (type(effect).__name__, view.current_epoch, len(view.nodes), view.assigned.bit_count(), view.state)
-        return repr(told).encode()
+        summary = (type(effect).__name__, view.current_epoch, len(view.nodes), view.assigned.bit_count(), view.state)
+        return repr(summary).encode()
     if isinstance(effect, Answer) and isinstance(effect.reply, ReplyError):
         return effect.reply.text.encode()
     if isinstance(effect, CountKeys):

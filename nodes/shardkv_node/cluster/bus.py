@@ -210,12 +210,12 @@ class Bus:
                 except OSError as why:
                     if why.errno not in _SHORTAGE:
                         raise
-                    self._complain("warning", "", f"Accepting a cluster node: {why.strerror}")
+                    self._warn("warning", "", f"Accepting a cluster node: {why.strerror}")
                     await trio.sleep(0.1)
                     continue
-                self._nursery.start_soon(self._welcome, stream)
+                self._nursery.start_soon(self._serve_inbound, stream)
 
-    async def _welcome(self, accepted: trio.SocketStream) -> None:
+    async def _serve_inbound(self, accepted: trio.SocketStream) -> None:
         tls = self._tls()
         stream = accepted if tls is None else tls.accepted(accepted)
         link = Link(0, "", self._clock())
@@ -246,7 +246,7 @@ class Bus:
         self._strangers.pop(link, None)
         if self._inbound >= self.limits.links:
             self._refused += 1
-            self._complain("warning", link.peer_ip, f"there are {self._inbound} inbound links already")
+            self._warn("warning", link.peer_ip, f"there are {self._inbound} inbound links already")
             return False
         self._accepted += 1
         self._inbound += 1
@@ -284,7 +284,7 @@ class Bus:
             return True
         self._garbage += handshake.garbage
         self._refused += not handshake.garbage and role is Role.ACCEPTOR
-        self._complain("warning", link.peer_ip, handshake.fault or "the handshake timed out")
+        self._warn("warning", link.peer_ip, handshake.fault or "the handshake timed out")
         return False
 
     async def _serve(self, link: Link, stream: Stream) -> None:
@@ -311,7 +311,7 @@ class Bus:
             self._skipped += reader.skipped - skipped
             if reader.fault is not None:
                 self._garbage += 1
-                self._complain("warning", link.peer_ip, reader.fault)
+                self._warn("warning", link.peer_ip, reader.fault)
                 return
             try:
                 data = await _receive(link.fd) if link.fd >= 0 else bytes(await stream.receive_some(RECEIVE_SIZE))
@@ -335,7 +335,7 @@ class Bus:
                 link.queued -= len(data)
                 self._bytes_sent += len(data)
 
-    def _complain(self, level: Level, ip: str, why: str) -> None:
+    def _warn(self, level: Level, ip: str, why: str) -> None:
         """Log a warning about a peer, rate-limited because a misconfigured peer keeps reconnecting."""
         line = f"Closed a cluster bus link with {ip}: {why}" if ip else why
         now = self._clock()

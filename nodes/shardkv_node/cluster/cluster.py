@@ -74,7 +74,7 @@ class ClusterNode:
         self.machine: ClusterMachine
         self.bus: Bus
         self.driver: ClusterDriver
-        self._file = NodesFile(self._path, log, self._lasts, reactor)
+        self._file = NodesFile(self._path, log, self._on_persisted, reactor)
         self._awaiting: list[Callable[[], None]] = []
         self._loading = True
         self._strays = 0  #: slots to empty once loading has finished
@@ -151,8 +151,8 @@ class ClusterNode:
             self._log("warning", f"{len(strays)} slot(s) hold keys of a migration that was interrupted: deleting them.")
             self._dropping.begin(strays)
         self.hide()
-        orders, said = claims_of(self.machine.view, filled)
-        for line in said:
+        orders, lines = claims_of(self.machine.view, filled)
+        for line in lines:
             self._log("warning", line)
         for order in orders:
             reply = self.driver.order(order)
@@ -166,8 +166,8 @@ class ClusterNode:
             await nursery.start(self.bus.run, self._listening)
             self.driver.submit(self._progress())
             nursery.start_soon(self.driver.run)
-            nursery.start_soon(repeat, PROGRESS_SECONDS, self._tell_progress)
-            nursery.start_soon(self._tell_progress_often)
+            nursery.start_soon(repeat, PROGRESS_SECONDS, self._report_progress)
+            nursery.start_soon(self._report_progress_often)
             nursery.start_soon(self._jobs.run)
             nursery.start_soon(self._imports.run)
             nursery.start_soon(self._dropping.run)
@@ -176,7 +176,7 @@ class ClusterNode:
             nursery.start_soon(self._search.run)
             task_status.started()
 
-    def _tell_progress(self) -> None:
+    def _report_progress(self) -> None:
         """Report ``Progress`` to the machine periodically."""
         self.driver.submit(self._progress())
         self._renew_lease_while_ok()
@@ -186,12 +186,12 @@ class ClusterNode:
         if self.machine.hurried:
             self._hurry.set()
 
-    async def _tell_progress_often(self) -> None:
+    async def _report_progress_often(self) -> None:
         """Report it more often while a manual failover waits for this replica to catch up."""
         while True:
             await self._hurry.wait()
             self._hurry = trio.Event()
-            self._tell_progress()
+            self._report_progress()
             await trio.sleep(HURRIED_SECONDS)
 
     def close(self) -> None:
@@ -216,13 +216,13 @@ class ClusterNode:
             self._hurry.set()
         self._reactor.flush_woken()
 
-    def _lasts(self) -> None:
+    def _on_persisted(self) -> None:
         """Resume what was waiting for nodes.conf. Clients that sent CLUSTER commands come first, because becoming a
         replica disconnects all blocked clients."""
         if self._awaiting and self.driver.lasting:
             awaiting, self._awaiting = self._awaiting, []
-            for told in awaiting:
-                told()
+            for callback in awaiting:
+                callback()
         spoken = self.driver.spoken
         self.driver.lasts()
         if self.driver.spoken != spoken:
@@ -251,14 +251,14 @@ class ClusterNode:
         node = self.machine.view.nodes.get(primary)
         if node is None:
             return  # forgotten while nodes.conf was being written; another Follow comes next
-        self._dropping.give_up()  # the primary's data will replace all keys anyway
+        self._dropping.cancel_all()  # the primary's data will replace all keys anyway
         address = (node.ip, node.port or node.tls_port)
         if node.ip and replication.address != address:
             replication.follow(*address)
         else:
             replication.downstream.transport.resume_stream()  # its address may have only just been confirmed
 
-    def may_copy(self) -> bool:
+    def may_sync(self) -> bool:
         """Whether this replica may sync from its primary's address."""
         return self.machine.primary_found
 
@@ -386,8 +386,8 @@ class ClusterNode:
         """See ``ClusterPort``."""
         self.driver.depart()
 
-    def when_lasting(self, told: Callable[[], None]) -> None:
-        self._awaiting.append(told)
+    def when_lasting(self, callback: Callable[[], None]) -> None:
+        self._awaiting.append(callback)
 
     def settle(self) -> None:
         """See ``ClusterPort``."""

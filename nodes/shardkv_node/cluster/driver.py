@@ -128,14 +128,14 @@ class ClusterDriver:
         self._busy = False
         self._tickets = 0
         self.spoken = 0  #: the number of effects passed to the bus
-        self._alarm = Alarm(self._ring)
+        self._alarm = Alarm(self._on_alarm)
         self._sleeps_until = 0.0
 
     async def run(self) -> None:
         """Serves the machine's deadlines until cancelled."""
         await self._alarm.run()
 
-    def _ring(self) -> None:
+    def _on_alarm(self) -> None:
         self._sleeps_until = 0.0
         if self._clock() >= self._machine.deadline:
             self.submit(Tick())

@@ -32,12 +32,12 @@ def carry_now(shipment: Shipment, tls: Tls | None) -> Outcome:
         try:
             if tls is not None:
                 connection = tls.wrapped(connection)
-            return _converse(connection, shipment)
+            return _exchange(connection, shipment)
         except (OSError, ProtocolError, ssl.SSLError):
             return Outcome(fault="reading from target instance")
 
 
-def _converse(connection: socket.socket, shipment: Shipment) -> Outcome:
+def _exchange(connection: socket.socket, shipment: Shipment) -> Outcome:
     reader = Reader(replyError=ReplyError)
     refused = refusal_of(_ask(connection, reader, needed_before(shipment, database=0)))
     return refused or outcome_of(_ask(connection, reader, shipment.requests))

@@ -187,9 +187,9 @@ class ConnectionCache:
                 self._wake = trio.Event()
                 with trio.move_on_at(self._looks_at):
                     await self._wake.wait()
-                self._give_up(trio.current_time())
+                self._fail(trio.current_time())
 
-    def _give_up(self, now: float) -> None:
+    def _fail(self, now: float) -> None:
         late = [(route, waiting) for route, waiting in self._waiting.items() if waiting.until <= now]
         for route, waiting in late:
             self._lose((waiting.shipment.host, waiting.shipment.port), route)

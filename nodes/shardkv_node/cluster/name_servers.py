@@ -18,9 +18,11 @@ THREADS: Final = 16
 class NameServers:
     """Implements ``shardkv.cluster.effects.Resolve``."""
 
-    def __init__(self, tell: Callable[[tuple[tuple[str, int], ...]], object], log: Callable[[str, str], None]) -> None:
-        """``tell`` receives the result for each host."""
-        self._tell = tell
+    def __init__(
+        self, on_resolved: Callable[[tuple[tuple[str, int], ...]], object], log: Callable[[str, str], None]
+    ) -> None:
+        """``on_resolved`` receives the result for each host."""
+        self._on_resolved = on_resolved
         self._log = log
         self._unknown: dict[str, str] = {}  #: unresolved names, with the reason last logged
         self._asking: set[tuple[str, int]] = set()
@@ -46,14 +48,14 @@ class NameServers:
                 lambda: getaddrinfo(name, port, type=SOCK_STREAM), abandon_on_cancel=True, limiter=self._limit
             )
         except (OSError, UnicodeError, RuntimeError) as error:  # unknown name, invalid name, out of threads
-            self._complain(name, getattr(error, "strerror", None) or str(error))
+            self._warn(name, getattr(error, "strerror", None) or str(error))
             return
         finally:
             self._asking.discard(host)
         self._unknown.pop(name, None)
-        self._tell(tuple(dict.fromkeys((str(where[0]), port) for *_, where in found)))
+        self._on_resolved(tuple(dict.fromkeys((str(where[0]), port) for *_, where in found)))
 
-    def _complain(self, name: str, reason: str) -> None:
+    def _warn(self, name: str, reason: str) -> None:
         if self._unknown.get(name) != reason:
             self._unknown[name] = reason
             self._log("notice", f"No address for {name} (a seed or cluster node), trying again: {reason}")

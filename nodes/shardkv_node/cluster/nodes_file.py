@@ -142,9 +142,9 @@ class NodesFile:
         """See ``Records``: it is written as soon as the thread is free."""
         self._due = self._asked
         if not self._given and self.written < self._due:
-            self._give()
+            self._submit()
 
-    def _give(self) -> None:
+    def _submit(self) -> None:
         self._given = self._asked
         self._jobs.put((self._asked, self._view))
 
@@ -173,7 +173,7 @@ class NodesFile:
             return
         self._note(number)
         if not self._given and self.written < self._due:
-            self._give()
+            self._submit()
 
     def _note(self, number: int) -> None:
         if number > self.written:
@@ -189,7 +189,7 @@ class NodesFile:
             try:
                 self._write(nodesconf.dump(view).encode("utf-8", "surrogateescape"), journal=journal)
             except OSError as error:
-                self._complain(error.strerror or str(error))
+                self._warn(error.strerror or str(error))
                 return False
             if self._refused:
                 self._refused = ""
@@ -205,7 +205,7 @@ class NodesFile:
             self._journal.remove()
             self._conf, self._replaced_at = text, stopwatch()
 
-    def _complain(self, reason: str) -> None:
+    def _warn(self, reason: str) -> None:
         if self._refused != reason:
             self._refused = reason
             self._log("warning", f"Can't update cluster config file {self._path}, trying again: {reason}")

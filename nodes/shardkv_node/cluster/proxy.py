@@ -98,7 +98,7 @@ class RequestForwarder:
     def carry(self, session: Session, plan: Plan, done: Callable[[bytes | None], None]) -> None:
         """Run a plan for a client. ``done`` is called once, unless the client disconnects first."""
         job = self._jobs[session] = _Job(plan, session, LinkProtocol(session.resp3, session.db.index), done)
-        self._go_on(job, None)
+        self._advance(job, None)
         self._reactor.note_forwarded(session)
 
     def leave(self, session: Session) -> None:
@@ -141,7 +141,7 @@ class RequestForwarder:
 
     # ---- plans
 
-    def _go_on(self, job: _Job, replies: list[bytes] | None) -> None:
+    def _advance(self, job: _Job, replies: list[bytes] | None) -> None:
         """Take a plan one step further."""
         if job.over:
             return
@@ -158,7 +158,7 @@ class RequestForwarder:
             self._pause(job, step)
             return
         if not step:
-            self._go_on(job, [])
+            self._advance(job, [])
             return
         job.waits_at = None
         job.replies = [b""] * len(step)
@@ -171,12 +171,12 @@ class RequestForwarder:
             job.over = True
             return
         now = trio.current_time()
-        job.until = job.until or now + self._patience
+        job.until = job.until or now + self._retry_seconds
         job.nothing = pause.nothing
         if job.unblocked or now > job.until:
             self._end(job, job.unblocked or _DOWN)
             return
-        self._wait(lambda: self._go_on(job, []), pause.seconds)
+        self._wait(lambda: self._advance(job, []), pause.seconds)
 
     def _end(self, job: _Job, reply: bytes | None) -> None:
         job.over = True
@@ -187,7 +187,7 @@ class RequestForwarder:
             job.done(reply)
 
     @property
-    def _patience(self) -> float:
+    def _retry_seconds(self) -> float:
         """How long to retry. A failover takes a node timeout and an election, or two if the first has no winner."""
         return 2 * self._config.cluster_node_timeout / 1000 + ELECTIONS_SECONDS
 
@@ -257,16 +257,16 @@ class RequestForwarder:
         job.replies[remote.place] = reply
         job.open -= 1
         if not job.open:
-            self._go_on(job, job.replies)
+            self._advance(job, job.replies)
             self._flush()
 
     def _refused(self, remote: _PendingRequest) -> None:
         """Retry a request that no node can serve now. One for a specific node returns to the plan instead."""
         if remote.remote.node is not None:
-            self._wait(partial(self._give_back, remote), 0)
+            self._wait(partial(self._return_to_plan, remote), 0)
             return
         now = trio.current_time()
-        remote.until = remote.until or now + self._patience
+        remote.until = remote.until or now + self._retry_seconds
         if now > remote.until:
             self._answered(remote, remote.refusal)
             return
@@ -277,7 +277,7 @@ class RequestForwarder:
         if not remote.job.over:
             self._send(remote)
 
-    def _give_back(self, remote: _PendingRequest) -> None:
+    def _return_to_plan(self, remote: _PendingRequest) -> None:
         if not remote.job.over:
             self._answered(remote, b"")
 

@@ -80,7 +80,7 @@ class Pool:
     async def run(self) -> None:
         """Open new connections and close unneeded ones, until cancelled."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(repeat, LOOK_SECONDS, self._look_after)
+            nursery.start_soon(repeat, LOOK_SECONDS, self._maintain)
             while True:
                 if not self._fresh:
                     self._wake = trio.Event()
@@ -103,16 +103,16 @@ class Pool:
         self._reactor.hurry("proxy", bool(self._dialling or self._fresh))
         self._reactor.flush_woken()
 
-    def _look_after(self) -> None:
+    def _maintain(self) -> None:
         if self._shared or self._private:
-            self._sift(self._shared, stay=False)
+            self._close_unneeded(self._shared, stay=False)
             for session, links in list(self._private.items()):
-                self._sift(links, stay=session in self._watching)
+                self._close_unneeded(links, stay=session in self._watching)
                 if not links:
                     del self._private[session]
             self._reactor.flush_woken()
 
-    def _sift(self, links: dict[_Key, Link], *, stay: bool) -> None:
+    def _close_unneeded(self, links: dict[_Key, Link], *, stay: bool) -> None:
         """Close idle connections, and those to nodes that are gone or have moved."""
         nodes, now = self._views().nodes, trio.current_time()
         for key, link in list(links.items()):

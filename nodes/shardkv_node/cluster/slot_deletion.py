@@ -44,7 +44,7 @@ class SlotDeleter:
             drop_slots(self._engine.context, left)
             self._forget(left)
 
-    def give_up(self) -> None:
+    def cancel_all(self) -> None:
         """Cancel all pending deletions."""
         if self.slots:
             self._forget(list(self.slots))

@@ -11,7 +11,7 @@ from shardkv.acl.rules import RuleFault
 from shardkv.acl.user import User
 from shardkv.acl.users import FileFault
 from shardkv.config import Config, ConfigFault, Line
-from shardkv.config.texts import doubt, read_text
+from shardkv.config.texts import encoding_warning, read_text
 from shardkv.engine.modules.tables import users_of
 from shardkv.state.clients.access_control import Access
 
@@ -53,7 +53,7 @@ def load_users(access: Access, config: Config, log: Callable[[str, str], None]) 
             text = read_file(config.aclfile)
             access.replace(access.users.read(text, config.aclfile))
             for number, line in enumerate(text.split("\n"), start=1):
-                if remark := doubt(config.aclfile, number, line):
+                if remark := encoding_warning(config.aclfile, number, line):
                     log("warning", remark)
         except OSError as fault:
             reason = f"Error loading ACLs, opening file '{config.aclfile}': {fault.strerror}"

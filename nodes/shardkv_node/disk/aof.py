@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 LOOK_SECONDS: Final = 0.1
 
 
-def leave_process() -> None:
+def exit_process() -> None:
     """Exit immediately, so that no pending reply is sent."""
     os._exit(1)
 
@@ -56,7 +56,7 @@ class AppendOnly:
         children: Children,
         log: Callable[[str, str], None],
         disk: Disk | None = None,
-        give_up: Callable[[], None] = leave_process,
+        on_fatal: Callable[[], None] = exit_process,
     ) -> None:
         self._engine = engine
         self._config = engine.config
@@ -68,7 +68,7 @@ class AppendOnly:
         self.reactor: Reactor | None = None  #: its replies wait for the AOF write
         held_up = engine.statistics.instruments.held_up
         self.writer = AofWriter(
-            self._config, self.state, self._disk, log, engine.readiness.check_disk, give_up, held_up
+            self._config, self.state, self._disk, log, engine.readiness.check_disk, on_fatal, held_up
         )
         self.writer.child_is_working = lambda: children.running is not None
         self._rewriter = AofRewriter(
@@ -253,7 +253,7 @@ class AppendOnly:
             self.writer.close()
         state.enabled = state.awaiting_base = state.scheduled = False
 
-    def begin_anew(self) -> None:
+    def restart_after_sync(self) -> None:
         """Restart the AOF after a full sync replaced all data, as soon as a child can be forked."""
         self.backup.fail("a full sync replaced the data")
         if self.state.enabled:
@@ -266,13 +266,13 @@ class AppendOnly:
         """Run fsyncs and rewrites when they are due, until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self.backup.run)
-            await repeat(LOOK_SECONDS, lambda: self._look(nursery))
+            await repeat(LOOK_SECONDS, lambda: self._run_due(nursery))
 
-    def _look(self, nursery: trio.Nursery) -> None:
+    def _run_due(self, nursery: trio.Nursery) -> None:
         if self.writer.is_open:
             self.writer.commit()
             if not self.state.syncing:
-                nursery.start_soon(self.writer.sync_aside)
+                nursery.start_soon(self.writer.sync_in_background)
         self._rewriter.start_if_due()
 
     # ---- commands and shutdown

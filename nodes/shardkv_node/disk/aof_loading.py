@@ -186,20 +186,20 @@ class _Commands:
         try:
             yield from self._steps(file, rest)
         except AofFault as fault:
-            if not (self._last and self._loader.cut_corrupt(self._path, self._sound_size)):
-                told = f"Bad file format reading the append only file {self._path}: {fault}"
-                raise LoadFault(self._advise(told)) from None
+            if not (self._last and self._loader.cut_corrupt(self._path, self._valid_size)):
+                message = f"Bad file format reading the append only file {self._path}: {fault}"
+                raise LoadFault(self._advise(message)) from None
             self._replay.forget_transaction()
         self._loader.note(self._replay, self._path)
 
     @property
-    def _sound_size(self) -> int:
+    def _valid_size(self) -> int:
         """Where the last whole command or transaction ends."""
         return self._reader.offset if self._transaction_at is None else self._transaction_at
 
-    def _advise(self, told: str) -> str:
+    def _advise(self, message: str) -> str:
         manifest = self._path.with_name(self._manifest.file_name)
-        return f"{told}. Make a backup of your AOF file, then use shardkv-admin check-aof --fix {manifest}"
+        return f"{message}. Make a backup of your AOF file, then use shardkv-admin check-aof --fix {manifest}"
 
     def _steps(self, file: BinaryIO, rest: bytes) -> Iterator[int]:
         reader = self._reader
@@ -216,7 +216,7 @@ class _Commands:
             raise AofFault(
                 reader.offset, "the file ends within a command, and is not the last one of the node's own AOF"
             )
-        self._loader.cut(self._path, self._sound_size)
+        self._loader.cut(self._path, self._valid_size)
         self._replay.forget_transaction()
 
     def _feed(self, data: bytes) -> None:
@@ -246,8 +246,8 @@ class _Commands:
                 begun = self._loader.carry_out(self._replay, run)
             except ReplayFault as fault:
                 place = run.place(fault.index)
-                told = f"{fault.reason} reading the append only file {self._path} (at offset {place})"
-                raise LoadFault(self._advise(told)) from None
+                message = f"{fault.reason} reading the append only file {self._path} (at offset {place})"
+                raise LoadFault(self._advise(message)) from None
             if begun is not None:
                 self._transaction_at = run.place(begun)
             elif not self._replay.inside_transaction:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class AofWriter:
-    """Writes one AOF. ``changed`` is called when writes start or stop being refused. ``give_up`` exits the process,
+    """Writes one AOF. ``changed`` is called when writes start or stop being refused. ``on_fatal`` exits the process,
     since under ``always`` no unsynced write may be acknowledged. ``held_up`` receives latency events and their duration
     in seconds."""
 
@@ -33,7 +33,7 @@ class AofWriter:
         disk: Disk,
         log: Callable[[str, str], None],
         changed: Callable[[], None],
-        give_up: Callable[[], None],
+        on_fatal: Callable[[], None],
         held_up: Callable[[str, float], None],
     ) -> None:
         self.recorder = Recorder()
@@ -44,7 +44,7 @@ class AofWriter:
         self._disk = disk
         self._log = log
         self._changed = changed
-        self._give_up = give_up
+        self._on_fatal = on_fatal
         self._held_up = held_up
         self._descriptor: int | None = None
         self._unwritten: list[bytes] = []  #: what was recorded in earlier rounds
@@ -177,7 +177,7 @@ class AofWriter:
                 "warning",
                 "Can't recover from AOF write error when the AOF fsync policy is 'always'. Exiting...",
             )
-            self._give_up()
+            self._on_fatal()
         if self._state.write_fault != reason:
             self._state.write_fault = reason
             self._changed()
@@ -206,7 +206,7 @@ class AofWriter:
                 f"Can't persist AOF for fsync error when the AOF fsync policy is 'always': {error.strerror}. "
                 "Exiting...",
             )
-            self._give_up()
+            self._on_fatal()
             return
         self.flushing.synced_all(now)
 
@@ -223,11 +223,11 @@ class AofWriter:
         self.flushing.synced_all(clock.stopwatch())
         return not self._unwritten
 
-    async def sync_aside(self) -> None:
+    async def sync_in_background(self) -> None:
         """Fsync in a thread if that is due, and close retired files."""
         retired, self._retired = self._retired, []
         for left in retired:
-            fault = await _aside(self._retire, left)
+            fault = await _in_thread(self._retire, left)
             if fault:
                 self._synced(fault)
         flushing = self.flushing
@@ -254,7 +254,7 @@ class AofWriter:
         except OSError:
             return self._try_sync(descriptor)  # out of descriptors: fsync synchronously
         try:
-            return await _aside(self._try_sync, own)
+            return await _in_thread(self._try_sync, own)
         finally:
             self._disk.close(own)
 
@@ -285,7 +285,7 @@ class AofWriter:
         return fault
 
 
-async def _aside(work: Callable[[int], str], descriptor: int) -> str:
+async def _in_thread(work: Callable[[int], str], descriptor: int) -> str:
     """Run a function in a thread, or directly if none can be started."""
     try:
         return await trio.to_thread.run_sync(work, descriptor)

@@ -60,18 +60,18 @@ class Report:
         copied = private_dirty_bytes()
         ended = clock.stopwatch()
         self._next = ended + max(REPORT_SECONDS, (ended - started) / MEASURE_SHARE)
-        self._tell(f"progress {self._keys} {copied}")
+        self._send(f"progress {self._keys} {copied}")
 
     def done(self) -> None:
         """Report success."""
         self.measure()
-        self._tell("done")
+        self._send("done")
 
     def failed(self, reason: str) -> None:
         """Report the reason for a failure."""
-        self._tell("failed " + " ".join(reason.split()))
+        self._send("failed " + " ".join(reason.split()))
 
-    def _tell(self, line: str) -> None:
+    def _send(self, line: str) -> None:
         try:
             os.write(self._descriptor, line.encode("utf-8", "backslashreplace")[:500] + b"\n")
         except OSError:
@@ -152,25 +152,25 @@ class Children:
         """
         if self.running is not None:
             raise OSError(errno.EBUSY, f"a child is active already ({self.running.kind})")
-        hearing, telling = os.pipe()
-        os.set_blocking(hearing, False)
+        read_end, write_end = os.pipe()
+        os.set_blocking(read_end, False)
         gc.freeze()
         started = clock.stopwatch()
         try:
             pid = fork()
         except OSError:
-            close(hearing)
-            close(telling)
+            close(read_end)
+            close(write_end)
             raise
         if pid == 0:
-            _be_child(partial(self._begin, kind, work), Report(telling), {telling, *keep})
-        close(telling)
+            _child_main(partial(self._begin, kind, work), Report(write_end), {write_end, *keep})
+        close(write_end)
         now = clock.stopwatch()
         self.forks += 1
         self.last_fork_seconds = now - started
         if self.forked is not None:
             self.forked(self.last_fork_seconds)
-        self.running = Child(kind, pid, now, total, done, hearing)
+        self.running = Child(kind, pid, now, total, done, read_end)
         self._started.set()
         return self.running
 
@@ -290,7 +290,7 @@ def fork() -> int:
         return os.fork()
 
 
-def _be_child(work: Callable[[Report], None], report: Report, keep: set[int]) -> None:
+def _child_main(work: Callable[[Report], None], report: Report, keep: set[int]) -> None:
     """The child's main function. Does not return."""
     code = 1
     try:

@@ -50,7 +50,7 @@ _MEBIBYTE: Final = 1 << 20
 Remarks: TypeAlias = "Iterable[tuple[bytes, bytes]]"
 
 
-def nothing_to_add() -> Remarks:
+def no_aux_fields() -> Remarks:
     """No AUX fields."""
     return ()
 
@@ -64,7 +64,7 @@ class Snapshots:
         self._children = children
         self._log = log
         self.state = engine.readiness.snapshots
-        self.replication_remarks: Callable[[], Remarks] = nothing_to_add
+        self.replication_remarks: Callable[[], Remarks] = no_aux_fields
         """Returns a snapshot's replication AUX fields (``repl-id`` ...)."""
         self.remarks: dict[bytes, bytes] = {}  #: the AUX fields of the last file loaded
         self.left_out: list[tuple[int, bytes]] = []  #: its expired keys (``RdbLoader.left_out``)
@@ -117,7 +117,7 @@ class Snapshots:
         try:
             self._write(self.snapshot(), self.path)
         except OSError as error:
-            self._complain(error)
+            self._log_failure(error)
             raise
         self.state.stored(clock.unix_ms() // 1000, changes)
         self._engine.readiness.check_disk()
@@ -167,7 +167,7 @@ class Snapshots:
         if done is not None:
             done(outcome)
 
-    def _complain(self, error: OSError) -> None:
+    def _log_failure(self, error: OSError) -> None:
         self._log("warning", f"Failed saving the DB to {self.path}: {error.strerror or error}")
 
     def emptied(self) -> bool:

@@ -63,13 +63,13 @@ class Dashboard:
                 "Without a password the dashboard is only served as localhost or by IP address. Use one of "
                 "these, or set a password.",
             )
-        who = credentials(request)
-        if not self._engine.clients.access.admits(who, TABLE["info"], [b"INFO"]):
+        login = credentials(request)
+        if not self._engine.clients.access.admits(login, TABLE["info"], [b"INFO"]):
             return UNAUTHORIZED
         if path == b"/":
             return await _page()
         document, command, words = DOCUMENTS[path]
-        if command != "info" and not self._engine.clients.access.admits(who, TABLE[command], words):
+        if command != "info" and not self._engine.clients.access.admits(login, TABLE[command], words):
             return refusal(403, f"This user may not run {b' '.join(words).decode()}.")
         after = _AFTER.fullmatch(query)
         if after is None:
@@ -83,7 +83,7 @@ class Dashboard:
 
     def _host_is_allowed(self, request: h11.Request) -> bool:
         """Whether the Host header names this machine, which rules out DNS rebinding."""
-        if not self._engine.config.protected_mode or not self._engine.clients.access.users.default.lets_everybody_in:
+        if not self._engine.config.protected_mode or not self._engine.clients.access.users.default.is_passwordless:
             return True
         called = next((value for name, value in request.headers if name == b"host"), b"localhost").decode("latin-1")
         host = called.rpartition(":")[0] if not called.endswith("]") and ":" in called else called

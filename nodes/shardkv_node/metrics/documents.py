@@ -37,7 +37,7 @@ def node(engine: Engine, history: History, after: int) -> Iterator[bytes]:
     facts = engine.world.facts()
     config = engine.config
     newest = engine.statistics.instruments.slow_log.newest(1)
-    told: dict[str, Any] = {
+    document: dict[str, Any] = {
         "info": {name: value for title in _SECTIONS for name, value in SECTIONS[title](engine.context, facts)},
         "maxmemory": config.maxmemory,
         "maxmemory_policy": str(config.maxmemory_policy),
@@ -50,7 +50,7 @@ def node(engine: Engine, history: History, after: int) -> Iterator[bytes]:
         "kept": KEPT,
         "next": history.next,
     }
-    yield _json(told)[:-1]
+    yield _json(document)[:-1]
     used = {
         name: [stats.calls, round(stats.microseconds), stats.failed]
         for name, stats in engine.statistics.stats.by_command.items()
@@ -69,7 +69,7 @@ def cluster(engine: Engine, history: History, after: int) -> Iterator[bytes]:
     view, seen = port.machine.view, port.machine.liveness()
     jobs = port.slot_migrations()
     ended = [job for job in jobs if job.over][-ENDED:]
-    told = {
+    document = {
         "state": view.state,
         "epoch": view.current_epoch,
         "myself": view.myself,
@@ -79,7 +79,7 @@ def cluster(engine: Engine, history: History, after: int) -> Iterator[bytes]:
             "importing": dict(sorted(view.importing.items())),
         },
     }
-    yield _json(told)[:-1] + b',"nodes":['
+    yield _json(document)[:-1] + b',"nodes":['
     nodes = list(view.nodes.values())
     for start in range(0, len(nodes), NODES):
         some = b",".join(_json(_node(one, seen.get(one.id, _UNHEARD))) for one in nodes[start : start + NODES])

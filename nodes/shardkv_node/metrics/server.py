@@ -50,7 +50,7 @@ class MetricsServer:
         for sock in socks:
             self._listeners[sock] = trio.SocketListener(trio.socket.from_stdlib_socket(sock)), trio.CancelScope()
             if self._nursery is not None:
-                self._nursery.start_soon(self._welcome, *self._listeners[sock])
+                self._nursery.start_soon(self._accept, *self._listeners[sock])
 
     def stop_listening(self, socks: Sequence[socket.socket]) -> None:
         """Stop accepting on these sockets and close them."""
@@ -64,14 +64,14 @@ class MetricsServer:
         try:
             async with trio.open_nursery() as self._nursery:
                 for listener in self._listeners.values():
-                    self._nursery.start_soon(self._welcome, *listener)
+                    self._nursery.start_soon(self._accept, *listener)
                 await self._wanted.wait()
                 await (await self._shown()).record(lambda: bool(self._listeners))
         finally:
             self._nursery = None
             self.stop_listening(list(self._listeners))
 
-    async def _welcome(self, listener: trio.SocketListener, scope: trio.CancelScope) -> None:
+    async def _accept(self, listener: trio.SocketListener, scope: trio.CancelScope) -> None:
         with scope:
             await trio.serve_listeners(self._serve, [listener], handler_nursery=self._nursery)
 

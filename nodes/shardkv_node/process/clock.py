@@ -48,11 +48,11 @@ def log_stamp(style: str = "legacy") -> str:
 
 
 @contextmanager
-def measured(told: Callable[[str, float], None], event: str) -> Iterator[None]:
+def measured(report: Callable[[str, float], None], event: str) -> Iterator[None]:
     """Report the block's duration as a latency monitor event."""
     started = stopwatch()
     yield
-    told(event, stopwatch() - started)
+    report(event, stopwatch() - started)
 
 
 def sleep(seconds: float) -> None:

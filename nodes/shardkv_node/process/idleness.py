@@ -25,7 +25,7 @@ def _commands(engine: Engine) -> int:
     return stats.commands - (stats.by_command["ping"].calls if engine.readiness.following else 0)
 
 
-def _needs_punctuality(engine: Engine) -> bool:
+def _has_deadlines(engine: Engine) -> bool:
     """Whether something may become due without a client's request: an expiry, a timeout, a sync, a failover."""
     replication = engine.replication
     return bool(
@@ -46,7 +46,7 @@ async def slow_down_when_idle(engine: Engine) -> None:
     seen = -1
 
     def is_idle() -> bool:
-        return _commands(engine) == seen and not _needs_punctuality(engine)
+        return _commands(engine) == seen and not _has_deadlines(engine)
 
     def check() -> None:
         nonlocal seen

@@ -42,18 +42,18 @@ class Supervisor:
         elif self.kind == "systemd":
             self._log("notice", "supervised by systemd. Please make sure you set appropriate values for "
                       "TimeoutStartSec and TimeoutStopSec in your service unit.")  # fmt: skip
-            self._tell("STATUS=Redis is loading...\n")
+            self._notify("STATUS=Redis is loading...\n")
 
     def ready(self) -> None:
         """Clients are served."""
-        self._tell("STATUS=Ready to accept connections\n")
-        self._tell("READY=1\n")
+        self._notify("STATUS=Ready to accept connections\n")
+        self._notify("READY=1\n")
 
     def stopping(self) -> None:
         """The process is about to end."""
-        self._tell("STOPPING=1\n")
+        self._notify("STOPPING=1\n")
 
-    def _tell(self, message: str) -> None:
+    def _notify(self, message: str) -> None:
         if self.kind != "systemd":
             return
         address = self._environment["NOTIFY_SOCKET"]

@@ -78,7 +78,7 @@ async def free_values(engine: Engine) -> None:
             await poll(BEAT_SECONDS, has_work)
 
 
-async def rest_values(engine: Engine) -> None:
+async def pack_values(engine: Engine) -> None:
     """Incrementally pack idle collections."""
     resting = IdlePacking(engine)
 

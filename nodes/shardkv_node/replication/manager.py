@@ -78,12 +78,12 @@ class ReplicationManager:
         self._replication = engine.replication
         self.client = ReplicaClient(engine, reactor, log, tls)
         self.sender = SnapshotSender(engine, reactor, snapshots, children, log)
-        self.client.loaded.append(append_only.begin_anew)
+        self.client.loaded.append(append_only.restart_after_sync)
         self._logged = LoggedOffset(engine, append_only)
         self.role_changed: Callable[[], None] = lambda: None
         engine.replication.downstream.transport = self
         engine.replication.restored = False
-        snapshots.replication_remarks = self._remarks
+        snapshots.replication_remarks = self._aux_fields
 
     def restore(self) -> None:
         """Restore the replication ids from the loaded snapshot, and replicate the configured primary."""
@@ -116,7 +116,7 @@ class ReplicationManager:
         self._replication.tick()
         self._reactor.flush_woken()
 
-    def _remarks(self) -> Iterator[tuple[bytes, bytes]]:
+    def _aux_fields(self) -> Iterator[tuple[bytes, bytes]]:
         """A snapshot's replication AUX fields."""
         replication = self._replication
         replication.flush()
@@ -133,9 +133,9 @@ class ReplicationManager:
         self.client.follow()
         self.role_changed()
 
-    def tell(self, data: bytes) -> None:
+    def send_to_primary(self, data: bytes) -> None:
         """See ``Transport``."""
-        self.client.tell(data)
+        self.client.send_to_primary(data)
 
     def break_link(self) -> None:
         """See ``Transport``."""

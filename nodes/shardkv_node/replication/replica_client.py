@@ -12,7 +12,7 @@ from typing import Final
 import trio
 
 from shardkv.engine.engine import Engine
-from shardkv.engine.replication.primary_stream import LostTrack, PrimaryFeed, StreamFault
+from shardkv.engine.replication.primary_stream import Diverged, PrimaryFeed, StreamFault
 from shardkv.replication.replica import ReplicaLink
 from shardkv.replication.replica_effects import (
     Chunk,
@@ -78,7 +78,7 @@ class ReplicaClient:
                 pass  # already disconnected
 
     @property
-    def _parted(self) -> bool:
+    def _partitioned(self) -> bool:
         """Whether a simulated partition separates this node from its primary."""
         return self._replication.address in self.unreachable
 
@@ -86,17 +86,17 @@ class ReplicaClient:
         """Process the buffered stream again, even without new data."""
         self._wait.cancel()
 
-    def tell(self, data: bytes) -> None:
+    def send_to_primary(self, data: bytes) -> None:
         """Send a few bytes to the primary without blocking. A dropped acknowledgement is superseded by the next. With
         quorum durability and ``appendfsync always``, it is sent only after the AOF write."""
         config = self._engine.config
         if config.durability == "quorum" and config.appendfsync == "always" and self._engine.readiness.aof.enabled:
             self._unlogged.append(data)
         else:
-            self._say(data)
+            self._send_ack(data)
 
-    def _say(self, data: bytes) -> None:
-        if self._sock is not None and not self._parted:
+    def _send_ack(self, data: bytes) -> None:
+        if self._sock is not None and not self._partitioned:
             try:
                 self._sock.send(data)
             except OSError:
@@ -117,7 +117,7 @@ class ReplicaClient:
                 try:
                     await self._serve(link, *address)
                 finally:
-                    self._hang_up()
+                    self._disconnect()
 
     async def _serve(self, link: ReplicaLink, host: str, port: int) -> None:
         replication = self._replication
@@ -141,7 +141,7 @@ class ReplicaClient:
                 self._engine.statistics.stats.replication_bytes_in += len(data)
                 self._todo += link.received(data, now)
             else:
-                self._hang_up()
+                self._disconnect()
                 self._todo += link.lost(now, "Connection with master lost.")
 
     def _answer(self) -> None:
@@ -149,14 +149,14 @@ class ReplicaClient:
         self._reactor.flush_woken()
         unlogged, self._unlogged = self._unlogged, []
         if unlogged:
-            self._say(b"".join(unlogged))
+            self._send_ack(b"".join(unlogged))
 
     async def _receive(self, link: ReplicaLink) -> bytes | None:
         """The next bytes; empty at EOF; None at the link's deadline or if there is other work. Plain stream data is
         applied without returning."""
         wait = max(0.0, link.deadline - clock.stopwatch())
         sock = self._sock
-        if sock is None or self._parted:
+        if sock is None or self._partitioned:
             with trio.move_on_after(wait) as self._wait:
                 await trio.sleep_forever()
             return None
@@ -193,7 +193,7 @@ class ReplicaClient:
             link.heard(clock.stopwatch())
             self._apply(link, data)
             feed = self._replication.feed_in
-            if not (self._todo or feed is None or feed.paused or sock is not self._sock or self._parted):
+            if not (self._todo or feed is None or feed.paused or sock is not self._sock or self._partitioned):
                 self._answer()
                 return
         self._reactor.dismiss(sock.fileno())
@@ -225,7 +225,7 @@ class ReplicaClient:
             case Dial():
                 await self._dial(link, host, port)
             case Hangup():
-                self._hang_up()
+                self._disconnect()
             case FullSync(replication_id, _):
                 self._same_history = replication_id == replication.history.id
                 self._full_sync = effect
@@ -250,7 +250,7 @@ class ReplicaClient:
         reason = "timed out"
         source = self._engine.config.bind_source_addr or None
         with trio.move_on_after(link.settings.timeout):
-            while self._parted or not self.may_dial():
+            while self._partitioned or not self.may_dial():
                 with trio.CancelScope() as self._wait:
                     await trio.sleep_forever()
             try:
@@ -259,7 +259,7 @@ class ReplicaClient:
                     # From here on without trio's wrapper, which can send only by waiting.
                     sock = socket.socket(fileno=os.dup(wrapped.fileno()))
             except OSError as error:
-                reason = _why(error)
+                reason = _error_text(error)
             else:
                 sock.setblocking(False)
                 reason = await self._enter(sock)
@@ -277,11 +277,11 @@ class ReplicaClient:
         try:
             self._sock = await self._tls.enter(sock)
         except OSError as error:
-            return f"TLS: {getattr(error, 'reason', None) or _why(error)}"
+            return f"TLS: {getattr(error, 'reason', None) or _error_text(error)}"
         return ""
 
     async def _send(self, link: ReplicaLink, data: bytes) -> None:
-        if self._sock is None or self._parted:
+        if self._sock is None or self._partitioned:
             return
         view = memoryview(data)
         try:
@@ -293,7 +293,7 @@ class ReplicaClient:
                         await trio.lowlevel.wait_writable(self._sock)
         except (OSError, trio.TooSlowError):
             self._todo.clear()
-            self._hang_up()
+            self._disconnect()
             self._todo += link.lost(clock.stopwatch(), "Connection with master lost: nothing can be sent.")
 
     def _fail(self, link: ReplicaLink, reason: str) -> None:
@@ -301,7 +301,7 @@ class ReplicaClient:
         self._todo.clear()
         self._todo += link.fail(clock.stopwatch(), reason)
 
-    def _hang_up(self) -> None:
+    def _disconnect(self) -> None:
         if self._sock is not None:
             trio.lowlevel.notify_closing(self._sock)
             self._sock.close()
@@ -317,7 +317,7 @@ class ReplicaClient:
             return
         try:
             PrimaryFeed(self._engine, feed).feed(data)
-        except LostTrack as lost:
+        except Diverged as lost:
             self._fail(link, str(lost))
         except StreamFault as fault:
             self._fail(link, f"Protocol error from master: {fault}")
@@ -325,7 +325,7 @@ class ReplicaClient:
             # An internal error. It is unknown how much was applied, so request a full sync.
             text = "".join(traceback.format_exception(error)).rstrip()
             self._log("warning", f"=== BUG: a command from the primary raised an exception; please report this\n{text}")
-            self._replication.lose_track()
+            self._replication.mark_diverged()
             self._fail(link, "A command from the primary could not be executed: starting a full sync")
 
     # ---- the snapshot
@@ -349,10 +349,10 @@ class ReplicaClient:
         if intake is None:
             return
         try:
-            await self._go_through(link, intake.prove())
+            await self._run_steps(link, intake.prove())
             self._log("notice", "MASTER <-> REPLICA sync: Loading DB in memory")
             replication.replacing()
-            await self._go_through(link, intake.steps())
+            await self._run_steps(link, intake.steps())
         except IntakeFault as fault:
             self._fail(link, f"Failed trying to load the MASTER synchronization DB: {fault}")
             return
@@ -360,17 +360,17 @@ class ReplicaClient:
         self._end_intake()
         sync = self._full_sync
         replication.replaced(sync.replication_id, sync.offset, int(selected) if selected.isdigit() else 0)
-        for tell in self.loaded:
-            tell()
+        for send_to_primary in self.loaded:
+            send_to_primary()
         self._todo.extendleft(reversed(link.loaded(clock.stopwatch(), sync.offset)))
 
-    async def _go_through(self, link: ReplicaLink, steps: Iterator[None]) -> None:
+    async def _run_steps(self, link: ReplicaLink, steps: Iterator[None]) -> None:
         """Run long steps, serving clients and the link between them. Raises IntakeFault."""
         for _ in steps:
             self._engine.time.begin(clock.unix_ms())
             for effect in link.tick(clock.stopwatch(), 0, None):
                 if isinstance(effect, Send):
-                    self.tell(effect.data)
+                    self.send_to_primary(effect.data)
             self._reactor.flush_woken()
             await trio.lowlevel.checkpoint()
 
@@ -380,7 +380,7 @@ class ReplicaClient:
             self._intake = None
 
 
-def _why(error: OSError) -> str:
+def _error_text(error: OSError) -> str:
     """The system's error text for a failed connection."""
     cause = error.__cause__
     if isinstance(cause, OSError):

@@ -123,12 +123,12 @@ class FileIntake:
         if len(self._head) < MAGIC_SIZE:
             self._head = (self._head + data)[:MAGIC_SIZE]
             if len(self._head) == MAGIC_SIZE:
-                self._judge_version()
+                self._check_version()
         whole = self._tail + data
         self._crc = crc64(whole[:-_SUM], self._crc)
         self._tail = whole[-_SUM:]
 
-    def _judge_version(self) -> None:
+    def _check_version(self) -> None:
         """Check the header, to reject an unsupported snapshot early."""
         try:
             for _ in RdbReader(self._engine.config).feed(self._head):
@@ -141,7 +141,7 @@ class FileIntake:
         the trial parse."""
         checked = self._verify()
         engine = self._engine
-        if _holds_nothing(engine):
+        if _is_empty(engine):
             return
         try:
             with self._file.path.open("rb") as file:
@@ -158,10 +158,10 @@ class FileIntake:
     def _verify(self) -> bool:
         """Whether the file has a checksum. Raises IntakeFault if it is wrong."""
         version = self._head[-3:]  # works for both REDIS0011 and VALKEY080
-        told = int.from_bytes(self._tail, "little")
-        if not told or not version.isdigit() or int(version) < _SUM_SINCE:
+        stored = int.from_bytes(self._tail, "little")
+        if not stored or not version.isdigit() or int(version) < _SUM_SINCE:
             return False
-        if told != self._crc:
+        if stored != self._crc:
             raise IntakeFault("the snapshot's checksum is wrong")
         return True
 
@@ -214,7 +214,7 @@ class FileIntake:
 Intake = DirectIntake | FileIntake
 
 
-def _holds_nothing(engine: Engine) -> bool:
+def _is_empty(engine: Engine) -> bool:
     """Whether a node has neither keys nor functions."""
     return not any(database.size for database in engine.keys.databases.opened) and not engine.scripts.library_codes()
 

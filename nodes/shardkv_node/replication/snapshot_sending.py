@@ -106,8 +106,8 @@ class SnapshotSender:
             else:
                 self._begin_pipe(order)
         except OSError as error:
-            told = order.to_file and not _is_apart(order)  # already logged by the regular BGSAVE
-            self._log("warning", "BGSAVE for replication failed" + ("" if told else f": {error.strerror}"))
+            logged = order.to_file and not _is_filtered(order)  # already logged by the regular BGSAVE
+            self._log("warning", "BGSAVE for replication failed" + ("" if logged else f": {error.strerror}"))
             for replica in order.replicas:
                 self._drop(replica, "no snapshot could be created")
 
@@ -124,7 +124,7 @@ class SnapshotSender:
 
     def _begin_file(self, order: Snapshot) -> None:
         path = self._snapshots.path
-        apart = _is_apart(order)
+        apart = _is_filtered(order)
         if apart:
             path = path.with_name(f"temp-repl-{os.getpid()}.rdb")
             snapshot = self._content(order)
@@ -189,7 +189,7 @@ class SnapshotSender:
                     await trio.lowlevel.checkpoint()
             except OSError as error:
                 self._close(transfer)
-                self._give_up(replica, error)
+                self._fail(replica, error)
                 return
             self._finish(transfer, to_file=True)
 
@@ -205,7 +205,7 @@ class SnapshotSender:
             child = self._children.start(
                 "replication",
                 lambda report: _write_pipe(writing, snapshot, delay, report),
-                ended.tell,
+                ended.set_outcome,
                 total=snapshot.total,
                 keep=(writing,),
             )
@@ -262,7 +262,7 @@ class SnapshotSender:
                 left.append(transfer)
             except OSError as error:
                 self._close(transfer)
-                self._give_up(transfer.replica, error)
+                self._fail(transfer.replica, error)
         return left
 
     # ---- both
@@ -276,7 +276,7 @@ class SnapshotSender:
         try:
             sock = None if session is None or session.closed else self._reactor.duplicate(session)
         except OSError as error:
-            self._give_up(replica, error)
+            self._fail(replica, error)
             return None
         if sock is None:
             return None
@@ -293,7 +293,7 @@ class SnapshotSender:
             self._engine.replication.syncs.snapshot_sent(transfer.replica, to_file=to_file)
             self._reactor.flush_woken()
 
-    def _give_up(self, replica: Replica, error: OSError) -> None:
+    def _fail(self, replica: Replica, error: OSError) -> None:
         """Disconnect a replica whose transfer failed."""
         if isinstance(error, TimeoutError):
             name = f"{replica.shown_address}:{replica.port}"
@@ -307,7 +307,7 @@ class SnapshotSender:
             self._reactor.close(session)
 
 
-def _is_apart(order: Snapshot) -> bool:
+def _is_filtered(order: Snapshot) -> bool:
     """Whether a snapshot is filtered, and so cannot be the node's own file."""
     lone = order.replicas[0]
     return lone.without_data or lone.without_functions
@@ -320,7 +320,7 @@ class _Ending:
         self.event = trio.Event()
         self.outcome: Outcome | None = None
 
-    def tell(self, outcome: Outcome) -> None:
+    def set_outcome(self, outcome: Outcome) -> None:
         self.outcome = outcome
         self.event.set()
 

@@ -24,8 +24,8 @@ _ERROR: Final = ord("-")
 def split_transaction(requests: Sequence[Division], watched: Sequence[NodeId], broken: bytes) -> Plan:
     """Check that the watched keys are unchanged, then run each slot's part of the transaction."""
     if watched:
-        told = yield [RemoteRequest(whole(()), node=node, private=True) for node in watched]
-        if any(reply != _INTACT for reply in told):
+        checked = yield [RemoteRequest(whole(()), node=node, private=True) for node in watched]
+        if any(reply != _INTACT for reply in checked):
             return broken
     groups: dict[int, list[Words]] = {}
     places = [[(slot, _put(groups.setdefault(slot, []), words)) for slot, words in each.parts] for each in requests]

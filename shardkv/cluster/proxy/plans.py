@@ -92,11 +92,11 @@ def keys(words: Words, views: Views) -> Plan:
 def random_key(words: Words, views: Views, dice: Random) -> Plan:
     """RANDOMKEY: a key from a random non-empty shard, weighted by size."""
     shards = shard_slots(views())
-    told = yield [RemoteRequest(((b"DBSIZE",),), slot, repeatable=True) for slot in shards]
-    error = first_error(told)
+    counts = yield [RemoteRequest(((b"DBSIZE",),), slot, repeatable=True) for slot in shards]
+    error = first_error(counts)
     if error:
         return error
-    sizes = [int(reply[1:-2]) for reply in told]
+    sizes = [int(reply[1:-2]) for reply in counts]
     while True:
         (at,) = dice.choices(range(len(shards)), sizes) if any(sizes) else (0,)
         reply = yield from one_slot(words, shards[at], repeatable=True)

@@ -58,8 +58,8 @@ def scan(
         elif reply[0] == _ERROR:
             return reply
         else:
-            following, told = elements(reply)
-            batch = elements(told)
+            following, encoded = elements(reply)
+            batch = elements(encoded)
             found += batch
             count -= len(batch)
             after = text_of(following) or b"0"
@@ -98,7 +98,7 @@ def _of_both_sides(
         shown = [name for name in shown if matches(text_of(name) or b"")]
     if kind is not None and shown:
         kinds = yield [RemoteRequest(((b"TYPE", text_of(name) or b""),), slot, repeatable=True) for name in shown]
-        shown = [name for name, told in zip(shown, kinds, strict=True) if told[1:-2] == kind]
+        shown = [name for name, encoded in zip(shown, kinds, strict=True) if encoded[1:-2] == kind]
     return shown
 
 

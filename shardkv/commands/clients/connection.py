@@ -151,7 +151,7 @@ def hello(ctx: Context, words: list[bytes]) -> dict[bytes, Any]:
             raise ReplyError(f"ERR Syntax error in HELLO option '{shown}'")
     if credentials is not None:
         _authenticate(ctx, *credentials)
-    elif not ctx.clients.access.knows(session):
+    elif not ctx.clients.access.is_authenticated(session):
         raise ReplyError(_HELLO_NEEDS_AUTH)
     if name is not None:
         session.name = name

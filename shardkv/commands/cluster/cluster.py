@@ -42,11 +42,11 @@ def lasting(ctx: Context, reply: Reply) -> Reply:
     pending = ctx.block((), None, lambda ctx: None, reply)
     blocked = session.blocked
 
-    def told() -> None:
+    def send_reply() -> None:
         if session.blocked is blocked is not None:
             ctx.observers.waiting.end(session, reply)
 
-    port.when_lasting(told)
+    port.when_lasting(send_reply)
     return pending
 
 

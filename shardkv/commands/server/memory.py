@@ -62,10 +62,10 @@ def memory_stats(ctx: Context) -> dict[bytes, Any]:
 @command("MEMORY DOCTOR", group="server", since=_SINCE, tips=_ALL_SHARDS)
 def memory_doctor(ctx: Context) -> Verbatim:
     """Returns a readable report on memory problems."""
-    return Verbatim(_opinion(memory_report(ctx)).encode())
+    return Verbatim(_advice(memory_report(ctx)).encode())
 
 
-def _opinion(stats: dict[bytes, Any]) -> str:
+def _advice(stats: dict[bytes, Any]) -> str:
     used, peak, clients = stats[b"total.allocated"], stats[b"peak.allocated"], stats[b"clients.normal"]
     if used - stats[b"startup.allocated"] < _TINY:
         return "This node has too little data for a memory report.\n"

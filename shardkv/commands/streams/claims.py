@@ -176,7 +176,7 @@ def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
                 delivery = group.deliver(id, consumer, options.time, 1)
             elif not delivery.is_idle(least_idle, ctx.now):
                 continue
-            _hand_over(ctx, group, id, delivery, consumer, options)
+            _transfer(ctx, group, id, delivery, consumer, options)
             claimed.append(format_id(id) if options.just_ids else [format_id(id), entry])
         replicate_claim(ctx, name, group_name, group, word, delivery)
         moved = False  # each propagated claim includes the last ID
@@ -187,7 +187,7 @@ def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
     return claimed
 
 
-def _hand_over(
+def _transfer(
     ctx: Context, group: Group, id: int, delivery: Delivery, consumer: Consumer, options: _ClaimOptions
 ) -> None:
     group.redeliver(delivery, options.time)

@@ -42,7 +42,7 @@ def _read(words: list[bytes], at: int) -> tuple[References, list[bytes]]:
     return references or References.KEEPREF, ids
 
 
-def _tell(deleted: bool | None) -> int:
+def _report(deleted: bool | None) -> int:
     return _STAYS if deleted is None else _DELETED if deleted else _NO_SUCH
 
 
@@ -67,7 +67,7 @@ def xdelex(ctx: Context, words: list[bytes]) -> list[int]:
     if held is None:
         return [_NO_SUCH] * len(given)
     ids = [parse_id(word) for word in given]
-    replies = [_tell(delete_entry(held, id, references)) for id in ids]
+    replies = [_report(delete_entry(held, id, references)) for id in ids]
     deleted = replies.count(_DELETED)
     if deleted:
         ctx.touch(name, "xdel", deleted)

@@ -154,14 +154,14 @@ def _answer(ctx: Context, wanted: GeoSearch, held: ZSetValue | None, event: str)
 
 def _member_reply(wanted: GeoSearch, one: Found) -> list[Any]:
     """The reply for one member."""
-    told: list[Any] = [one.member]
+    fields: list[Any] = [one.member]
     if wanted.with_distance:
-        told.append(_length(one.distance, wanted.unit))
+        fields.append(_length(one.distance, wanted.unit))
     if wanted.with_hash:
-        told.append(int(one.score))
+        fields.append(int(one.score))
     if wanted.with_point:
-        told.append(list(one.point))
-    return told
+        fields.append(list(one.point))
+    return fields
 
 
 def _store(ctx: Context, wanted: GeoSearch, found: list[Found], event: str) -> int:

@@ -75,7 +75,7 @@ class Proxying:
         view = self._planner.view()
         if view.state != "ok" or view.owners[slot] == view.myself or ctx.sharding.migrating_keys:
             return False
-        self._send_off(session, command, words, plans.one_slot(words, slot, repeatable=repeatable))
+        self._forward(session, command, words, plans.one_slot(words, slot, repeatable=repeatable))
         return True
 
     def take(self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None) -> Any:
@@ -99,7 +99,7 @@ class Proxying:
             return error
         if plan is None:
             return refusal
-        self._send_off(session, command, words, plan)
+        self._forward(session, command, words, plan)
         return NO_REPLY
 
     def _queue(self, session: Session, command: Command, words: list[bytes]) -> Any:
@@ -155,7 +155,7 @@ class Proxying:
             else:
                 waiting.popleft()
         if last is not None:
-            self._send_off(session, *last, pipeline(groups, replies))
+            self._forward(session, *last, pipeline(groups, replies))
         return at
 
     def _only_slot(self, command: Command | None, words: list[bytes]) -> int:
@@ -190,7 +190,7 @@ class Proxying:
             self._forget(session, watched)
             return _CROSS_SLOT
         ctx.clients.transactions.end(session)
-        self._send_off(session, command, words, plan)
+        self._forward(session, command, words, plan)
         return NO_REPLY
 
     def _watches(self, session: Session, node: NodeId) -> None:
@@ -202,7 +202,7 @@ class Proxying:
 
     # ---- waiting for the reply
 
-    def _send_off(self, session: Session, command: Command, words: list[bytes], plan: Plan) -> None:
+    def _forward(self, session: Session, command: Command, words: list[bytes], plan: Plan) -> None:
         ctx = self._ctx
         session.commands += 1
         if command.is_write or command.runs_script or command.name == "exec":

@@ -60,11 +60,11 @@ class Replay:
         (see ``Lane.obey``). No command may be running."""
         lane.replaying = True
         try:
-            return lane.obey(self._session, data, begin, self._disagree)
+            return lane.obey(self._session, data, begin, self._count_failure)
         finally:
             lane.replaying = False
 
-    def _disagree(self, words: list[bytes], error: ReplyError) -> None:
+    def _count_failure(self, words: list[bytes], error: ReplyError) -> None:
         self._refuse(self._command(words), words, error)
 
     def _feed(self, commands: list[list[bytes]]) -> int | None:
@@ -76,11 +76,11 @@ class Replay:
                         self._queue = []
                         begun = index
                     else:
-                        self._carry_out(words)
+                        self._execute(words)
                 elif self._is(words, b"EXEC"):
                     queue, self._queue, begun = self._queue, None, None
                     for queued in queue:
-                        self._carry_out(queued)
+                        self._execute(queued)
                 else:
                     self._queue.append(words)
             except LookupError as error:
@@ -95,7 +95,7 @@ class Replay:
     def _is(words: list[bytes], name: bytes) -> bool:
         return len(words) == 1 and words[0].upper() == name
 
-    def _carry_out(self, words: list[bytes]) -> None:
+    def _execute(self, words: list[bytes]) -> None:
         self.commands += 1
         session = self._session
         command = self._command(words)

@@ -46,7 +46,7 @@ class StreamFault(Exception):
     """The replication stream is malformed; ``str()`` is the reason."""
 
 
-class LostTrack(StreamFault):
+class Diverged(StreamFault):
     """The primary has sent a command that this node does not understand."""
 
 
@@ -73,7 +73,7 @@ class PrimaryFeed:
                 if self._upstream.half:  # those bytes were part of an argument
                     data, at, self._upstream.half = self._upstream.half + data[at:], 0, b""
                 continue
-            if not self._stands_between:
+            if not self._at_boundary:
                 break
             done, end = self._apply_fast(data, at)
             if data.startswith(GETACK, done):
@@ -94,7 +94,7 @@ class PrimaryFeed:
             self._take(data[at:])
 
     @property
-    def _stands_between(self) -> bool:
+    def _at_boundary(self) -> bool:
         """Whether the stream is at a request boundary, and may be applied at once."""
         engine = self._engine
         quiet = engine.readiness.pausing.until is None and not engine.observers.monitors.sessions
@@ -104,11 +104,11 @@ class PrimaryFeed:
         """Have the compiled data plane apply what it can: see ``Lane.obey``."""
         engine = self._engine
         assert engine.lane is not None
-        served = self._obey()
+        served = self._suspend_checks()
         try:
-            done, end = engine.lane.obey(self.session, data, begin, self._disagree)
+            done, end = engine.lane.obey(self.session, data, begin, self._handle_failure)
         finally:
-            self._rule(served)
+            self._restore_checks(served)
         if done > begin:
             engine.replication.pass_on(data[begin:done])
         return done, end
@@ -119,7 +119,7 @@ class PrimaryFeed:
         self._upstream.held += self._upstream.parser.feed(data)
         self._upstream.paused = self._engine.readiness.pausing.until is not None
         if not self._upstream.paused:
-            self._go_on()
+            self._resume()
         if self._upstream.parser.fault is not None:
             raise StreamFault(self._upstream.parser.fault)
         if not self._upstream.held and 0 < self._upstream.raw_size <= _HALF_MOST and self._engine.lane is not None:
@@ -128,9 +128,9 @@ class PrimaryFeed:
             self._upstream.raw_size = 0
             self._upstream.parser = RequestParser(probe=self._upstream.probe)
 
-    def _go_on(self) -> None:
+    def _resume(self) -> None:
         requests = self._upstream.held
-        whole = _whole(requests)
+        whole = _complete_count(requests)
         self._upstream.held = requests[whole:]
         if whole:
             del requests[whole:]
@@ -140,18 +140,18 @@ class PrimaryFeed:
     def _apply(self, requests: list[list[bytes]], size: int) -> None:
         """Run requests that were encoded in ``size`` bytes, and pass those bytes on."""
         replication = self._engine.replication
-        served = self._obey()
+        served = self._suspend_checks()
         try:
             self._run(requests, replication.history.offset + size)
         finally:
-            self._rule(served)
+            self._restore_checks(served)
         data = b"".join(self._upstream.raw)
         self._upstream.raw = [data[size:]]
         self._upstream.raw_size -= size
         replication.pass_on(data[:size])
 
-    def _obey(self) -> bytearray:
-        """Disable expiration and slot checks. Returns the served slots for ``_rule`` to restore."""
+    def _suspend_checks(self) -> bytearray:
+        """Disable expiration and slot checks. Returns the served slots for ``_restore_checks`` to restore."""
         engine = self._engine
         if engine.readiness.disk_fault is not None and not engine.config.replica_ignore_disk_write_errors:
             engine.world.panic("Replica was unable to write command to disk.")
@@ -160,7 +160,7 @@ class PrimaryFeed:
             database.served = _ALL_SERVED
         return engine.sharding.served
 
-    def _rule(self, served: bytearray) -> None:
+    def _restore_checks(self, served: bytearray) -> None:
         engine = self._engine
         for database in engine.keys.databases.opened:
             database.served = served
@@ -172,11 +172,11 @@ class PrimaryFeed:
         for at, words in enumerate(requests):
             answer = engine.answer(session, words)
             if isinstance(answer, ReplyError):
-                self._disagree(words, answer)
+                self._handle_failure(words, answer)
             elif type(answer) is list and len(words) == 1:  # EXEC's
                 for reply in answer:
                     if isinstance(reply, ReplyError):
-                        self._disagree(words, reply)
+                        self._handle_failure(words, reply)
             if self._upstream.ack_wanted:
                 self._upstream.ack_wanted = False
                 engine.replication.acknowledge(end - sum(map(request_size, requests[at:])))
@@ -184,22 +184,22 @@ class PrimaryFeed:
         session.commands += len(requests)
         session.last_seen = engine.time.now
 
-    def _disagree(self, words: list[bytes], error: ReplyError) -> None:
+    def _handle_failure(self, words: list[bytes], error: ReplyError) -> None:
         """A command failed here. Raises LostTrack if it is not understood."""
         replication = self._engine.replication
         replication.disagreed(words, error)
         if error.text.startswith(_NOT_UNDERSTOOD) and words[0].upper() not in _NO_MATTER:
             if self.session.queue is not None:
                 self._engine.answer(self.session, [b"DISCARD"])
-            replication.lose_track()
+            replication.mark_diverged()
             shown = words[0][:64].decode("utf-8", "backslashreplace")
-            raise LostTrack(
+            raise Diverged(
                 f"This node cannot follow its primary, which may be of a newer version: '{shown}' failed with "
                 f"'{error.text[:200]}'. It requests a full sync and cannot be promoted until that is done."
             )
 
 
-def _whole(requests: list[list[bytes]]) -> int:
+def _complete_count(requests: list[list[bytes]]) -> int:
     """The number of complete requests: all, or those before a MULTI whose EXEC has not arrived."""
     opened = -1
     for at, words in enumerate(requests):

@@ -126,12 +126,12 @@ def parse(text: str, name: str) -> Manifest:
             history.append(part)
         else:
             if increments and part.sequence <= increments[-1].sequence:
-                told = f"{part.sequence} does not follow {increments[-1].sequence}"
-                raise ManifestFault(f"line {number}: Found a non-monotonic sequence number: {told}")
+                detail = f"{part.sequence} does not follow {increments[-1].sequence}"
+                raise ManifestFault(f"line {number}: Found a non-monotonic sequence number: {detail}")
             increments.append(part)
     if base is None and not increments and not history:
         raise ManifestFault("Found an empty AOF manifest")
-    _refuse_young_history(history, increments)
+    _refuse_newer_history(history, increments)
     # Never reuse a number: a file of that name may still be awaiting deletion.
     outdated = [part for part in history if _is_increment(part)]
     bases = [part for part in history if not _is_increment(part)]
@@ -150,7 +150,7 @@ def _is_increment(part: Part) -> bool:
     return part.name.endswith(_INCREMENT_SUFFIX)
 
 
-def _refuse_young_history(history: list[Part], increments: list[Part]) -> None:
+def _refuse_newer_history(history: list[Part], increments: list[Part]) -> None:
     """Reject history entries that are newer than the live files. History is listed newest first and ends with a base.
     One flipped bit turns ``i`` into ``h``, which would get the file deleted; such a line comes after that base."""
     young = [part for part in history if _is_increment(part) and increments and part.sequence >= increments[0].sequence]
@@ -181,8 +181,8 @@ def _part(line: str, number: int) -> Part:
         raise ManifestFault(f"line {number}: Invalid AOF manifest file format, expected key-value pairs")
     if len({word.lower() for word in words[::2]}) * 2 != len(words):
         raise ManifestFault(f"line {number}: Invalid AOF manifest file format, duplicate key")
-    said = {key.lower(): value for key, value in zip(words[::2], words[1::2], strict=True)}
-    name, sequence, kind = said.get("file", ""), said.get("seq", ""), said.get("type", "")
+    pairs = {key.lower(): value for key, value in zip(words[::2], words[1::2], strict=True)}
+    name, sequence, kind = pairs.get("file", ""), pairs.get("seq", ""), pairs.get("type", "")
     if not name or not sequence.isascii() or not sequence.isdigit() or int(sequence) < 1 or not kind:
         raise ManifestFault(f"line {number}: Invalid AOF manifest file format, file, seq and type are required")
     if "/" in name:

@@ -2,7 +2,7 @@
 
 An encoder appends the value's body to ``out`` and returns its type. A decoder takes the bytes and the position after
 the type, and returns the value and its end position. It raises ``Short`` or IndexError for truncated input,
-``Malformed`` for invalid input, ``Mended`` for inconsistent but recoverable input, and ``EmptyValue``.
+``Malformed`` for invalid input, ``Repairable`` for inconsistent but recoverable input, and ``EmptyValue``.
 """
 
 from __future__ import annotations

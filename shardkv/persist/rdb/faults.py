@@ -24,7 +24,7 @@ class Short(Exception):
         self.need = need
 
 
-class Mended(Exception):
+class Repairable(Exception):
     """An inconsistent value whose contents are still unambiguous, as some old Redis versions wrote. Carries the
     repaired ``value``, its end ``position`` and the reason."""
 

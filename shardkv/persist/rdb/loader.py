@@ -110,7 +110,7 @@ class RdbLoader:
             try:
                 key, value, expires_at, idle, frequency = event  # type: ignore[misc]  # as most do
             except TypeError:
-                self._book(accounted)
+                self._count_keys(accounted)
                 accounted = 0
                 self._learn(event)
                 database = None
@@ -147,7 +147,7 @@ class RdbLoader:
                     database.hash_times.set(key, first)
             elif type(value) in EXTENDED_TYPES:
                 database.note_extended(key)
-        self._book(accounted)
+        self._count_keys(accounted)
 
     def _repair(self, key: bytes, reason: str) -> None:
         self.repaired += 1
@@ -178,7 +178,7 @@ class RdbLoader:
         database.mark(key, clock, idle, frequency)
         database.access[slot] = max(before, database.access[slot])
 
-    def _date(self) -> None:
+    def _default_access_times(self) -> None:
         """Set the access time to now where the file gave none."""
         clock = self._now // 1000
         for database in self._filled:
@@ -186,7 +186,7 @@ class RdbLoader:
             for slot in database.live:
                 access[slot] = access[slot] or clock
 
-    def _book(self, count: int) -> None:
+    def _count_keys(self, count: int) -> None:
         """Count the keys added to the current database."""
         if self._current is not None:
             self._current.size += count
@@ -223,7 +223,7 @@ class RdbLoader:
                 self.opened = event
             case Ended(checked):
                 self.checked = checked
-                self._date()
+                self._default_access_times()
                 if not checked and self.reader.keeps:
                     self._unfold()
             case _:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from ...values.corruption import Malformed
 from . import opcodes
 from .codecs import DECODERS, DECODERS_VALKEY, encode_value
-from .faults import EmptyValue, Mended, RdbFault, Short
+from .faults import EmptyValue, RdbFault, Repairable, Short
 from .packing import Packing
 from .primitives import crc64, length_bytes
 from .versions import version_of
@@ -75,7 +75,7 @@ def load(body: bytes, version: int, config: Config) -> Any:
         raise RdbFault(0, f"a value of the unknown RDB type {body[0]}" if body else "an empty payload")
     try:
         value, end = decode(body, 1, config)
-    except Mended as mended:
+    except Repairable as mended:
         value, end = mended.value, mended.position
     except Malformed as malformed:
         raise RdbFault(0, str(malformed)) from None

@@ -14,7 +14,7 @@ from ...values.corruption import Malformed
 from . import opcodes
 from .codecs import DECODERS, DECODERS_VALKEY, KEEPERS
 from .events import Aux, Ended, Event, Library, Opened, Repaired, Resize, Select, SlotSize
-from .faults import EmptyValue, Mended, RdbFault, Short
+from .faults import EmptyValue, RdbFault, Repairable, Short
 from .hash_templates import Templates
 from .module_codec import decode_aux
 from .primitives import crc64, read_fixed, read_length, read_string, read_time, read_uint64
@@ -144,7 +144,7 @@ class RdbReader:
                         expires = idle = freq = None
                         self.skipped_empty += 1
                         continue
-                    except Mended as mended:
+                    except Repairable as mended:
                         value, at = mended.value, mended.position
                         if at > size:
                             raise Short(at) from None

@@ -21,7 +21,7 @@ from ...values.stream_nodes import Node
 from ...values.stream_producers import DEFAULT_LIMITS, MAX_DURATION, MAX_SIZE, Producers
 from ...values.streams import StreamValue
 from . import opcodes
-from .faults import Mended
+from .faults import Repairable
 from .packing import Packing
 from .primitives import SHORT_HEADS, length_bytes, read_fixed, read_length, read_string, read_time
 
@@ -182,7 +182,7 @@ def _decode(data: bytes, at: int, version: int, config: Config, *, keep: bool = 
     if version >= opcodes.STREAM_4:
         value.producers, at = _decode_producers(data, at, config)
     if wrong:
-        raise Mended(value, at, "; ".join(dict.fromkeys(wrong)))
+        raise Repairable(value, at, "; ".join(dict.fromkeys(wrong)))
     return value, at
 
 

@@ -30,14 +30,14 @@ def decode(blob: bytes) -> list[bytes]:
         while at < end:
             last = at
             if blob[at] < _LONG:
-                said = blob[at]
+                declared = blob[at]
                 at += 1
             elif blob[at] == _LONG:
-                said = _from_bytes(blob[at + 1 : at + 5], "little")
+                declared = _from_bytes(blob[at + 1 : at + 5], "little")
                 at += 5
             else:
                 raise Malformed("a ziplist entry without a header")
-            if said != before:
+            if declared != before:
                 raise Malformed("a ziplist entry with a wrong previous length")
             element, at = _element(blob, at)
             found.append(element)

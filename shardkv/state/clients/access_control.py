@@ -69,7 +69,7 @@ class Access:
             session.refresh()
             return
         session.user = self.users.default
-        session.authenticated = self.users.default.lets_everybody_in
+        session.authenticated = self.users.default.is_passwordless
         session.refresh()
 
     def log_in(self, session: Session, name: bytes, password: bytes) -> bool:
@@ -94,17 +94,17 @@ class Access:
         if names:
             self._note(session, Reason.TLS_CERT, b"", names[0])
 
-    def knows(self, session: Session) -> bool:
+    def is_authenticated(self, session: Session) -> bool:
         """Whether a client is authenticated, or the default user needs no password."""
-        return session.authenticated or self.users.default.lets_everybody_in
+        return session.authenticated or self.users.default.is_passwordless
 
-    def admits(self, who: tuple[bytes, bytes] | None, command: Command, words: list[bytes]) -> bool:
-        """Whether a caller without a session, such as a metrics scraper, may run a request. ``who`` is a name and a
+    def admits(self, login: tuple[bytes, bytes] | None, command: Command, words: list[bytes]) -> bool:
+        """Whether a caller without a session, such as a metrics scraper, may run a request. ``login`` is a name and a
         password, or None for the default user. Denials are counted."""
-        if who is None:
-            user = self.users.default if self.users.default.lets_everybody_in else None
+        if login is None:
+            user = self.users.default if self.users.default.is_passwordless else None
         else:
-            user = self.users.authenticated(*who)
+            user = self.users.authenticated(*login)
             self.denied[Reason.AUTH] += user is None
         if user is None:
             return False
@@ -173,7 +173,7 @@ class Access:
     def remove(self, names: Iterable[bytes]) -> int:
         """Delete users and close their clients. Returns how many were deleted."""
         removed = [user for user in map(self.users.remove, names) if user is not None]
-        self._expel([session for session in self._connected() if session.user in removed])
+        self._close_clients([session for session in self._connected() if session.user in removed])
         return len(removed)
 
     def replace(self, users: Iterable[User]) -> None:
@@ -185,7 +185,7 @@ class Access:
                 continue
             user = self.users.get(session.user.name)
             if user is None:
-                self._expel([session])
+                self._close_clients([session])
             else:
                 session.user = user
                 self._end_subscribers([session], user)
@@ -207,7 +207,7 @@ class Access:
             if session.subscribed and not user.keeps_subscriptions(channels, session.patterns):
                 self._sessions.kill(session)
 
-    def _expel(self, sessions: Iterable[Session]) -> None:
+    def _close_clients(self, sessions: Iterable[Session]) -> None:
         for session in sessions:
             session.user = self.users.default
             session.authenticated = False

@@ -61,7 +61,7 @@ class Evicting:
         Returns False if nothing is left to evict."""
         stopwatch = self._time.stopwatch
         started = stopwatch()
-        until = started + _patience(self._config.maxmemory_eviction_tenacity)
+        until = started + _time_limit(self._config.maxmemory_eviction_tenacity)
         fruitless = 0
         while accounting.used > target and fruitless < FRUITLESS:
             fruitless = 0 if self._portion(accounting, target) else fruitless + 1
@@ -86,7 +86,7 @@ class Evicting:
         ):
             gone = self._evict_keys(database, accounting, chosen)
             if gone:
-                self._tell(database, gone)
+                self._report(database, gone)
                 found += len(gone)
         return found
 
@@ -102,7 +102,7 @@ class Evicting:
             observer.held_up("eviction-del", self._time.stopwatch() - started)
         return gone
 
-    def _tell(self, database: Database, keys: Sequence[bytes]) -> None:
+    def _report(self, database: Database, keys: Sequence[bytes]) -> None:
         self._statistics.stats.evicted += len(keys)
         self._observers.removed(database, keys, "evicted", watched=self._observers.watches.touched)
         if self._propagation.sinks:
@@ -110,7 +110,7 @@ class Evicting:
             self._propagation.send_run(database, [[verb, key] for key in keys])
 
 
-def _patience(tenacity: int) -> float:
+def _time_limit(tenacity: int) -> float:
     """The time limit of an eviction cycle in seconds: linear up to 10, then exponential, and unlimited at 100."""
     if tenacity <= 10:
         return 50e-6 * tenacity

@@ -133,7 +133,7 @@ class Footprint:
         if more > 0 and accounting is not None and accounting.complete and accounting.used > LEARNT_FROM:
             held = accounting.used * (1 + self._tables)
             if evicted == self._evicted:
-                waste, most = self._coming(grown) / held, WASTE_STEP if evicted else FILLING_STEP
+                waste, most = self._expected_growth(grown) / held, WASTE_STEP if evicted else FILLING_STEP
             else:
                 waste, most = self._waste + MORE_WASTE * more / held, WASTE_STEP
             step = min(most, max(-most, waste - self._waste))
@@ -145,7 +145,7 @@ class Footprint:
             self._grown_most = grown
         self._evicted = evicted
 
-    def _coming(self, grown: int) -> float:
+    def _expected_growth(self, grown: int) -> float:
         """The expected growth of the process once keys are evicted continuously."""
         return COMING_WASTE * grown + min(COMING_BYTES, self._config.maxmemory // COMING_SHARE)
 

@@ -168,7 +168,7 @@ class Waiting:
         """Unblock all clients with an error and close them, after a role change. Clients that follow redirections get
         ``elsewhere`` instead, or stay blocked if they may read from a replica."""
         for session, blocked in list(self._blocked.items()):
-            if blocked.elsewhere or self._goes_on_elsewhere(session, blocked):
+            if blocked.elsewhere or self._requeue_for_proxy(session, blocked):
                 continue
             if elsewhere is not None and session.redirects and blocked.keys:
                 if belongs_to_primary(session, blocked.command):
@@ -252,10 +252,10 @@ class Waiting:
         """Unblock the clients for which ``why`` returns an error."""
         for session, blocked in list(self._blocked.items()):
             refusal = why(session, blocked) if blocked.keys else None
-            if refusal is not None and not self._goes_on_elsewhere(session, blocked):
+            if refusal is not None and not self._requeue_for_proxy(session, blocked):
                 self.end(session, refusal)
 
-    def _goes_on_elsewhere(self, session: Session, blocked: Blocked) -> bool:
+    def _requeue_for_proxy(self, session: Session, blocked: Blocked) -> bool:
         """With ``cluster-proxy``, requeue the request with its remaining timeout, so that it is forwarded."""
         if not self._sharding.proxying or not blocked.keys or not may_forward(session, blocked.command):
             return False

@@ -51,4 +51,4 @@ class Monitors:
             source = session.address
         shown = line(self._time.now / 1000, session.db.index, source, redacted(command.name, words))
         for monitor in list(self.sessions.values()):
-            self._messages.tell(monitor, shown)
+            self._messages.push(monitor, shown)

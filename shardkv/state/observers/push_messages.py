@@ -80,7 +80,7 @@ class Messages:
         session.tracking = None
         self.configure()
         if self._round_open:
-            self._rouse()
+            self._wake_broadcast_client()
 
     # ---- channels
 
@@ -159,7 +159,7 @@ class Messages:
             self._invalidate(client, [key])
         if first and not self._round_open:
             self._round_open = True
-            self._rouse()
+            self._wake_broadcast_client()
 
     def flushed(self) -> None:
         """Invalidate all keys."""
@@ -174,7 +174,7 @@ class Messages:
             for client, keys in self.tracking.broadcasts():
                 self._invalidate(client, keys)
 
-    def _rouse(self) -> None:
+    def _wake_broadcast_client(self) -> None:
         """Wake a broadcast client, so that the node calls ``end_round``."""
         client = self.tracking.awaiting
         if client is None:
@@ -203,7 +203,7 @@ class Messages:
 
     # ---- sending
 
-    def tell(self, session: Session, data: bytes) -> None:
+    def push(self, session: Session, data: bytes) -> None:
         """Send an encoded push message."""
         self._send(session, data)
 

@@ -76,7 +76,7 @@ class Acknowledgements:
             self._syncs.start(replica)
         if replica.copy is not None:
             self._downstream.confirmed(session, Copy(*replica.copy), offset)
-        self._downstream.count_near()
+        self._downstream.check_min_replicas()
         if self._waits:
             self.serve_waits()
         if self._failover.waiting:

@@ -105,11 +105,11 @@ class Answers:
         awaited = self._order.copies or ()
         self._copies = {copy: known for copy, known in self._copies.items() if copy in linked or copy in awaited}
         before, self._last_look = self._last_look, self.written
-        told = []
+        found = []
         for copy in linked:
             known = self._copies.setdefault(copy, _Progress(-1, now))
             if known.acked >= self.written:
                 known.moved = now
             whole = copy in awaited and known.acked >= self.released
-            told.append(CopyState(copy, known.acked >= before, whole, now - known.moved))
-        return tuple(told)
+            found.append(CopyState(copy, known.acked >= before, whole, now - known.moved))
+        return tuple(found)

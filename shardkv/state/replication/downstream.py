@@ -121,8 +121,8 @@ class Downstream:
 
     def answered(self, session: Session) -> None:
         """Disconnect a replica whose request produced a reply, which would corrupt its stream."""
-        told = f"Replica generated a reply to command '{session.last_command}', disconnecting it: {session.address}"
-        self._world.log("warning", told)
+        message = f"Replica generated a reply to command '{session.last_command}', disconnecting it: {session.address}"
+        self._world.log("warning", message)
         session.close_after_reply = True
 
     def disconnect_replicas(self) -> None:
@@ -131,7 +131,7 @@ class Downstream:
         for replica in list(self.primary.replicas.values()):
             self._world.close(self._sessions[replica.id])
 
-    def count_near(self) -> None:
+    def check_min_replicas(self) -> None:
         """Check ``min-replicas-to-write`` again."""
         config = self._config
         wanted, lag = config.min_replicas_to_write, config.min_replicas_max_lag

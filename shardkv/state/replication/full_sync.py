@@ -85,10 +85,10 @@ class Synchronizing:
                 self._world.log("notice", f"Partial resynchronization not accepted: {replication_id}:{offset}")
             self._full_sync(session, replica)
         else:
-            self._go_on(session, replica, offset, missing)
+            self._partial_sync(session, replica, offset, missing)
         return NO_REPLY
 
-    def _go_on(self, session: Session, replica: Replica, offset: int, missing: bytes) -> None:
+    def _partial_sync(self, session: Session, replica: Replica, offset: int, missing: bytes) -> None:
         self.partial += 1
         self._downstream.primary.attach_online(replica, offset - 1, self._time.now)
         self._become_replica(session)
@@ -99,7 +99,7 @@ class Synchronizing:
             f"Partial resynchronization request from {replica_name(replica)} accepted. Sending {len(missing)} bytes of "
             f"backlog starting from offset {offset}.",
         )
-        self._downstream.count_near()
+        self._downstream.check_min_replicas()
 
     def _full_sync(self, session: Session, replica: Replica) -> None:
         self.full += 1
@@ -152,11 +152,11 @@ class Synchronizing:
             self._world.close(self._sessions[replica.id])
         elif to_file:
             self.start(replica)
-        self._downstream.count_near()
+        self._downstream.check_min_replicas()
 
     def start(self, replica: Replica) -> None:
         """Send a replica the stream buffered since its snapshot."""
         self._downstream.flush()
         session = self._sessions[replica.id]
-        session.out += self._downstream.primary.goes_on(replica)
+        session.out += self._downstream.primary.start_streaming(replica)
         self._world.wake(session)

@@ -124,7 +124,7 @@ class Replication:
         self.primary.detach(replica, self._time.now)
         self.downstream.transport.forget(replica)
         self._log("notice", f"Connection with replica {replica_name(replica)} lost.")
-        self.downstream.count_near()
+        self.downstream.check_min_replicas()
 
     @property
     def selected(self) -> int:
@@ -258,7 +258,7 @@ class Replication:
         self.history.known = False
         self.downstream.disconnect_replicas()
 
-    def lose_track(self) -> None:
+    def mark_diverged(self) -> None:
         """The data have diverged from the primary's: rule out partial resynchronization in both directions."""
         self.life = self.downstream.new_id()
         self.history.end(self.downstream.new_id())
@@ -277,7 +277,7 @@ class Replication:
         """The link is up."""
         if self.feed_in is not None:
             self.feed_in.restart()
-        self.tell_copy()
+        self.announce_copy()
         self.configure()
 
     def offline(self) -> None:
@@ -288,14 +288,14 @@ class Replication:
 
     def acknowledge(self, offset: int) -> None:
         """Answer REPLCONF GETACK."""
-        self.downstream.transport.tell(acknowledgement(offset, self.downstream.transport.logged_offset()))
+        self.downstream.transport.send_to_primary(acknowledgement(offset, self.downstream.transport.logged_offset()))
 
-    def tell_copy(self) -> None:
+    def announce_copy(self) -> None:
         """Identify this copy to the primary, under ``durability quorum``."""
         cluster = self._sharding.cluster
         if cluster is not None and self._config.durability == "quorum" and self.linked:
             copy = f"{cluster.view.myself}/{self.life}".encode()
-            self.downstream.transport.tell(
+            self.downstream.transport.send_to_primary(
                 pack_request((b"REPLCONF", b"ACK", b"%d" % self.history.offset, b"COPY", copy))
             )
 
@@ -335,7 +335,7 @@ class Replication:
                     self._log("notice", "Replication backlog freed: no replica has been connected for repl-backlog-ttl")
                     self.history.end(self.downstream.new_id())
                     self.downstream.listen()
-        self.downstream.count_near()
+        self.downstream.check_min_replicas()
         self.acks.serve_waits()
         self.downstream.enforce_output_limit()
         self.failover.look(self._time.now)
@@ -347,9 +347,9 @@ class Replication:
             self.history.backlog.resize(self._config.repl_backlog_size)
         if self.link is not None:
             self.link.settings = self.settings()
-        self.downstream.count_near()
+        self.downstream.check_min_replicas()
         if "durability" in names:
-            self.tell_copy()
+            self.announce_copy()
 
     def reset_stats(self) -> None:
         """CONFIG RESETSTAT."""

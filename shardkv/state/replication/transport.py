@@ -14,7 +14,7 @@ class Transport(Protocol):
     def follow(self) -> None:
         """``Replication.link`` has changed: close the old connection and serve the new link, if any."""
 
-    def tell(self, data: bytes) -> None:
+    def send_to_primary(self, data: bytes) -> None:
         """Send this to the primary."""
 
     def break_link(self) -> None:
@@ -42,7 +42,7 @@ class NoTransport:
     def follow(self) -> None:
         """Nothing connects."""
 
-    def tell(self, data: bytes) -> None:
+    def send_to_primary(self, data: bytes) -> None:
         """Discard the data."""
 
     def break_link(self) -> None:
