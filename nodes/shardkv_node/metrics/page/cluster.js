@@ -139,7 +139,7 @@ function migrations(told, names) {
   const jobs = [...told.migrations].reverse(), going = jobs.filter(isGoingOn).length;
   const open = Object.keys(told.open_slots.migrating).length + Object.keys(told.open_slots.importing).length;
   const texts = [jobs.length ? `${going || "None"} in progress from or to this node` : "No recent migrations on this node"];
-  if (open) texts.push(`${count(open, "slot")} opened by hand`);
+  if (open) texts.push(`${count(open, "slot")} opened manually`);
   byId("migrations-summary").textContent = texts.join("; ");
   const name = (id) => element("span", { class: "code" }, names.get(id) || id.slice(0, 8));
   fill(byId("migrations"), [["Slots", "breaks"], ["From"], ["To"], ["State", "breaks"], ["Since", "minor"]], jobs.map((job) => [

@@ -15,7 +15,7 @@ function showFacts(told, cluster) {
     element("li", {}, info.role === "slave" ? "replica" : "primary"),
     state,
     element("li", {}, `up ${duration(info.uptime_in_seconds)}`),
-    element("li", { title: `answers as Redis ${info.redis_version}` }, `shardkv ${info.shardkv_version}`),
+    element("li", { title: `compatible with Redis ${info.redis_version}` }, `shardkv ${info.shardkv_version}`),
   ].filter(Boolean));
 }
 
@@ -44,8 +44,8 @@ function showReplication({ info }) {
   const summary = byId("replication-summary");
   if (info.role === "slave") {
     const up = info.master_link_status === "up";
-    const link = up ? `heard ${duration(Math.max(0, info.master_last_io_seconds_ago))} ago`
-      : info.master_sync_in_progress ? `copying its data, ${info.master_sync_perc || 0} %` : "link down";
+    const link = up ? `last I/O ${duration(Math.max(0, info.master_last_io_seconds_ago))} ago`
+      : info.master_sync_in_progress ? `full sync, ${info.master_sync_perc || 0} %` : "link down";
     summary.replaceChildren("Replica of ", element("span", { class: "code" }, `${info.master_host}:${info.master_port}`), ", ",
       element("span", { class: up ? "good" : "bad" }, link));
   } else {
