@@ -169,7 +169,7 @@ def digest_values(ctx: Context, *keys: bytes) -> list[Simple]:
 
 @debug("QUICKLIST-PACKED-THRESHOLD", "<size>", 1, 1)
 def quicklist_packed_threshold(ctx: Context, size: bytes) -> Simple:
-    """Accepted for compatibility with tests. <size> has no effect, because lists have no quicklist nodes."""
+    """Accepted for compatibility with tests. <size> has no effect, because lists have their own node layout."""
     count = memory(size.decode("latin-1"))
     if count is None or count >= 1 << 32:
         raise ReplyError("ERR argument must be a memory value bigger than 1 and smaller than 4gb")

@@ -227,4 +227,4 @@ class RdbLoader:
                 if not checked and self.reader.keeps:
                     self._unfold()
             case _:
-                pass  # size hints: dicts grow on demand
+                pass  # size hints: the tables grow on demand
