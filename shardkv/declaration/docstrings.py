@@ -21,7 +21,8 @@ def docstring_of(function: Callable[..., object]) -> str:
 @lru_cache(maxsize=1)
 def _docstrings_in(path: str) -> dict[int, str]:
     """The docstrings of a file's functions, by the line of their first decorator or of ``def``."""
-    tree = ast.parse("".join(linecache.getlines(path)))
+    # On Python 3.14 ast.parse drops the docstrings too.
+    tree = compile("".join(linecache.getlines(path)), path, "exec", ast.PyCF_ONLY_AST, optimize=0)
     linecache.clearcache()
     return {
         (node.decorator_list[0] if node.decorator_list else node).lineno: ast.get_docstring(node) or ""
