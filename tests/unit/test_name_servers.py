@@ -36,13 +36,15 @@ def play(monkeypatch: pytest.MonkeyPatch, answer: Callable[[str], list[str]], st
 
 def test_a_slow_lookup_blocks_nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
     """One lookup never returns. The other is still reported, and shutdown does not hang."""
-    never = Event()
+    asked, never = Event(), Event()
     questions: list[str] = []
 
     def answer(name: str) -> list[str]:
         questions.append(name)
         if name == "slow":
+            asked.set()
             never.wait(30)
+        asked.wait(30)
         return ["10.0.0.1", "10.0.0.1", "10.0.0.2"]
 
     async def story(servers: NameServers, told: trio.MemoryReceiveChannel[Any]) -> None:
