@@ -9,9 +9,10 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 PYTEST := $(BIN)/python -m pytest -q
 # Wire tests mostly wait. Each test module runs on one worker, so that its servers start only once.
-WORKERS := -n 3 --dist loadfile
-# House tests are part of check.
-TESTS := tests/spec tests/modules tests/types tests/unit tests/sim tests/laws tests/compat tests/support tests/bench tests/wire tests/faults tests/released
+WORKERS := -n 5 --dist loadfile --no-loadscope-reorder
+# The builds for other Pythons come first, to use the CPU time that the wire tests leave. Short tests come last, so
+# that all workers finish together. House tests are part of check.
+TESTS := $(addprefix tests/,pythons released wire faults compat bench support sim laws types modules unit spec)
 # These tests also run on nodes without the compiled data plane.
 PURE_TESTS := tests/wire/test_node_sockets.py tests/wire/test_node_clients.py
 # Allow bytecode caching: recompiling three hundred modules doubles a node's start-up time.
@@ -71,7 +72,6 @@ format: setup ## format the code
 test: setup tools check ## everything that must pass before a commit lands
 	HYPOTHESIS_PROFILE=ci $(PYTEST) $(WORKERS) --second-try -m "not long" $(TESTS) $(ARGS)
 	SHARDKV_PURE=1 $(PYTEST) $(WORKERS) --second-try -m "not long" $(PURE_TESTS) $(ARGS)
-	$(PYTEST) -n 3 --dist worksteal -m "not long" tests/pythons $(ARGS)
 
 .PHONY: pythons
 pythons: setup ## the data plane and its laws on the other Pythons (minutes)

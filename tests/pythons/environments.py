@@ -38,6 +38,11 @@ def run(*words: str | Path, folder: Path = ROOT, **variables: str) -> str:
     return done.stdout.strip()
 
 
+def run_nicely(*words: str | Path, folder: Path = ROOT, **variables: str) -> None:
+    """Run a long computation at a low priority, so that it does not delay the servers of other tests."""
+    run("nice", "-n", "10", *words, folder=folder, **variables)
+
+
 def interpreter(version: str) -> Path:
     package = f"python-freethreading={version[:-1]}" if version.endswith("t") else f"python={version}"
     try:
@@ -53,10 +58,11 @@ def interpreter(version: str) -> Path:
 def pip_install(python: Path, *wanted: str | Path) -> None:
     """Install packages, and what the laws need."""
     pip = (sys.executable, "-m", "pip", "--python", python, "install", "-q", "--prefer-binary", "--no-compile")
-    run(*pip, *wanted, "pytest", "hypothesis", "redis", CFLAGS="-O0 -g0", CXXFLAGS="-O0 -g0")
+    run_nicely(*pip, *wanted, "pytest", "hypothesis", "redis", CFLAGS="-O0 -g0", CXXFLAGS="-O0 -g0")
 
 
 def check_laws(python: Path, tree: Path) -> None:
     laws = sorted({path for pattern in LAWS for path in (tree / "tests").glob(pattern)})
     # The compiled modules need the GIL. Without the variable a free-threaded Python enables it with a warning.
-    run(python, "-m", "pytest", "-q", "-m", "not long", *laws, folder=tree, PYTHON_GIL="1", HYPOTHESIS_PROFILE="ci")
+    pytest_ = (python, "-m", "pytest", "-q", "-m", "not long")
+    run_nicely(*pytest_, *laws, folder=tree, PYTHON_GIL="1", HYPOTHESIS_PROFILE="ci")

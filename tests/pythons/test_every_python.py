@@ -16,7 +16,7 @@ import pytest
 from tests.house.sources import ROOT
 from tests.support.processes import Node
 
-from .environments import CURRENT, VERSIONS, WHEEL_IN_CI, check_laws, interpreter, pip_install, run
+from .environments import CURRENT, VERSIONS, WHEEL_IN_CI, check_laws, interpreter, pip_install, run, run_nicely
 
 WITH_WHEELS: Final = [version for version in VERSIONS if version not in (CURRENT, WHEEL_IN_CI)]
 #: The dependencies have no wheels for it, and to build them takes many minutes.
@@ -39,7 +39,7 @@ def compile_data_plane(python: Path, tree: Path, *flags: str) -> None:
         settings = json.loads(metadata)["distutils"]
         words = [*settings["extra_compile_args"], *(f"-I{folder}" for folder in (headers, *settings["include_dirs"]))]
         words += ["-O0", "-fwrapv", "-DNDEBUG", "-shared", "-fPIC", *STRICT, *flags]
-        run("cc", *words, generated, "-o", tree / source.with_suffix(".so"))
+        run_nicely("cc", *words, generated, "-o", tree / source.with_suffix(".so"))
 
 
 def install_dependencies(python: Path) -> None:

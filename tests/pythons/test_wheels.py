@@ -12,14 +12,15 @@ import pytest
 from tests.house.sources import ROOT
 from tests.support.ports import free_run_of_ports
 
-from .environments import VERSIONS, WHEEL_IN_CI, check_laws, interpreter, pip_install, run
+from .environments import VERSIONS, WHEEL_IN_CI, check_laws, interpreter, pip_install, run, run_nicely
 
 
 def build_wheel(python: Path, tree: Path) -> Path:
     """A wheel, tagged with the oldest glibc that it runs on."""
     pip = (sys.executable, "-m", "pip", "--python", python)
     # conda's own way to link would write its folder into the modules.
-    run(*pip, "wheel", "--no-deps", "-w", tree / "built", tree, SHARDKV_COMPILED="1", CC="cc", LDSHARED="cc -shared -s")
+    build = (*pip, "wheel", "--no-deps", "-w", tree / "built", tree)
+    run_nicely(*build, SHARDKV_COMPILED="1", CC="cc", LDSHARED="cc -shared -s")
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     run("auditwheel", "repair", "-w", tree / "dist", *tree.glob("built/*.whl"), PATH=path)
     [wheel] = tree.glob("dist/*.whl")
