@@ -62,10 +62,7 @@ def _measure(server: Server, dimension: int, options: Sequence[str], elements: i
 
 
 def compare(elements: int, tell: Callable[[str], None]) -> list[Row]:
-    """All forms, on both servers one after the other. Nothing without a redis-server that has vector sets."""
-    if not RedisOfWheel.program[0]:
-        tell("no redis-server 8.2 for this Python")
-        return []
+    """All forms, on both servers one after the other."""
     rows = []
     with Node(save="") as ours, RedisOfWheel(save="") as theirs:
         for dimension, options in FORMS:

@@ -15,8 +15,6 @@ from tests.support.differential import agree, requests_of, server_time
 from tests.support.engine_client import EngineClient
 from tests.support.oracle import RedisOfWheel
 
-SINCE = (8, 2)
-
 EDGES = r"""
 XDELEX nokey IDS 2 1-0 2-0
 XDELEX nokey IDS 1 bad
@@ -67,8 +65,6 @@ COMMAND INFO xdelex xackdel
 @pytest.fixture(scope="module")
 def server() -> Iterator[RedisOfWheel]:
     """A redis-server that has the commands."""
-    if not RedisOfWheel.program[0] or RedisOfWheel.version() < SINCE:
-        pytest.skip("no redis-server 8.2 for this Python")
     with RedisOfWheel(save="", appendonly="no") as server:
         yield server
 

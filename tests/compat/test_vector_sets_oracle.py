@@ -18,8 +18,6 @@ from tests.support.engine_client import EngineClient, Word, decode
 from tests.support.oracle import RedisOfWheel
 from tests.support.wire import Client
 
-SINCE = (8, 2)
-
 EDGES = r"""
 SET s x
 VADD
@@ -126,8 +124,6 @@ ATTRIBUTES = [
 @pytest.fixture(scope="module")
 def server() -> Iterator[RedisOfWheel]:
     """A redis-server that has vector sets."""
-    if not RedisOfWheel.program[0] or RedisOfWheel.version() < SINCE:
-        pytest.skip("no redis-server 8.2 for this Python")
     with RedisOfWheel(save="", appendonly="no", enable_debug_command="yes") as server:
         yield server
 

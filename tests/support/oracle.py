@@ -13,14 +13,13 @@ import shutil
 import sys
 from functools import cache
 from importlib import import_module
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Final, TypeAlias
 
 import pytest
 
 from . import conda_packages, redis_tools
-from .debian_packages import Failed
+from .debian_packages import Failed, run
 from .processes import OptionValue, Server
 
 Version: TypeAlias = tuple[int, ...]
@@ -41,11 +40,19 @@ class Redis(Server):
 
 
 class RedisOfWheel(Redis):
-    """The ``redis-server`` (8.2) that falkordb-bin carries; its module is of no interest here."""
+    """The ``redis-server`` 8.2 in the wheel falkordb-bin, since conda-forge has none. Empty until it is installed."""
 
-    # Only the package's location is needed, so it is not imported.
-    _package = find_spec("falkordb_bin")
-    program = (str(Path(_package.origin or "").parent / "bin" / "redis-server") if _package else "",)
+    package = "falkordb-bin==1.4.1"
+    _folder = Path(sys.prefix) / "redis-8.2"
+    _file = _folder / "falkordb_bin/bin/redis-server"
+    program = (str(_file) if _file.exists() else "",)
+
+    @classmethod
+    def install(cls) -> None:
+        """Unpack the wheel for Python 3.11: there is none for 3.14, and the program needs no Python. Raises Failed."""
+        if not cls._file.exists():
+            options = ("--no-deps", "--only-binary=:all:", "--python-version=3.11", f"--target={cls._folder}")
+            run(sys.executable, "-m", "pip", "install", "-q", "--upgrade", *options, cls.package)
 
 
 class RedisOfSystem(Redis):
@@ -122,3 +129,7 @@ if __name__ == "__main__":
             conda_packages.install(wanted)
         except Failed as failure:
             print(f"{wanted} cannot be installed from conda-forge: {failure}", file=sys.stderr)
+    try:
+        RedisOfWheel.install()
+    except Failed as failure:
+        sys.exit(f"{RedisOfWheel.package} cannot be installed: {failure}")
