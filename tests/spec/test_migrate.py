@@ -45,7 +45,7 @@ def test_a_script_that_has_not_said_so_may_not_write_what_is_on_its_way(kv: Engi
     assert other("EVAL", "return redis.call('GET', 'a')", 0) == "1"
     assert other("EVAL", "return redis.call('INCR', 'b')", 0) == 2
     refusal = other("EVAL", "return redis.pcall('INCR', 'a').err", 0)
-    assert refusal == "TRYAGAIN Script attempted to write a key that is on its way to another node"
+    assert refusal == "TRYAGAIN Script attempted to write a key that is being migrated"
     land(kv, Outcome(errors=(None,)))
     assert other("EVAL", "return redis.call('INCR', 'a')", 0) == 1
 

@@ -367,7 +367,7 @@ class SlotJobs:
     async def _tell(self, job: SlotJob, target: _Peer, words: list[bytes]) -> None:
         self._still_mine(job)
         job.unanswered_bytes = sum(target.unanswered) + sum(map(len, words))
-        await target.tell(words)
+        await target.send(words)
         job.acknowledged = clock.unix_ms() // 1000
 
     def _still_mine(self, job: SlotJob) -> None:
@@ -405,7 +405,7 @@ class SlotJobs:
         except (OSError, trio.BrokenResourceError, trio.TooSlowError):
             # The target may have taken the slots. Keep writes paused until the bus would have reported that.
             with trio.move_on_after(self._node.machine.settings.node_timeout):
-                while self._node.machine.view.me.slots & job.slots:  # noqa: ASYNC110  # nobody announces a new view
+                while self._node.machine.view.me.slots & job.slots:  # noqa: ASYNC110  # no event reports a new view
                     await trio.sleep(0.01)
                 job.enter("success")
                 return
@@ -502,9 +502,9 @@ class _Peer:
     async def ask(self, words: list[bytes]) -> None:
         """Send a request and wait until all are answered. Raises JobFault for an error, OSError or trio errors for a
         broken connection."""
-        await self.tell(words, 0)
+        await self.send(words, 0)
 
-    async def tell(self, words: list[bytes], ahead: int = AHEAD) -> None:
+    async def send(self, words: list[bytes], ahead: int = AHEAD) -> None:
         """Send a request, and wait until no more than ``ahead`` are unanswered: the target works while this node reads
         on. Raises as ``ask`` does, perhaps for an earlier request."""
         with trio.fail_after(ANSWER_SECONDS):

@@ -126,7 +126,7 @@ cdef struct Text:
 
 
 cdef bint read_length(Source *source, Py_ssize_t *length) noexcept:
-    """Read a length without checking that so many bytes follow. False if it is invalid."""
+    """Read a length without checking that the bytes follow. False if it is invalid."""
     cdef uint8_t first
     cdef uint64_t found = 0
     cdef int width, place

@@ -24,7 +24,7 @@ Check: TypeAlias = Callable[[Running, Command, list[bytes]], ReplyError | None]
 _NOT_HERE: Final = ReplyError("ERR This Redis command is not allowed from script")
 _READ_ONLY: Final = ReplyError("ERR Write commands are not allowed from read-only scripts.")
 _FOREIGN: Final = ReplyError("ERR Script attempted to access a non local key in a cluster node")
-_ON_ITS_WAY: Final = ReplyError("TRYAGAIN Script attempted to write a key that is on its way to another node")
+_MIGRATING: Final = ReplyError("TRYAGAIN Script attempted to write a key that is being migrated")
 _SCATTERED: Final = ReplyError("ERR Script attempted to access keys that do not hash to the same slot")
 _STALE: Final = ReplyError("ERR Can not execute the command on a stale replica")
 _DOWN: Final = ReplyError("ERR Script attempted to execute a command while the cluster is down")
@@ -111,7 +111,7 @@ class ScriptChecks:
             return None
         refusal = self._routes.refusal(run.session, command, words)
         if refusal is POSTPONED:
-            return _ON_ITS_WAY
+            return _MIGRATING
         if refusal is not None:
             if refusal.text.startswith("CLUSTERDOWN The cluster is down"):
                 return _DOWN_READ_ONLY if "read commands" in refusal.text else _DOWN

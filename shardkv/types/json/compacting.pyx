@@ -2,7 +2,7 @@
 """Validates JSON and copies it without white space, several times faster than decoding and encoding it.
 
 Most tokens are in their compact form already; msgspec rewrites the others. At an error, a repeated name or anything
-else unusual it gives up. No loop passes the NUL that ends every bytes object.
+else unusual it leaves the text to Python. No loop passes the NUL that ends every bytes object.
 """
 
 cimport cython
@@ -24,7 +24,7 @@ cdef bint[256] LITERAL = [32 <= byte < 128 and byte not in (34, 92) for byte in 
 
 @cython.final
 cdef class Copier:
-    """Each method takes the start of a token or value and returns its end, or NULL to give up."""
+    """Each method takes the start of a token or value and returns its end, or NULL to leave it to Python."""
 
     cdef Text start
     cdef Text copied  #: the input before this is in the output

@@ -1,7 +1,7 @@
 # cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """``Query.walk`` for readers, compiled: runs a program (see ``programs``) over compact text and copies the matches.
 
-It cannot pause, so it gives up on large values and costly paths, long before ``Budget`` would.
+It cannot pause, so it leaves large values and costly paths to Python, long before ``Budget`` is spent.
 """
 
 cimport cython
@@ -26,7 +26,7 @@ cdef enum:  # work, in bytes scanned
 cdef Py_ssize_t AT_ONCE = nodes.AT_ONCE
 
 
-class GaveUp(Exception):
+class LeftToPython(Exception):
     """The path is left to Python."""
 
 
@@ -73,7 +73,7 @@ cdef class Matcher:
     cdef inline int spend(self, Py_ssize_t work) except -1:
         self.work += work
         if self.work > MOST_WORK:
-            raise GaveUp
+            raise LeftToPython
         return 0
 
     cdef inline Text end_of(self, Text at) except NULL:
@@ -206,7 +206,7 @@ cdef class Matcher:
         if left == NULL or right == NULL or kind_of(left) != kind_of(right):
             return UNLIKE
         if left[0] in b"[{":
-            raise GaveUp
+            raise LeftToPython
         if left[0] in b"tfn":
             return outcome(left[0], right[0])
         if left[0] == c'"':  # UTF-8 has the order of its code points
@@ -236,7 +236,7 @@ def match_at_once(root, tuple start not None, tuple program not None):
     matcher.program = program
     try:
         matcher.run(0, text)
-    except GaveUp:
+    except LeftToPython:
         return None
     if not matcher.used:
         return b"[]"

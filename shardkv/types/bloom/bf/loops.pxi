@@ -1,4 +1,4 @@
-# The compiled twins of loops.py; part of kernels.pyx.
+# Compiled versions of loops.py; part of kernels.pyx.
 
 cdef uint64_t BLOOM_SEED = 0xC6A4A7935BD1E995ULL
 
