@@ -47,8 +47,8 @@ class _MsgpackLibrary:
             return self._values(data, _INT_MAX, 0)[0]
         if offset < 0 or limit < 0:
             # As in Redis, the message reports the length as the limit.
-            arguments = lua.c_int(offset), len(data)
-            raise LuaFault(b"Invalid request to unpack with offset of %d and limit of %d." % arguments)
+            numbers = lua.c_int(offset), len(data)
+            raise LuaFault(b"Invalid request to unpack with offset of %d and limit of %d." % numbers)
         if offset > len(data):
             raise LuaFault(b"Start offset %d greater than input length %d." % (lua.c_int(offset), len(data)))
         values, left = self._values(data, limit, offset)
