@@ -106,6 +106,8 @@ class Contest:
             return
         if name == "RANDOMKEY" and self._fleeting:
             return
+        if name == "XADD" and not self.ours.clock_can_be_set and any(word[:4].upper() == b"IDMP" for word in words):
+            return  # it needs a generated ID, which two real clocks do not agree on
         self.counted["commands"] += 1
         self._named.update(POOL.intersection(words))
         others_hear = any(other.waiting or other.hears for other in self._workers.values())
