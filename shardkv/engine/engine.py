@@ -99,7 +99,7 @@ class Engine:
         end = len(requests)
         while True:
             if not session.plain:
-                if session.close_after_reply:
+                if session.close_after_reply or session.closed:
                     return
                 if session.held:
                     self._keep(session, requests[at:])

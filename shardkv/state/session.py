@@ -166,6 +166,7 @@ class Session:
             and not self.postponed
             and (self.resp3 or not self.subscribed)
             and not self.close_after_reply
+            and not self.closed
         )
         self.plain_but_for_queue = free and not self.readonly
         self.reader = free and self.queue is None

@@ -107,6 +107,8 @@ class Reader:
 
     def leave(self, connection: Connection, data: bytes) -> None:
         """Run the input that the lane has left."""
+        if connection.session.closed:
+            return
         try:
             self._parse_and_run(connection, data)
         except Exception as error:

@@ -60,6 +60,7 @@ class Clients:
     def leave(self, session: Session) -> None:
         """Remove a disconnected client with its watches, blocking state and subscriptions."""
         session.closed = True
+        session.refresh()  # requests that were already read must not run
         self.on_leave(session)
         self.sessions.pop(session.id, None)
         self._observers.monitors.remove(session)

@@ -1,0 +1,39 @@
+"""What one client does in a round affects the other clients of that round as if each had a round of its own."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Iterator
+
+import pytest
+
+from tests.support.processes import Node
+from tests.support.wire import Client, request
+
+pytestmark = pytest.mark.wire
+
+
+def send_together(node: Node, *pipelines: tuple[Client, str]) -> None:
+    """Let the node read these pipelines in one round, in this order. Requests are separated by semicolons."""
+    for client, _ in pipelines:
+        client.must("PING")
+    node.signal(signal.SIGSTOP)
+    for client, text in pipelines:
+        client.send_bytes(b"".join(request(*words.split()) for words in text.split(";")))
+    node.signal(signal.SIGCONT)
+
+
+@pytest.fixture(scope="module")
+def node() -> Iterator[Node]:
+    """A node whose scripts count as busy after a millisecond."""
+    with Node(save="", busy_reply_threshold=1) as node:
+        yield node
+
+
+@pytest.mark.parametrize("text", ["BLPOP list 0", "SUBSCRIBE news", "PING;" * 70 + "BLPOP list 0"], ids=len)
+def test_a_killed_client_does_not_block_or_subscribe(node: Node, text: str) -> None:
+    with node.client() as killer, node.client() as killed:
+        send_together(node, (killer, f"CLIENT KILL ID {killed('CLIENT', 'ID')!r}"), (killed, text))
+        assert killer.reply() == 1
+        killer.must("RPUSH", "list", "a")
+        assert killer.pipeline([("LPOP", "list"), ("PUBLISH", "news", "b")]) == [b"a", 0]
