@@ -37,3 +37,12 @@ def test_a_killed_client_does_not_block_or_subscribe(node: Node, text: str) -> N
         assert killer.reply() == 1
         killer.must("RPUSH", "list", "a")
         assert killer.pipeline([("LPOP", "list"), ("PUBLISH", "news", "b")]) == [b"a", 0]
+
+
+def test_a_busy_script_keeps_the_replies_of_others_in_order(node: Node) -> None:
+    with node.client() as blocked, node.client() as pusher, node.client() as runner:
+        sha = runner("SCRIPT", "LOAD", "for i = 1, 5e6 do end")
+        assert isinstance(sha, bytes)
+        script = f"EVALSHA {sha.decode()} 0"
+        send_together(node, (blocked, "ECHO first;BLPOP list 0"), (pusher, "RPUSH list a"), (runner, script))
+        assert [blocked.reply(), blocked.reply(), runner.reply()] == [b"first", [b"list", b"a"], None]

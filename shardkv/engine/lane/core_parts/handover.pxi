@@ -70,9 +70,8 @@ cdef object give_way(Lane lane):
     for i in range(lane.turn_count):
         turn = &turns[i]
         if i < lane.current and turn.last > turn.first:
-            (<object>slot_get(turn.session, SESSION.out)).append(
-                PyBytes_FromStringAndSize(lane.out + turn.first, turn.last - turn.first)
-            )
+            # They precede what later turns have added to the session, such as the reply to a blocking command.
+            (<object>slot_get(turn.session, SESSION.out)).insert(0, lane.out[turn.first:turn.last])
             turn.last = turn.first
             lane.host.answered(<object>turn.owner)
         if i < lane.current and turn.rest != NULL:  # the rest of this request may be read meanwhile
