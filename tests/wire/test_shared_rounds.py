@@ -46,3 +46,18 @@ def test_a_busy_script_keeps_the_replies_of_others_in_order(node: Node) -> None:
         script = f"EVALSHA {sha.decode()} 0"
         send_together(node, (blocked, "ECHO first;BLPOP list 0"), (pusher, "RPUSH list a"), (runner, script))
         assert [blocked.reply(), blocked.reply(), runner.reply()] == [b"first", [b"list", b"a"], None]
+
+
+def test_woken_clients_wait_for_a_transaction_that_saves_the_cluster_state() -> None:
+    node = Node(save="", cluster_enabled="yes")
+    with node, node.client() as blocked, node.client() as waker, node.client() as runner:
+        send_together(
+            node,
+            (blocked, "ECHO first;WAIT 1 0;CONFIG SET timeout 99"),
+            (waker, f"CLIENT UNBLOCK {blocked('CLIENT', 'ID')!r}"),
+            (runner, "MULTI;CONFIG GET timeout;CLUSTER ADDSLOTS 0;CONFIG GET timeout;EXEC"),
+        )
+        results = [runner.reply() for _ in range(5)][-1]
+        assert isinstance(results, list)
+        assert results[0] == results[-1]
+        assert [blocked.reply() for _ in range(3)] == [b"first", 0, "OK"]

@@ -56,6 +56,7 @@ class Reactor:
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.send_forwarded: Callable[[], None] | None = None  #: sends the requests that are forwarded to other nodes
         self._has_forwarded = False  #: there are such requests
+        self._serving = False  #: a client's command may be running, so other clients must not be resumed
         self._wait = WAIT_SECONDS
         self.delay = 0.0  #: seconds before clients are served (DEBUG DELAY-CLIENTS)
         self._hurries: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
@@ -131,7 +132,9 @@ class Reactor:
             self._set_wait(0.0 if self._hurries or self.delay else WAIT_SECONDS)
             if self.delay:
                 await trio.sleep(self.delay)
+            self._serving = True
             busy = self._serve_for(0.0 if self.delay else ROUNDS_SECONDS, self._wait if busy else 0.0)
+            self._serving = False
             still_idle()
             if engine.deadline is not None and unix_ms() >= engine.deadline:
                 self.tick()
@@ -167,7 +170,9 @@ class Reactor:
         connection = self._connections.by_fd.get(fd)
         if connection is None:
             if (callback := self._callbacks.get(fd)) is not None:
+                self._serving = False
                 callback()
+                self._serving = True
             else:
                 self.reception.accept(fd)
             return
@@ -212,8 +217,15 @@ class Reactor:
         self._connections.sweep()
 
     def flush_woken(self) -> None:
-        """Send what was queued from outside the loop (timers, the bus)."""
-        self.end_round()
+        """Send what was queued from outside the loop (timers, the bus). Inside a command this is left to the end of
+        its round."""
+        if self._serving:
+            return
+        self._serving = True
+        try:
+            self.end_round()
+        finally:
+            self._serving = False
         # Resumed requests may have left a pipeline unfinished, or blocked with an earlier deadline.
         if self._sleep is not None and (self._postponed or self._engine.deadline != self._sleep[1]):
             self._sleep[0].cancel()
