@@ -19,6 +19,7 @@ from shardkv.config.quoting import quote
 from shardkv.config.texts import read_text
 from shardkv.errors import ReplyError
 from shardkv.scripting.debugger import Conversation
+from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.session import Session
 from shardkv.state.world import Facts
 
@@ -241,6 +242,8 @@ class NodeWorld:
         except OSError:
             self._log("warning", "Errors trying to shut down the server. Check the logs for more information.")
             raise
+        # Clients are served until the tasks are cancelled, and their writes would be missing from the final snapshot.
+        self.engine.readiness.pause(FOREVER, False, Reason.SHUTDOWN)
         self.stopping.set()
 
     # ---- snapshots

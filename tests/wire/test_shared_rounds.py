@@ -61,3 +61,11 @@ def test_woken_clients_wait_for_a_transaction_that_saves_the_cluster_state() -> 
         assert isinstance(results, list)
         assert results[0] == results[-1]
         assert [blocked.reply() for _ in range(3)] == [b"first", 0, "OK"]
+
+
+def test_no_write_is_acknowledged_after_the_final_snapshot() -> None:
+    with Node(save="") as node, node.client() as early, node.client() as stopper, node.client() as late:
+        send_together(node, (early, "SET early 1"), (stopper, "SHUTDOWN SAVE"), (late, "SET late 1"))
+        assert early.reply() == "OK"
+        with pytest.raises(ConnectionError):
+            late.reply()
