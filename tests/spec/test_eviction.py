@@ -398,6 +398,17 @@ def test_what_came_and_went_leaves_nothing_in_the_books(counted: EngineClient, r
     assert used(counted) == 0
 
 
+@pytest.mark.parametrize(("move", "database", "name"), [(("RENAME", "l", "m"), 0, "m"), (("MOVE", "l", 3), 3, "l")])
+def test_a_moved_collection_leaves_nothing_in_the_accounting(
+    counted: EngineClient, move: tuple[str | int, ...], database: int, name: str
+) -> None:
+    counted.pipeline(
+        ("SADD", "l", *(f"member{number}" for number in range(99))), ("SADD", "l", "a"), ("SADD", "l", "b")
+    )
+    counted.pipeline(move, ("SELECT", database))
+    assert (counted("DEL", name), used(counted)) == (1, 0)
+
+
 def test_a_pipeline_is_booked_as_its_requests_would_be(counted: EngineClient) -> None:
     counted.pipeline(*(("SET", f"key:{number}", VALUE) for number in range(100)))
     one_by_one = counted.other()

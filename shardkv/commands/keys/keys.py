@@ -190,14 +190,20 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
         if not replace:
             return False
         ctx.db.discard(new)
-    _settle(ctx, new, held, ctx.db.expiry(name))
-    ctx.db.remove(name)
+    _settle(ctx, new, held, _detach(ctx.db, name))
     ctx.touch(name, "rename_from")
     ctx.touch(new, "rename_to", changes=0)
     ctx.overwritten(new, old, held)
     if (renamed := getattr(held, "renamed", None)) is not None:  # values of modules may refer to keys
         renamed(ctx, name, new)
     return True
+
+
+def _detach(database: Database, name: bytes) -> int | None:
+    """Remove a key and return its expiry. This precedes storing its value elsewhere, which resets its recorded size."""
+    expires_at = database.expiry(name)
+    database.remove(name)
+    return expires_at
 
 
 def _settle(ctx: Context, name: bytes, held: Any, expires_at: int | None) -> None:
@@ -282,8 +288,7 @@ def move(ctx: Context, words: list[bytes]) -> int:
     with Elsewhere(ctx, target):
         if ctx.peek(name) is not None:
             return 0
-        _settle(ctx, name, held, here.expiry(name))
-    here.remove(name)
+        _settle(ctx, name, held, _detach(here, name))
     ctx.touch(name, "move_from")
     with Elsewhere(ctx, target):
         ctx.touch(name, "move_to", changes=0)
