@@ -25,11 +25,11 @@ EXACT: Final = 256
 #: Assumed overhead per element until the next measurement.
 _ELEMENT: Final = 48
 #: Allowance for data that a command adds beyond its arguments (a stream's pending entries).
-_UNSAID: Final = 64
+_IMPLICIT: Final = 64
 #: Measure again when the error could exceed 1/_PARTS.
 _PARTS: Final = 8
 #: Slots counted between clock checks.
-_SLOTS_A_LOOK: Final = 32
+_SLOTS_PER_CHECK: Final = 32
 #: A database with at most this many keys is counted at once, which is faster than visiting every slot.
 _FEW_KEYS: Final = 256
 
@@ -77,7 +77,7 @@ class MemoryAccounting:
                 del uncounted[database]
                 continue
             while slot < SLOT_COUNT:
-                for _ in range(_SLOTS_A_LOOK):
+                for _ in range(_SLOTS_PER_CHECK):
                     if database.values[slot]:
                         self.used += self._slot(database, slot)
                     slot += 1
@@ -202,7 +202,7 @@ class MemoryAccounting:
         account: Account | None = getattr(value, "account", None)
         if account is not None:
             if writes:
-                account.loose += _UNSAID
+                account.loose += _IMPLICIT
             if account.packed is not value.rests or account.loose * _PARTS > account.weight:
                 self.reweigh(value)
 

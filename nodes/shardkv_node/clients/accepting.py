@@ -44,7 +44,7 @@ _DENIED: Final = (
 
 
 class Acceptor:
-    """Accepts connections. ``take`` gets each new client, ``clients`` says how many there are."""
+    """Accepts connections. ``take`` gets each new client, ``clients`` returns their number."""
 
     def __init__(
         self,

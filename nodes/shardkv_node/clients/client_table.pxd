@@ -18,7 +18,7 @@ cdef struct Client:
     PyObject *parser
     Channel *channel  #: outlives the client
     Place place
-    int streak  #: rounds that speak for moving it to, or back from, an I/O thread
+    int streak  #: rounds counted toward moving it to, or back from, an I/O thread
 
 
 cdef class ClientTable:

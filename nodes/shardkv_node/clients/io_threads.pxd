@@ -6,9 +6,9 @@ cdef enum:
     RECEIVE = 32 * 1024  #: bytes per read
 
 cdef enum Content:
-    NOTHING  #: on its way to the main thread this means end of input, or an error
+    NOTHING  #: when passed to the main thread: end of input, or an error
     INPUT
-    OUTPUT  #: on its way to the main thread: what the socket did not accept
+    OUTPUT  #: when passed to the main thread: what the socket did not accept
 
 
 cdef struct Link:  #: of a circular list, whose head is a Link, too

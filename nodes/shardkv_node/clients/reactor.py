@@ -190,7 +190,7 @@ class Reactor:
         """Serve the sessions that were woken, then send all replies.
 
         Sending them together lets one AOF write and fsync cover all. It is also cheaper: only the first reply has to
-        wake a client process on another core. Replicas come first, so that an acknowledged write is on its way to them
+        wake a client process on another core. Replicas come first, so that an acknowledged write has been sent to them
         if this process is killed.
         """
         if self._woken:

@@ -161,7 +161,7 @@ cdef class Inside:
         return self.lane.book_calls() if self.lane.counted else 0
 
     cdef int count_up(self) except -1:
-        """Like ``book``, but the lane reports the counts at the end of its round."""
+        """Like ``record_call``, but the lane reports the counts at the end of its round."""
         if not self.count:
             return 0
         self.lane.count_calls(self.last, self.count, self.seconds * 1e6 / self.samples * self.count)
