@@ -40,7 +40,8 @@ def test_every_option_is_read_by_somebody_or_says_why_not() -> None:
     read = {
         word
         for folder in ("shardkv", "nodes", "cli")
-        for path in (root / folder).rglob("*.py")
+        for pattern in ("*.py", "*.pyx")
+        for path in (root / folder).rglob(pattern)
         if path.parent.name != "options"
         for word in re.findall(r"\w+", path.read_text())
     }

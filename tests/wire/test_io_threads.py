@@ -174,7 +174,7 @@ def test_a_light_load_uses_one_thread_unless_all_are_always_active(threaded: Nod
 
     for always, expected in (("no", 1), ("yes", 2), ("no", 1), ("yes", 2)):
         clients[0].must("CONFIG", "SET", "io-threads-always-active", always)
-        wait_for(lambda: threads_in_use() == expected)  # noqa: B023
+        wait_for(lambda: threads_in_use() == expected)  # noqa: B023  # called within this iteration
 
 
 def test_acknowledged_writes_survive_a_rewrite_and_a_kill() -> None:
