@@ -10,7 +10,7 @@ from typing import Final
 from ....errors import ReplyError
 from ..arguments import Steps
 from ..expressions.values import NULL, Value
-from ..slicing import release
+from ..slicing import in_slices, release
 from ..tables.loops import untracked
 from ..tables.split_dict import SplitDict
 from . import loops
@@ -20,6 +20,8 @@ from .stages import Collector
 
 #: A row with lists belongs to a group for each combination of their elements, up to this many.
 MAX_COMBINATIONS: Final = 10_000
+#: Consecutive numbers fill the parts of the table evenly, so that a few dozen new groups can make all of them double.
+_NEW_GROUPS_PER_SLICE: Final = 8
 
 
 def _canonical(value: Value) -> Value:
@@ -71,6 +73,8 @@ class Group(Collector):
             fresh = dict.fromkeys(key for key, number in zip(keys, known, strict=True) if number is None)
             for number, key in enumerate(fresh, self._count):
                 self._numbers[key] = number
+                if number % _NEW_GROUPS_PER_SLICE == 0:
+                    yield
             self._columns[self.names[0]] += fresh
             self._count += len(fresh)
             yield from self._reduce(loops.look_up(self._numbers.parts, keys), batch)
@@ -79,11 +83,14 @@ class Group(Collector):
             for at, key in enumerate(keys):
                 if known[at] is None and key not in new:
                     new[key] = self._group_of((key,) if len(self.names) == 1 else key, batch, at)
+                    if len(new) % _NEW_GROUPS_PER_SLICE == 0:
+                        yield
             yield from self._reduce(list(map(new.get, keys, known)), batch)
         else:
             pairs = ((at, key) for at, row in enumerate(batch.rows(self.names)) for key in _combinations(row))
             while some := list(islice(pairs, BATCH)):
-                groups = [self._group_of(key, batch, at) for at, key in some]
+                numbering = (self._group_of(key, batch, at) for at, key in some)
+                groups = yield from in_slices(numbering, _NEW_GROUPS_PER_SLICE)
                 yield from self._reduce(groups, batch.select([at for at, _ in some]))
 
     def _group_of(self, given: tuple[Value, ...], batch: Batch, at: int) -> int:
