@@ -65,6 +65,7 @@ def _documents(start: int, stop: int) -> Iterator[Request]:
 def _long_work(count: int) -> dict[str, list[Request]]:
     points = 40_000
     polygon = f"POLYGON(({','.join(f'{cos(tau * n / points)} {sin(tau * n / points)}' for n in range(points))}))"
+    words = [f"w{n}ing" for n in range(10_000)]
     return {
         "the four queries": list(_QUERIES.values()),
         "a tenth of the documents by score": [_search("a1", "LIMIT", 0, count // 10)],
@@ -73,6 +74,10 @@ def _long_work(count: int) -> dict[str, list[Request]]:
         "a group for each document": [_aggregate("GROUPBY 1 @n REDUCE COUNT 0 LIMIT 0 10")],
         "a query of 10,000 tags": [_search(f"@id:{{{'|'.join(map(str, range(10_000)))}}}")],
         "a query of 10,000 words": [_search("|".join(f"b{n}" for n in range(10_000)))],
+        "a query of 10,000 words that all occur": [
+            *(("HSET", f"d:{word}", "t", word) for word in words),
+            _search("|".join(words)),
+        ],
         "indexing a polygon of 40,000 points": [("HSET", "d:shape", "s", polygon), _INDEXED],
         "a query with that polygon": [_search("@s:[INTERSECTS $p]", "PARAMS", 2, "p", polygon)],
         "FT.DROPINDEX DD": [("FT.DROPINDEX", "i", "DD")],

@@ -18,6 +18,7 @@ from ..fields.places import METERS_PER_UNIT
 from ..text import loops
 from ..text.words import MAX_WORD_BYTES
 from . import nodes
+from .expansion import Expander
 from .hits import POSITIONS_COST, Hits, batch_size, batches, positions_of
 from .lexer import unescape
 from .nodes import Node
@@ -61,7 +62,6 @@ def _union(children: list[Hits], description: bytes) -> Steps[Hits]:
 
 
 def _either(children: list[Hits], description: bytes) -> Steps[Hits]:
-    children = [child for child in children if child.kind != "EMPTY"]
     return children[0] if len(children) == 1 else (yield from _union(children, description))
 
 
@@ -72,6 +72,7 @@ class Evaluator:
         self._index = index
         self._options = options
         self._warnings = warnings
+        self._expander = Expander(index.text.analyzer, options)
         self._stopwatch = index.keyspace.stopwatch
         self._live = index.snapshot()
         self._live_count = len(self._live)
@@ -98,8 +99,11 @@ class Evaluator:
                 yield
         return ids
 
-    def _evaluate(self, node: Node) -> Steps[Hits]:
+    def _evaluate(self, node: Node, *, expanded: bool = False) -> Steps[Hits]:
+        """Words are expanded one at a time: the cycle collector would stall on the whole tree of a long query."""
         started = self._stopwatch()
+        if not expanded and isinstance(node, nodes.Term | nodes.Phrase):
+            node, expanded = (yield from self._expander.expand(node)), True
         if isinstance(node, nodes.Term):
             hits = yield from self._word(node)
         elif isinstance(node, nodes.Pattern):
@@ -107,15 +111,22 @@ class Evaluator:
         elif isinstance(node, nodes.OfField):
             hits = yield from self._of_field(node)
         else:
-            children = []
-            for child in node.children:
-                if not (isinstance(child, nodes.Term) and child.expanded and child.text not in self._index.text):
-                    children.append((yield from self._evaluate(child)))
-                    yield
-            hits = yield from self._combine(node, children)
+            hits = yield from self._combine(node, (yield from self._children(node, expanded)))
         hits.weight *= node.weight
         hits.seconds = self._stopwatch() - started
         return hits
+
+    def _children(self, node: Node, expanded: bool) -> Steps[list[Hits]]:
+        """Of a union, only those that are not empty."""
+        children, is_union = [], isinstance(node, nodes.Union)
+        for child in node.children:
+            if isinstance(child, nodes.Term) and child.expanded and child.text not in self._index.text:
+                continue
+            hits = yield from self._evaluate(child, expanded=expanded)
+            if not is_union or hits.kind != "EMPTY":
+                children.append(hits)
+            yield
+        return children
 
     def _combine(self, node: Node, children: list[Hits]) -> Steps[Hits]:
         match node:
@@ -165,6 +176,8 @@ class Evaluator:
 
     def _term(self, fields: frozenset[bytes] | None, term: bytes) -> Steps[Hits]:
         if (term, fields) not in self._terms:
+            if term not in self._index.text:
+                return nothing()
             ids, postings = self._index.text.ids(term), self._index.text.postings(term, fields)
             if self._index.last_id > self._live_count:  # else none was ever removed, nor added since
                 ids = ids & self._live
@@ -263,7 +276,7 @@ class Evaluator:
             if not tag and isinstance(child, nodes.Term) and child.verbatim and not values.field.index_empty:
                 raise ReplyError(_NEEDS_INDEXEMPTY)
             children.append((yield from self._tag(values, values.normalize(tag))))
-        return (yield from _either(children, b"TAG"))
+        return (yield from _either([child for child in children if child.kind != "EMPTY"], b"TAG"))
 
     def _tag(self, values: TagIndex, tag: bytes) -> Steps[Hits]:
         ids = values.documents(tag) & self._live

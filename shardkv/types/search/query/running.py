@@ -18,7 +18,6 @@ from ..tables.loops import untracked
 from ..text import loops
 from ..text.analysis import is_derived
 from .evaluation import Evaluator, nothing
-from .expansion import Expander
 from .hits import Hits, batch_size, batches
 from .nodes import Node, distance_names
 from .scorers import NORMALIZED, SCORERS
@@ -141,8 +140,7 @@ def run_query(index: Index, root: Node, options: QueryOptions) -> Steps[Matches]
     if index.backlog.paused:
         matches.warnings.append("Index contains partial data due to an indexing failure caused by insufficient memory")
     evaluator = Evaluator(index, options, matches.warnings)
-    evaluation = evaluator.run((yield from Expander(index.text.analyzer, options).expand(root)))
-    matches.root, matches.ids = yield from matches.deadline.limit(evaluation, (matches.root, matches.ids))
+    matches.root, matches.ids = yield from matches.deadline.limit(evaluator.run(root), (matches.root, matches.ids))
     matches.distances = {name: evaluator.distances.get(name, {}) for name in distance_names(root)}
     if options.scorer == NORMALIZED and matches.ids:
         [(_, highest)] = yield from matches.best(1)

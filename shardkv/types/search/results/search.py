@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from ..index import Index
 
 _ROWS_PER_SLICE: Final = 32
+#: A query with more words or tags than this is freed in slices.
+_MANY_PARTS: Final = 1024
 
 
 class Part(NamedTuple):
@@ -88,6 +90,8 @@ def _search(
     else:
         matches = yield from _find(index, request, request.offset, request.count, profile, writer.add)
         total, warnings = len(matches.ids), matches.warnings
+        if prepared is None and profile is None and isinstance(parts := matches.root.children, list):
+            yield from release(parts, request.root.children) if len(parts) > _MANY_PARTS else ()
     if prepared is not None:
         put(kept, prepared)
     return writer.reply(total, warnings)
