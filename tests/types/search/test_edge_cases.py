@@ -99,3 +99,8 @@ def test_a_timeout_is_only_a_warning_in_a_profile(client: Any, kind: str, monkey
     assert profile(client, f"{kind} QUERY *")["Warning"] == "None"
     monkeypatch.setattr(Keyspace, "stopwatch", count().__next__)
     assert profile(client, f"{kind} QUERY * TIMEOUT 1")["Warning"] == "Timeout limit was reached"
+
+
+def test_only_a_matching_part_of_a_union_yields_its_distance(client: Any) -> None:
+    query = "'(@v:[VECTOR_RANGE 99 $q]=>{$yield_distance_as: d} @n:[1 1]) | @n:[2 2]' PARAMS 2 q AAAA"
+    assert ask(client, f"FT.SEARCH h {query} SORTBY n RETURN 1 d") == [2, "near", ["d", "0"], "middle", []]

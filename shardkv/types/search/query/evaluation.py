@@ -123,10 +123,21 @@ class Evaluator:
             if isinstance(child, nodes.Term) and child.expanded and child.text not in self._index.text:
                 continue
             hits = yield from self._evaluate(child, expanded=expanded)
+            if self.distances and hits.kind == "INTERSECT" and not isinstance(node, nodes.Intersection):
+                yield from self._narrow_distances(child, hits.ids)
             if not is_union or hits.kind != "EMPTY":
                 children.append(hits)
             yield
         return children
+
+    def _narrow_distances(self, node: Node, ids: BitMap) -> Steps[None]:
+        """A document that matches through another part of the query gets no distance from this one."""
+        for name in self.distances.keys() & nodes.distance_names(node):
+            known, kept = self.distances[name], {}
+            for batch in batches(ids, 1024):
+                kept.update({doc: known[doc] for doc in batch if doc in known})
+                yield
+            self.distances[name] = kept
 
     def _combine(self, node: Node, children: list[Hits]) -> Steps[Hits]:
         match node:
