@@ -104,3 +104,11 @@ def test_a_timeout_is_only_a_warning_in_a_profile(client: Any, kind: str, monkey
 def test_only_a_matching_part_of_a_union_yields_its_distance(client: Any) -> None:
     query = "'(@v:[VECTOR_RANGE 99 $q]=>{$yield_distance_as: d} @n:[1 1]) | @n:[2 2]' PARAMS 2 q AAAA"
     assert ask(client, f"FT.SEARCH h {query} SORTBY n RETURN 1 d") == [2, "near", ["d", "0"], "middle", []]
+
+
+def test_a_word_is_not_stemmed_for_a_named_nostem_field(client: Any) -> None:
+    ask(client, "FT.CREATE s SCHEMA name TEXT NOSTEM bio TEXT")
+    ask(client, "HSET named name mill")
+    ask(client, "HSET described bio mill")
+    assert ask(client, "FT.SEARCH s @name:mills NOCONTENT") == [0]
+    assert ask(client, "FT.SEARCH s @name|bio:mills NOCONTENT") == [1, "described"]

@@ -59,10 +59,11 @@ class Expander:
             words = [term.text] if verbatim else self._with_synonyms(term.text)
             if phrases := [phrase for word in words if (phrase := _characters(word, term)).children]:
                 return phrases[0] if len(phrases) == 1 else Union(children=phrases, fields=fields)
-        variants = [] if verbatim or not term.text else self._variants(term, term.text[:MAX_WORD_BYTES])
-        if not variants:
+        if verbatim or not (word := term.text[:MAX_WORD_BYTES]):
             return term
-        return Union(children=[term, *(Term(text, expanded=True, fields=fields) for text in variants)], fields=fields)
+        variants = [Term(text, expanded=True, fields=fields) for text in self._variants(term, word)]
+        variants += self._stems(word, fields)
+        return Union(children=[term, *variants], fields=fields) if variants else term
 
     def _with_synonyms(self, word: bytes) -> list[bytes]:
         """Chinese text is indexed by character, so its synonyms are resolved when it is searched."""
@@ -76,10 +77,17 @@ class Expander:
             found += [SYNONYM + group for group in self._analyzer.schema.synonyms.get(word, ())]
         if expander in (b"DEFAULT", b"PHONETIC") and self._by_sound(term) and (sound := metaphone(word)):
             found.append(SOUND + sound)
-        if expander in (b"DEFAULT", b"SBSTEM"):
-            stem = self._analyzer.stemmers.stem(word, self._language)
-            found += [STEM + stem] if stem == word else [STEM + stem, stem]
         return found
+
+    def _stems(self, word: bytes, fields: frozenset[bytes] | None) -> list[Term]:
+        """They are not searched in NOSTEM fields that the query names."""
+        if self._options.expander not in (b"DEFAULT", b"SBSTEM"):
+            return []
+        if fields and not (fields := fields - self._analyzer.unstemmed_fields):
+            return []
+        stem = self._analyzer.stemmers.stem(word, self._language)
+        texts = [STEM + stem] if stem == word else [STEM + stem, stem]
+        return [Term(text, expanded=True, fields=fields) for text in texts]
 
     def _by_sound(self, term: Term) -> bool:
         phonetic = self._analyzer.phonetic_fields

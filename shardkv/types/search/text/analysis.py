@@ -73,6 +73,7 @@ class Analyzer:
         self.schema = schema
         self.stemmers = Stemmers()
         self.phonetic_fields = {field.name for field in schema.text_fields() if field.phonetic}
+        self.unstemmed_fields = {field.name for field in schema.text_fields() if field.nostem}
         self._variants: dict[tuple[str, int | None, int | None], Variants] = {}
 
     def variants(self, field: Field, language: str, settings: SearchOptions) -> Variants:
