@@ -44,6 +44,7 @@ def client() -> Iterator[Any]:
         ("FT.SEARCH j @tag:{x} NOCONTENT", [1, "doc"]),
         ("FT.SEARCH h %o% NOCONTENT DIALECT 1", [1, "near"]),
         ("""FT.SEARCH h '@t:""' HIGHLIGHT RETURN 1 t""", [1, "far", ["t", "<b></b>"]]),
+        ("FT.SEARCH j @tag:{x}}} NOCONTENT DIALECT 1", [1, "doc"]),
         ("FT.EXPLAIN h 42", "42\n"),
         (r"FT.EXPLAIN h '@g:{a\-b}'", "TAG:@g {\n  a\\-b\n}\n"),
     ],
@@ -112,3 +113,8 @@ def test_a_word_is_not_stemmed_for_a_named_nostem_field(client: Any) -> None:
     ask(client, "HSET described bio mill")
     assert ask(client, "FT.SEARCH s @name:mills NOCONTENT") == [0]
     assert ask(client, "FT.SEARCH s @name|bio:mills NOCONTENT") == [1, "described"]
+
+
+def test_an_escaped_plus_names_a_stem(client: Any) -> None:
+    ask(client, "HSET herd t ponies")
+    assert ask(client, r"FT.SEARCH h '\+poni' VERBATIM NOCONTENT") == [1, "herd"]

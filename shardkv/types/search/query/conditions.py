@@ -47,7 +47,7 @@ def pattern(tokens: Tokens) -> nodes.Pattern:
 
 
 def tags(tokens: Tokens, field: bytes) -> Steps[Node]:
-    """What follows ``{``. Dialect 1 does not insist on the closing brace."""
+    """What follows ``{``. Dialect 1 accepts any number of closing braces."""
     found = [(yield from _tag(tokens))]
     while tokens.accept("|"):
         found.append((yield from _tag(tokens)))
@@ -55,6 +55,9 @@ def tags(tokens: Tokens, field: bytes) -> Steps[Node]:
             yield
     if tokens.modern or tokens.next.kind != "END":
         tokens.take("}")
+    while not tokens.modern and tokens.accept("}"):
+        if tokens.pause_is_due():
+            yield
     return nodes.Tags(field, children=found)
 
 

@@ -16,6 +16,7 @@ from shardkv.errors import ReplyError
 from ..arguments import Steps, number_text, shown
 from ..fields.places import METERS_PER_UNIT
 from ..text import loops
+from ..text.analysis import STEM
 from ..text.words import MAX_WORD_BYTES
 from . import nodes
 from .expansion import Expander
@@ -183,7 +184,14 @@ class Evaluator:
             fields = self._index.schema.text_fields(node.fields)
             if fields and not any(field.index_empty for field in fields):
                 raise ReplyError(_NEEDS_INDEXEMPTY)
+        if node.text.startswith(b"+") and (stem := STEM + node.text[1:]) in self._index.text:
+            return self._word_or_stem(self._fields(node), node.text, stem)
         return self._term(self._fields(node), node.text if node.expanded else node.text[:MAX_WORD_BYTES])
+
+    def _word_or_stem(self, fields: frozenset[bytes] | None, word: bytes, stem: bytes) -> Steps[Hits]:
+        """A word with an escaped plus before it also names a stem."""
+        both = (yield from self._term(fields, word)), (yield from self._term(fields, stem))
+        return (yield from _either([hits for hits in both if hits.kind != "EMPTY"], b"UNION"))
 
     def _term(self, fields: frozenset[bytes] | None, term: bytes) -> Steps[Hits]:
         if (term, fields) not in self._terms:
