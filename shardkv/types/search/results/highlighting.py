@@ -151,8 +151,8 @@ def _with_context(text: bytes, words: list[Occurrence], length: int, floor: int,
 
 def _summarized(text: bytes, matching: list[Occurrence], summary: Summary, tags: tuple[bytes, bytes]) -> bytes:
     if not matching:
-        size = (summary.length + 1) * summary.fragments * _BYTES_PER_WORD
-        head = text if len(text) <= size else text[:size].rstrip(_LETTERS)[:-1]
+        size = (summary.length * summary.fragments + 1) * _BYTES_PER_WORD
+        head = text if len(text) <= size else text[:size].rstrip(_LETTERS).rstrip()
         return _BLANKS.sub(b" ", head or text[:size].decode("utf-8", "ignore").encode())
     fragments = _best_fragments(matching, summary.fragments)
     parts = []
