@@ -124,3 +124,10 @@ def test_a_summary_without_a_match_is_the_start_of_the_text(client: Any) -> None
     ask(client, "HSET near t 'one two three four five six, seventeen eighteen'")
     reply = ask(client, "FT.SEARCH h @n:[1 1] RETURN 1 t SUMMARIZE FRAGS 2 LEN 2")
     assert reply == [1, "near", ["t", "one two three four five six,"]]
+
+
+def test_sorting_by_an_alias_shows_the_sortable_value_unless_it_is_returned(client: Any) -> None:
+    ask(client, "FT.CREATE s PREFIX 1 s: SCHEMA city AS town TEXT SORTABLE")
+    ask(client, "HSET s:1 city Rome")
+    assert ask(client, "FT.SEARCH s * SORTBY town") == [1, "s:1", ["town", "rome", "city", "Rome"]]
+    assert ask(client, "FT.SEARCH s * SORTBY town RETURN 1 town") == [1, "s:1", ["town", "Rome"]]

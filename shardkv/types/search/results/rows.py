@@ -39,6 +39,12 @@ def page_of(rows: Sequence[Row]) -> Page:
     return list(zip(*rows, strict=True)) or [()] * len(Row._fields)
 
 
+def _is_normalized_alias(index: Index, name: bytes | None) -> bool:
+    """Whether a result shows this SORTBY field in lower case, because no field of the hash takes its place."""
+    field = None if name is None or index.schema.on_json else index.schema.fields.get(name)
+    return field is not None and field.sortable and field.kind != "NUMERIC" and not field.unf and field.path != name
+
+
 class RowLoader:
     """Reads what a request asks for of each result."""
 
@@ -54,6 +60,7 @@ class RowLoader:
         self._returned = {
             name: self._returned[name] for name in self._leading if name in self._returned
         } | self._returned
+        self._sorts_by_normalized_alias = request.returned is None and _is_normalized_alias(index, request.sort_by)
         self._picks = self._plain_picks()
 
     def _plain_picks(self) -> list[tuple[bytes, Any, bool]] | None:
@@ -61,6 +68,8 @@ class RowLoader:
         schema, distances = self._index.schema, self._matches.distances
         hides_fields = (schema.language_field, schema.score_field, schema.payload_field) != (None, None, None)
         if schema.on_json or self._request.marks or (hides_fields and not self._returned):
+            return None
+        if self._sorts_by_normalized_alias:
             return None
         picks: list[tuple[bytes, Any, bool]] = []
         for name in self._returned or self._leading:
@@ -128,6 +137,8 @@ class RowLoader:
             value = self._matches.distances[name].get(doc)
         elif name == b"__key":
             value = source.key
+        elif self._sorts_by_normalized_alias:
+            value = self._index.columns[name].get(doc)
         elif options.expand:
             return source.expanded(name)
         elif options.dialect >= MULTI_VALUE_DIALECT and name in self._index.columns and source.is_scalar(name):
