@@ -40,6 +40,10 @@ def client() -> Iterator[Any]:
     [
         (f"FT.AGGREGATE h {KNN} LIMIT 0 1 LOAD 1 @__key", [1, ["d", "0", "__key", "near"]]),
         ("FT.AGGREGATE h * LIMIT 0 0 SORTBY 1 @n MAX 2", [3]),
+        ("FT.AGGREGATE h * NOCONTENT SORTBY 1 @n", [3]),
+        ("FT.AGGREGATE h * WITHSORTKEYS SORTBY 2 @n DESC MAX 2", [3, "#3", ["n", "3"], "#2", ["n", "2"]]),
+        ("FT.AGGREGATE h ox WITHSORTKEYS NOCONTENT", [1, None]),
+        ("FT.SEARCH h ox WITHRAWIDS RETURN 1 n", [1, "near", 2, ["n", "1"]]),
         ("FT.AGGREGATE j * GROUPBY 1 @size DIALECT 3", [1, ["size", None]]),
         ("FT.SEARCH j @tag:{x} NOCONTENT", [1, "doc"]),
         ("FT.SEARCH h %o% NOCONTENT DIALECT 1", [1, "near"]),

@@ -8,13 +8,15 @@ from itertools import repeat
 
 from shardkv.module import Simple
 from shardkv.resp.encoder import encode
-from shardkv.resp.replies import Encoded, EncodedParts, Reply
+from shardkv.resp.replies import EncodedParts, Reply
 
 from ..arguments import number_text
 from ..expressions.values import NULL, Value
+from ..results.reply import marked_sort_key
 from . import loops
 from .batches import ALL_FIELDS, Batch, displayed
 from .collecting import Entry
+from .plan import Layout
 
 
 def labelled(**fields: Reply) -> dict[Simple, Reply]:
@@ -30,34 +32,49 @@ def joined(count: int, pieces: Sequence[bytes]) -> EncodedParts:
 class RowEncoder:
     """Encodes each row as a map of its properties. ``wrapped``: inside ``extra_attributes``, as FT.AGGREGATE does."""
 
-    def __init__(self, names: list[bytes], *, resp3: bool, expand: bool, wrapped: bool) -> None:
+    def __init__(self, names: list[bytes], layout: Layout, *, resp3: bool, expand: bool, wrapped: bool) -> None:
         self._names, self._resp3, self._expand = names, resp3, expand
-        wrapper = encode(labelled(extra_attributes=Encoded(b"|"), values=[]), resp3) if wrapped else b"|"
-        self._before, self._after = wrapper.split(b"|")
+        self._layout = layout
+        self._start = self._sort_label = self._content_label = self._end = b""
+        if wrapped:
+            self._start = self._map_header(1 + layout.with_sort_keys + layout.content)
+            self._sort_label, self._content_label = b"+sortkey\r\n", b"+extra_attributes\r\n"
+            self._end = b"+values\r\n*0\r\n"
 
     def pieces(self, batch: Batch) -> Iterator[bytes]:
         """The bytes of a batch."""
+        starts = self._starts(batch)
+        if not self._layout.content:
+            return (start + self._end for start in starts)
         columns = [batch.columns.get(displayed(name)) or batch.column(name) for name in self._names]
         plain = (loops.all_of_type(column, bytes) or loops.all_of_type(column, float) for column in columns)
         if ALL_FIELDS not in batch.columns and not self._expand and all(plain):
-            return self._uniform_rows(batch.size, columns)
-        return self._rows(batch.column(ALL_FIELDS), columns)
+            return self._uniform_rows(starts, columns)
+        return self._rows(starts, batch.column(ALL_FIELDS), columns)
+
+    def _starts(self, batch: Batch) -> Iterator[bytes]:
+        """What precedes the properties of each row."""
+        if not self._layout.with_sort_keys:
+            return repeat(self._start, batch.size)
+        name, start = self._layout.sort_by, self._start + self._sort_label
+        values = [None] * batch.size if name is None else batch.column(name)
+        return (start + encode(marked_sort_key(value), self._resp3) for value in values)
 
     def _map_header(self, size: int) -> bytes:
         return b"%%%d\r\n" % size if self._resp3 else b"*%d\r\n" % (2 * size)
 
-    def _uniform_rows(self, count: int, columns: list[Sequence[Value]]) -> Iterator[bytes]:
-        parts: list[Iterator[bytes]] = [repeat(self._before + self._map_header(len(columns)), count)]
+    def _uniform_rows(self, starts: Iterator[bytes], columns: list[Sequence[Value]]) -> Iterator[bytes]:
+        parts: list[Iterator[bytes]] = [starts, repeat(self._content_label + self._map_header(len(columns)))]
         for name, column in zip(self._names, columns, strict=True):
             texts = column if loops.all_of_type(column, bytes) else map(_text, column)
             parts += (repeat(encode(name, self._resp3)), map(encode, texts, repeat(self._resp3)))
-        return map(b"".join, zip(*parts, repeat(self._after), strict=False))
+        return map(b"".join, zip(*parts, repeat(self._end), strict=False))
 
-    def _rows(self, whole_documents: Sequence[Value], columns: list[Sequence[Value]]) -> Iterator[bytes]:
-        for document, *values in zip(whole_documents, *columns, strict=True):
+    def _rows(self, starts: Iterator[bytes], documents: Sequence[Value], columns: list[Sequence[Value]]) -> Iterator[bytes]:
+        for start, document, *values in zip(starts, documents, *columns, strict=True):
             row = {name: value for name, value in zip(self._names, values, strict=True) if value is not None}
             row = row | document | row if document else row
-            piece = [self._before, self._map_header(len(row))]
+            piece = [start, self._content_label, self._map_header(len(row))]
             for name, value in row.items():
                 piece.append(encode(name, self._resp3))
                 if type(value) is tuple:
@@ -66,7 +83,7 @@ class RowEncoder:
                     piece = []
                 else:
                     piece.append(encode(self._shown(value), self._resp3))
-            yield b"".join((*piece, self._after))
+            yield b"".join((*piece, self._end))
 
     def _shown(self, value: Value) -> Reply:
         kind = type(value)

@@ -80,7 +80,8 @@ class Pipeline:
 
     def encoded_rows(self, count: float, *, resp3: bool, wrapped: bool) -> Steps[tuple[int, list[bytes]]]:
         """``read`` with a RowEncoder: the number of rows, and their bytes."""
-        encoder = RowEncoder(list(self.plan.names), resp3=resp3, expand=self.plan.options.expand, wrapped=wrapped)
+        plan = self.plan
+        encoder = RowEncoder(list(plan.names), plan.layout, resp3=resp3, expand=plan.options.expand, wrapped=wrapped)
         before = self.last.produced
         pieces = yield from self.read(count, encoder.pieces)
         return self.last.produced - before, pieces
@@ -91,7 +92,8 @@ class Pipeline:
         total = self._total(bool(rows))
         self._replies += 1
         if not resp3:
-            return joined(1 + rows, [encode(total, resp3), *pieces])
+            layout = self.plan.layout
+            return joined(1 + rows * (layout.content + layout.with_sort_keys), [encode(total, resp3), *pieces])
         return labelled(
             attributes=[],
             total_results=total,

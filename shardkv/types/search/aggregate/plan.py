@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Final
 
 from shardkv.module import ReplyError
@@ -22,6 +23,15 @@ from .stages import Apply, Filter, Limit, Origin, Stage
 DEFAULT_ROWS: Final = 10
 
 
+@dataclass(slots=True)
+class Layout:
+    """What a reply shows of each row."""
+
+    content: bool = True
+    with_sort_keys: bool = False
+    sort_by: bytes | None = None  #: the first property of the SORTBY after the last GROUPBY
+
+
 class Plan:
     """The origin, the stages after it, and the ``names`` of the properties that rows have at the end, in order."""
 
@@ -30,6 +40,7 @@ class Plan:
         self.stages: list[Stage] = []
         self.names = dict.fromkeys(names)
         self.uses_terms = False
+        self.layout = Layout()
         self._from_index: set[bytes] = set()  #: sortable values, which LOAD replaces with the original ones
         self._grouped = self._loads_all = False
 

@@ -17,7 +17,7 @@ from .clauses import Clauses, Loading, Paging
 from .fusion import Candidates, Fuse
 from .hybrid_request import HybridRequest
 from .loading import KEY, SCORE, Matching
-from .plan import DEFAULT_ROWS, Plan
+from .plan import DEFAULT_ROWS, Layout, Plan
 from .sorting import Nearest
 from .stages import Filter
 
@@ -36,7 +36,7 @@ def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOpti
     text = args.required("No query string provided")
     options, clauses, flags = QueryOptions(settings), Clauses(settings, ctx.rng.random), set()
     while args:
-        if args.peek() in (b"ADDSCORES", b"WITHCOUNT", b"WITHOUTCOUNT"):
+        if args.peek() in (b"ADDSCORES", b"WITHCOUNT", b"WITHOUTCOUNT", b"NOCONTENT", b"WITHSORTKEYS"):
             flags.add(args.word().upper())
         elif args.peek() in (b"RETURN", b"HIGHLIGHT", b"SUMMARIZE"):
             raise ReplyError(f"{shown(args.peek())} is not supported on FT.AGGREGATE")
@@ -53,6 +53,8 @@ def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOpti
         _count_exactly(clauses, settings.search_max_aggregate_results)
     for step in clauses.steps:
         plan.add(step)
+    sort_by = clauses.arranging.keys[0][0] if clauses.arranging and clauses.arranging.keys else None
+    plan.layout = Layout(b"NOCONTENT" not in flags, b"WITHSORTKEYS" in flags, sort_by)
     origin.with_terms = plan.uses_terms
     return Request(plan, clauses.paging, text if origin.with_scores else None)
 

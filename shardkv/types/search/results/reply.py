@@ -13,15 +13,18 @@ if TYPE_CHECKING:
     from .request import SearchRequest
     from .rows import Page
 
-_LABELS: Final = [b"+%b\r\n" % name for name in (b"id", b"score", b"payload", b"sortkey", b"extra_attributes")]
+_LABELS: Final = [b"+%b\r\n" % name for name in b"id score id payload sortkey extra_attributes".split()]
 
 
 def _lines(explanation: Any) -> Reply:
     return Simple(explanation) if isinstance(explanation, str) else list(map(_lines, explanation))
 
 
-def _sort_key(value: Any) -> bytes | None:
-    return None if value is None else (b"$%b" if isinstance(value, bytes) else b"#%.17g") % value
+def marked_sort_key(value: Any) -> bytes | None:
+    """A value as WITHSORTKEYS shows it; None unless it is a string or a number."""
+    if isinstance(value, bytes):
+        return b"$" + value
+    return b"#%.17g" % value if isinstance(value, int | float) else None
 
 
 class ReplyWriter:
@@ -31,8 +34,8 @@ class ReplyWriter:
         self._request = request
         self._pieces: list[bytes] = []
         self._elements = 0
-        shown = (True, request.with_scores, request.with_payloads, request.with_sort_keys, not request.no_content)
-        self._shown = shown
+        extras = request.with_scores, request.with_ids, request.with_payloads, request.with_sort_keys
+        self._shown = shown = (True, *extras, not request.no_content)
         self._labels, self._end = [b""] * sum(shown), b""
         if request.resp3:
             self._labels, self._end = list(compress(_LABELS, shown)), b"+values\r\n*0\r\n"
@@ -41,12 +44,12 @@ class ReplyWriter:
     def add(self, page: Page) -> None:
         """Append results."""
         request = self._request
-        keys, scores, sort_values, _, payloads, explanations, fields = page
+        keys, docs, scores, sort_values, _, payloads, explanations, fields = page
         if request.explain_score:
             scores = list(zip(scores, map(_lines, explanations), strict=True))
         if request.with_sort_keys:
-            sort_values = list(map(_sort_key, sort_values))
-        columns = list(compress((keys, scores, payloads, sort_values, fields), self._shown))
+            sort_values = list(map(marked_sort_key, sort_values))
+        columns = list(compress((keys, scores, docs, payloads, sort_values, fields), self._shown))
         self._pieces.append(loops.encode_rows(self._labels, columns, self._end, request.resp3))
         self._elements += len(keys) * (1 if request.resp3 else len(columns))
 

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 _FLAGS: Final = {
     b"NOCONTENT": "no_content",
     b"WITHSCORES": "with_scores",
+    b"WITHRAWIDS": "with_ids",
     b"WITHPAYLOADS": "with_payloads",
     b"WITHSORTKEYS": "with_sort_keys",
     b"EXPLAINSCORE": "explain_score",
@@ -36,6 +37,7 @@ class SearchRequest:
         self.resp3 = resp3
         self.options = QueryOptions(settings)
         self.no_content = self.with_scores = self.with_payloads = self.with_sort_keys = self.explain_score = False
+        self.with_ids = False
         self.offset, self.count = 0, min(10, settings.search_max_search_results)
         self.sort_by: bytes | None = None
         self.descending = False

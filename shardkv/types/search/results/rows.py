@@ -22,6 +22,7 @@ class Row(NamedTuple):
     """A result as plain data, which a shard can send."""
 
     key: bytes
+    doc: int
     score: float
     sort_value: Any
     distance: float | None  #: in a KNN query
@@ -92,7 +93,7 @@ class RowLoader:
         if fields is None:
             return page_of(list(filter(None, map(self._row, docs, scores, sort_values))))
         payloads = index.payloads.values(docs) if self._request.with_payloads else nothing
-        return keys, scores, sort_values, list(map(self._nearest.get, docs)), payloads, nothing, fields
+        return keys, docs, scores, sort_values, list(map(self._nearest.get, docs)), payloads, nothing, fields
 
     def _plain_fields(self, docs: Sequence[int], keys: list[bytes]) -> list[dict[bytes, bytes]] | None:
         if self._request.no_content:
@@ -113,7 +114,7 @@ class RowLoader:
             if request.marks:
                 self._mark(doc, source, fields)
         explanation = self._matches.scorer.explain(doc) if request.explain_score else None
-        return Row(key, score, sort_value, self._nearest.get(doc), index.payloads.get(doc), explanation, fields)
+        return Row(key, doc, score, sort_value, self._nearest.get(doc), index.payloads.get(doc), explanation, fields)
 
     def _all(self, doc: int, source: Source) -> dict[bytes, Any]:
         options = self._request.options
