@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from shardkv.resp.replies import Reply, Simple
@@ -12,6 +13,8 @@ from ..query.hits import Hits
 from ..text.analysis import display
 
 if TYPE_CHECKING:
+    from pyroaring import BitMap
+
     from shardkv.module import Keyspace
 
     from ..query.options import QueryOptions
@@ -70,22 +73,29 @@ class Profile:
     def _time(self, name: str, seconds: float) -> dict[str, float]:
         return {name: round(seconds * 1000.0, 3)} if self._with_times else {}
 
-    def _iterator(self, hits: Hits) -> dict[str, Any]:
+    def _iterator(self, hits: Hits, candidates: BitMap | None = None) -> dict[str, Any]:
+        """``candidates``: the documents that the earlier parts of the intersections above it have left."""
         if hits.kind == "TEXT" and not hits.ids:
             hits = Hits("EMPTY", hits.ids, seconds=hits.seconds)
         report: dict[str, Any] = {"Type": hits.kind}
         if hits.term:
             report["Query type" if hits.children else "Term"] = shown(display(hits.term))
-        report |= {**self._time("Time", hits.seconds), "Counter": len(hits.ids)}
+        count = len(hits.ids) if candidates is None else hits.ids.intersection_cardinality(candidates)
+        report |= {**self._time("Time", hits.seconds), "Counter": count}
         if hits.term and not hits.children:
             report["Size"] = hits.document_frequency or len(hits.ids)
         elif hits.kind == "UNION" and self.limited and hits.term != b"UNION":
             report["Child iterators"] = f"The number of iterators in the union is {len(hits.children)}"
-        elif hits.kind == "INTERSECT" and not hits.ordered:
-            rarest_first = sorted(hits.children, key=lambda part: len(part.ids) / part.conditions)
-            report["Child iterators"] = list(map(self._iterator, rarest_first))
-        elif hits.kind in ("UNION", "INTERSECT"):
-            report["Child iterators"] = list(map(self._iterator, hits.children))
+        elif hits.kind == "INTERSECT":
+            report["Child iterators"] = list(self._intersected(hits, candidates))
+        elif hits.kind == "UNION":
+            report["Child iterators"] = [self._iterator(part, candidates) for part in hits.children]
         elif hits.children:
-            report["Child iterator"] = self._iterator(hits.children[0])
+            report["Child iterator"] = self._iterator(hits.children[0], candidates)
         return report
+
+    def _intersected(self, hits: Hits, candidates: BitMap | None) -> Iterator[dict[str, Any]]:
+        """The rarest part comes first, unless the order matters."""
+        for part in sorted(hits.children, key=lambda part: 0 if hits.ordered else len(part.ids) / part.conditions):
+            yield self._iterator(part, candidates)
+            candidates = part.ids if candidates is None else candidates & part.ids
