@@ -15,6 +15,7 @@ def info_sections(indexes: list[Index], settings: SearchOptions) -> dict[str, ob
     sizes = [index.memory() for index in indexes]
     failures = [index.failures[None].count for index in indexes]
     vectors: list[Any] = [each for index in indexes for each in index.fields.values() if each.field.kind == "VECTOR"]
+    cursors = sum(index.cursors for index in indexes)
     sections: dict[str, dict[str, object]] = {
         "indexes": {
             "number_of_indexes": len(indexes),
@@ -23,12 +24,17 @@ def info_sections(indexes: list[Index], settings: SearchOptions) -> dict[str, ob
         },
         "fields_statistics": _fields(indexes),
         "memory": {
-            "used_memory_indexes": sum(sizes),
-            "smallest_memory_index": min(sizes, default=0),
-            "largest_memory_index": max(sizes, default=0),
+            **_in_bytes_and_megabytes("used_memory_indexes", sum(sizes)),
+            **_in_bytes_and_megabytes("smallest_memory_index", min(sizes, default=0)),
+            **_in_bytes_and_megabytes("largest_memory_index", max(sizes, default=0)),
             "used_memory_vector_index": sum(each.memory() for each in vectors),
         },
-        "cursors": {"global_total_user": sum(index.cursors for index in indexes)},
+        "cursors": {
+            "global_idle_user": cursors,
+            "global_idle_internal": 0,  # shards send their rows in one reply
+            "global_total_user": cursors,
+            "global_total_internal": 0,
+        },
         "garbage_collector": {
             "gc_bytes_collected": sum(index.sweeps.freed for index in indexes),
             "gc_total_cycles": sum(index.sweeps.count for index in indexes),
@@ -47,6 +53,10 @@ def info_sections(indexes: list[Index], settings: SearchOptions) -> dict[str, ob
         f"search_{title}": {f"search_{name}": value for name, value in fields.items()}
         for title, fields in sections.items()
     }
+
+
+def _in_bytes_and_megabytes(name: str, size: int) -> dict[str, object]:
+    return {name: size, f"{name}_human": f"{size / (1 << 20):.6f}"}
 
 
 def _fields(indexes: list[Index]) -> dict[str, object]:

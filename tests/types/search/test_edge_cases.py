@@ -141,3 +141,10 @@ def test_a_profile_counts_what_each_part_of_an_intersection_leaves(client: Any) 
     parts = pairs(profile(client, "SEARCH QUERY '@n:[1 3] ox'")["Iterators profile"])["Child iterators"]
     counts = [(part["Type"], part["Counter"], part["Size"]) for part in map(pairs, parts)]
     assert counts == [("TEXT", 1, 1), ("NUMERIC", 1, 3)]
+
+
+def test_info_shows_megabytes_and_idle_cursors(client: Any) -> None:
+    ask(client, "FT.AGGREGATE h * WITHCURSOR COUNT 1")
+    info = client.info("search")
+    assert info["search_used_memory_indexes_human"] == round(info["search_used_memory_indexes"] / 2**20, 6) > 0
+    assert info["search_global_idle_user"] == 1
