@@ -126,7 +126,7 @@ def test_an_escaped_plus_names_a_stem(client: Any) -> None:
 
 def test_a_summary_without_a_match_is_the_start_of_the_text(client: Any) -> None:
     ask(client, "HSET near t 'one two three four five six, seventeen eighteen'")
-    reply = ask(client, "FT.SEARCH h @n:[1 1] RETURN 1 t SUMMARIZE FRAGS 2 LEN 2")
+    reply = ask(client, "FT.SEARCH h @n==1 RETURN 1 t SUMMARIZE FRAGS 2 LEN 2")
     assert reply == [1, "near", ["t", "one two three four five six,"]]
 
 
