@@ -70,7 +70,9 @@ class RowEncoder:
             parts += (repeat(encode(name, self._resp3)), map(encode, texts, repeat(self._resp3)))
         return map(b"".join, zip(*parts, repeat(self._end), strict=False))
 
-    def _rows(self, starts: Iterator[bytes], documents: Sequence[Value], columns: list[Sequence[Value]]) -> Iterator[bytes]:
+    def _rows(
+        self, starts: Iterator[bytes], documents: Sequence[Value], columns: list[Sequence[Value]]
+    ) -> Iterator[bytes]:
         for start, document, *values in zip(starts, documents, *columns, strict=True):
             row = {name: value for name, value in zip(self._names, values, strict=True) if value is not None}
             row = row | document | row if document else row

@@ -44,7 +44,7 @@ class ReplyWriter:
     def add(self, page: Page) -> None:
         """Append results."""
         request = self._request
-        keys, docs, scores, sort_values, _, payloads, explanations, fields = page
+        keys, scores, sort_values, _, payloads, explanations, fields, docs = page
         if request.explain_score:
             scores = list(zip(scores, map(_lines, explanations), strict=True))
         if request.with_sort_keys:

@@ -22,13 +22,13 @@ class Row(NamedTuple):
     """A result as plain data, which a shard can send."""
 
     key: bytes
-    doc: int
     score: float
     sort_value: Any
     distance: float | None  #: in a KNN query
     payload: bytes | None
     explanation: Any
     fields: dict[bytes, Any]
+    doc: int = 0  #: sent only for WITHRAWIDS, which nodes of earlier versions do not ask for
 
 
 #: Some results by column, in the order of the fields of Row.
@@ -93,7 +93,7 @@ class RowLoader:
         if fields is None:
             return page_of(list(filter(None, map(self._row, docs, scores, sort_values))))
         payloads = index.payloads.values(docs) if self._request.with_payloads else nothing
-        return keys, docs, scores, sort_values, list(map(self._nearest.get, docs)), payloads, nothing, fields
+        return keys, scores, sort_values, list(map(self._nearest.get, docs)), payloads, nothing, fields, docs
 
     def _plain_fields(self, docs: Sequence[int], keys: list[bytes]) -> list[dict[bytes, bytes]] | None:
         if self._request.no_content:
@@ -114,7 +114,7 @@ class RowLoader:
             if request.marks:
                 self._mark(doc, source, fields)
         explanation = self._matches.scorer.explain(doc) if request.explain_score else None
-        return Row(key, doc, score, sort_value, self._nearest.get(doc), index.payloads.get(doc), explanation, fields)
+        return Row(key, score, sort_value, self._nearest.get(doc), index.payloads.get(doc), explanation, fields, doc)
 
     def _all(self, doc: int, source: Source) -> dict[bytes, Any]:
         options = self._request.options

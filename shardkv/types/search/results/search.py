@@ -5,7 +5,7 @@ from __future__ import annotations
 from array import array
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import merge, nsmallest
-from itertools import chain, islice
+from itertools import chain, islice, starmap
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -90,8 +90,9 @@ def _search(
     else:
         matches = yield from _find(index, request, request.offset, request.count, profile, writer.add)
         total, warnings = len(matches.ids), matches.warnings
-        if prepared is None and profile is None and isinstance(parts := matches.root.children, list):
-            yield from release(parts, request.root.children) if len(parts) > _MANY_PARTS else ()
+        if len(request.root.children) > _MANY_PARTS and prepared is None and profile is None:
+            parts, matches.root.children = list(matches.root.children), ()
+            yield from release(parts, request.root.children)
     if prepared is not None:
         put(kept, prepared)
     return writer.reply(total, warnings)
@@ -153,7 +154,7 @@ def _ask_shards(request: SearchRequest, words: Sequence[bytes], profile: Profile
     parts = []
     for reply in (yield AskShards([b"_FT.SEARCH", mode, statistics, *arguments])):
         total, warnings, divisor, report = unpackb(reply[0])
-        parts.append(Part(total, map(Row._make, chain.from_iterable(map(unpackb, reply[1:]))), warnings, divisor))
+        parts.append(Part(total, starmap(Row, chain.from_iterable(map(unpackb, reply[1:]))), warnings, divisor))
         if profile is not None:
             profile.shards.append(report)
         yield
@@ -183,7 +184,8 @@ def answer_coordinator(ctx: Context, mode: bytes, statistics: bytes, arguments: 
     pages: list[bytes] = []
 
     def pack(page: Page) -> None:
-        pages.append(encode(packb(list(zip(*page, strict=True))), ctx.resp3))
+        columns = page if request.with_ids else page[:-1]
+        pages.append(encode(packb(list(zip(*columns, strict=True))), ctx.resp3))
 
     matches = yield from _find(index, request, 0, count, profile, pack)
     summary = packb([len(matches.ids), matches.warnings, matches.divisor, profile and profile.report()])
