@@ -137,7 +137,7 @@ def test_sorting_by_an_alias_shows_the_sortable_value_unless_it_is_returned(clie
     assert ask(client, "FT.SEARCH s * SORTBY town RETURN 1 town") == [1, "s:1", ["town", "Rome"]]
 
 
-def test_a_profile_counts_what_each_part_of_an_intersection_leaves(client: Any) -> None:
+def test_a_profile_counts_what_each_part_of_an_intersection_has_to_check(client: Any) -> None:
     parts = pairs(profile(client, "SEARCH QUERY '@n:[1 3] ox'")["Iterators profile"])["Child iterators"]
     counts = [(part["Type"], part["Counter"], part["Size"]) for part in map(pairs, parts)]
     assert counts == [("TEXT", 1, 1), ("NUMERIC", 1, 3)]

@@ -74,13 +74,13 @@ class Profile:
         return {name: round(seconds * 1000.0, 3)} if self._with_times else {}
 
     def _iterator(self, hits: Hits, candidates: BitMap | None = None) -> dict[str, Any]:
-        """``candidates``: the documents that the earlier parts of the intersections above it have left."""
+        """Counts the documents to check: its own, or the ``candidates`` that earlier parts left if those are fewer."""
         if hits.kind == "TEXT" and not hits.ids:
             hits = Hits("EMPTY", hits.ids, seconds=hits.seconds)
         report: dict[str, Any] = {"Type": hits.kind}
         if hits.term:
             report["Query type" if hits.children else "Term"] = shown(display(hits.term))
-        count = len(hits.ids) if candidates is None else hits.ids.intersection_cardinality(candidates)
+        count = len(hits.ids) if candidates is None else min(len(hits.ids), len(candidates))
         report |= {**self._time("Time", hits.seconds), "Counter": count}
         if hits.term and not hits.children:
             report["Size"] = hits.document_frequency or len(hits.ids)
