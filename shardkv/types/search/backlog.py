@@ -15,7 +15,8 @@ Update: TypeAlias = Callable[[bytes], Iterator[None] | None]
 #: In a database with at most this many keys, queries wait for the scan instead of giving partial results.
 _SMALL_DATABASE: Final = 1000
 _SLICE: Final = 0.0005
-_LONG_SLICE: Final = 0.008
+#: A request can wait for two of these: the one that is running, and one that is already scheduled.
+_LONG_SLICE: Final = 0.005
 _FAR_BEHIND: Final = 256  #: waiting keys
 
 
