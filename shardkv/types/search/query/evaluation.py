@@ -15,6 +15,7 @@ from shardkv.errors import ReplyError
 
 from ..arguments import Steps, number_text, shown
 from ..fields.places import METERS_PER_UNIT
+from ..tables.loops import untracked
 from ..text import loops
 from ..text.analysis import STEM
 from ..text.words import MAX_WORD_BYTES
@@ -37,6 +38,7 @@ _TRUNCATED: Final = "Max prefix expansions limit was reached"
 _NEEDS_INDEXEMPTY: Final = "Use `INDEXEMPTY` in field creation in order to index and query for empty strings"
 _NONE: Final = BitMap()
 _UNITED_AT_ONCE: Final = 64
+_MANY_PARTS: Final = 256
 _FIELD_KINDS: Final[dict[type[Node], str]] = {
     nodes.Tags: "TAG",
     nodes.Range: "NUMERIC",
@@ -64,6 +66,14 @@ def _union(children: list[Hits], description: bytes) -> Steps[Hits]:
 
 def _either(children: list[Hits], description: bytes) -> Steps[Hits]:
     return children[0] if len(children) == 1 else (yield from _union(children, description))
+
+
+def _untracked(root: Hits) -> Hits:
+    """Hide a part of a long query from the cycle collector, whose passes over all of them would take too long."""
+    for hits in (root, *root.children) if len(root.children) <= _MANY_PARTS else ():
+        for holder in (hits, hits.ids, hits.children, hits.postings, hits.postings and hits.postings.blocks):
+            untracked(holder)
+    return root
 
 
 class Evaluator:
@@ -127,7 +137,7 @@ class Evaluator:
             if self.distances and hits.kind == "INTERSECT" and not isinstance(node, nodes.Intersection):
                 yield from self._narrow_distances(child, hits.ids)
             if not is_union or hits.kind != "EMPTY":
-                children.append(hits)
+                children.append(_untracked(hits) if len(node.children) > _MANY_PARTS else hits)
             yield
         return children
 

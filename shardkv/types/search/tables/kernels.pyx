@@ -8,6 +8,7 @@ from cpython.ref cimport Py_INCREF
 import array
 
 cdef extern from "Python.h":
+    bint PyObject_IS_GC(object)
     void PyObject_GC_UnTrack(void*)
 
 cdef enum:
@@ -45,6 +46,7 @@ def gather(dict pages not None, docs):
     return found
 
 
-def untracked(list items not None):
-    PyObject_GC_UnTrack(<void*>items)
-    return items
+def untracked(holder):
+    if PyObject_IS_GC(holder):
+        PyObject_GC_UnTrack(<void*>holder)
+    return holder

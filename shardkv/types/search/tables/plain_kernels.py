@@ -26,6 +26,6 @@ def gather(pages: dict[int, Any], docs: Sequence[int]) -> list[Any]:
     return [value_at(pages, doc) for doc in docs]
 
 
-def untracked(items: list[T]) -> list[T]:
-    """The same list, which must never be part of a cycle. Compiled, this spares it the visits of the collector."""
-    return items
+def untracked(holder: T) -> T:
+    """The same object, which must never be part of a cycle. Compiled, this spares it the visits of the collector."""
+    return holder
