@@ -16,7 +16,7 @@ Update: TypeAlias = Callable[[bytes], Iterator[None] | None]
 _SMALL_DATABASE: Final = 1000
 _SLICE: Final = 0.0005
 #: A request can wait for two of these: the one that is running, and one that is already scheduled.
-_LONG_SLICE: Final = 0.005
+_LONG_SLICE: Final = 0.004
 _FAR_BEHIND: Final = 256  #: waiting keys
 
 
