@@ -45,7 +45,7 @@ KNOWN = (
         request=r"FT.EXPLAIN .*([-~]\(?a1|-the cat|KNN)|FT.SEARCH books hello ~kings",
         accept=lambda _, have: not str(have).startswith("-"),
     ),
-    Difference("a word is not stemmed for a named NOSTEM field", "text: stemming", "FT.SEARCH a @u:runs "),
+    Difference("a word is not stemmed for a named NOSTEM field", "text: stemming", "FT.SEARCH a @u:run"),
     Difference("intersections are flat", "query: how", r"FT.EXPLAIN books a1\*"),
     # Faults of Redis Stack
     Difference("the total is always exact", request=".*(DIALECT 4|WITHOUTCOUNT)", accept=_same_rows),
