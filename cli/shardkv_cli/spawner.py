@@ -2,8 +2,8 @@
 
 ``Spawner`` starts one and asks it for nodes over a socket: one JSON object per line,
 ``{"words": [...], "output": FILE}``, answered by ``{"pid": 12}`` or ``{"error": "..."}``; ``{"signal": 9, "pid": 12}``
-is passed on to a node that runs, and ``{"ended": 12, "code": 0}`` comes when one has ended. The process and all its
-nodes exit when its parent does, even if that is killed.
+is passed on to a node that runs and answered by ``{"signalled": 12}``; ``{"ended": 12, "code": 0}`` comes when a node
+has ended. The process and all its nodes exit when its parent does, even if that is killed.
 """
 
 from __future__ import annotations
@@ -67,10 +67,12 @@ class Spawner:
                 raise SpawnFault(f"the process that starts nodes has exited: {error}") from None
 
     def signal(self, pid: int, number: signal.Signals) -> None:
-        """Send a signal to a node, if it still runs."""
+        """Send a signal to a node, if it still runs. After SIGSTOP the node has stopped when this returns."""
         with self._lock:
             try:
                 self._socket.sendall(_line(signal=int(number), pid=pid))
+                while self._next(None).get("signalled") != pid:
+                    pass
             except OSError:
                 pass  # they have all ended with the spawner
 
@@ -170,8 +172,7 @@ class _Parent:
 
     def _handle(self, order: dict[str, Any]) -> None:
         if "signal" in order:
-            if order["pid"] in self._running:  # an unreaped process keeps its pid
-                os.kill(order["pid"], order["signal"])
+            self._signal(order["pid"], order["signal"])
             return
         try:
             pid = os.fork()
@@ -184,6 +185,13 @@ class _Parent:
             _run_node(self._start, order)
         self._running.add(pid)
         self._control.sendall(_line(pid=pid))
+
+    def _signal(self, pid: int, number: int) -> None:
+        if pid in self._running:  # an unreaped process keeps its pid
+            os.kill(pid, number)
+            if number == signal.SIGSTOP and hasattr(os, "waitid"):  # macOS has it from Python 3.13 on
+                os.waitid(os.P_PID, pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        self._control.sendall(_line(signalled=pid))
 
     def _reap(self) -> None:
         while self._running:

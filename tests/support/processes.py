@@ -140,6 +140,8 @@ class Server:
         """Sends a signal; SIGSTOP freezes the node and SIGCONT resumes it."""
         if not self.process_ended():
             os.kill(self.pid, number)
+            if number == signal.SIGSTOP:  # it runs on until one of its threads handles the signal
+                os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def kill(self) -> None:
         """Kills it with SIGKILL, like a crash."""
