@@ -28,7 +28,7 @@ T = TypeVar("T")
 #: Changed keys delivered between two time checks.
 _BATCH: Final = 32
 #: A longer feed is drained to this length regardless of the time limit, which slows writers down.
-FEED_MAX: Final = 10_000
+FEED_MAX: Final = 2_000
 TICK_MS: Final = 1000
 _DONE: Final = object()
 
