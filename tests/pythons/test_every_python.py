@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import tomllib
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
@@ -32,7 +33,8 @@ STRICT: Final = (
 def compile_data_plane(python: Path, tree: Path, *flags: str) -> None:
     """Put the extension modules for this Python into a copy of the checkout."""
     headers = run(python, "-c", "import sysconfig; print(sysconfig.get_path('include'))")
-    for source in [path.relative_to(tree) for path in tree.rglob("*.pyx")]:
+
+    def compile_module(source: Path) -> None:
         generated = ROOT / "build/c" / source.with_suffix(".c")
         assert generated.exists(), f"{generated} is missing: 'make -B setup' generates it"
         metadata = generated.read_text().partition("BEGIN: Cython Metadata")[2].partition("END: Cython Metadata")[0]
@@ -40,6 +42,9 @@ def compile_data_plane(python: Path, tree: Path, *flags: str) -> None:
         words = [*settings["extra_compile_args"], *(f"-I{folder}" for folder in (headers, *settings["include_dirs"]))]
         words += ["-O0", "-fwrapv", "-DNDEBUG", "-shared", "-fPIC", *STRICT, *flags]
         run_nicely("cc", *words, generated, "-o", tree / source.with_suffix(".so"))
+
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        list(pool.map(compile_module, [path.relative_to(tree) for path in tree.rglob("*.pyx")]))
 
 
 def install_dependencies(python: Path) -> None:
