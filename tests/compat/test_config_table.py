@@ -62,6 +62,7 @@ LATER = {
     "active-defrag-cycle-us": "Valkey 8 and 9",
     "hash-seed": "Valkey 8 and 9",
     "import-mode": "Valkey 8 and 9",
+    "io-threads-always-active": "Valkey 8 and 9",
     "prefetch-batch-max-size": "Valkey 8 and 9",
     "tls-auth-clients-user": "Valkey 8 and 9",
     "tls-auto-reload-interval": "Valkey 8 and 9",

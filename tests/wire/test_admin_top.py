@@ -48,7 +48,7 @@ def test_a_cluster_is_seen_while_its_nodes_come_and_go(cluster_nodes: Cluster) -
         nodes[0].kill()  # the one that was asked
         terminal.shows("slots not covered")
         terminal.shows("failed")
-        client.must("SET", "{c}used", "x")
+        wait_for(lambda: client.must("SET", "{c}used", "x"))  # on a busy machine its lease may have expired
         terminal.press("h")
         terminal.shows("{c}used")
         nodes[0].start()

@@ -34,7 +34,7 @@ def stats(client: Client) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("kind", [Node, Redis], ids=["shardkv", "redis"])
-def test_a_replica_gives_up_what_its_primary_gives_up(kind: type[Server]) -> None:
+def test_a_replica_deletes_what_its_primary_evicts(kind: type[Server]) -> None:
     with Node(**LIMITED) as primary, kind(**LIMITED) as replica, primary.client() as one, replica.client() as two:
         link_to(primary, two)
         write(one, 12_000)
@@ -43,11 +43,12 @@ def test_a_replica_gives_up_what_its_primary_gives_up(kind: type[Server]) -> Non
         assert stats(two)["evicted_keys"] == "0"
 
 
-def test_the_log_makes_the_same_keys_again(tmp_path: Path) -> None:
+def test_the_aof_restores_the_keys_that_were_not_evicted(tmp_path: Path) -> None:
     options = {**LIMITED, "appendonly": "yes", "dir": str(tmp_path)}
     with Node(**options) as node, node.client() as client:
         write(client, 12_000)
         assert int(stats(client)["evicted_keys"]) > 1000
+        client.must("CONFIG", "SET", "maxmemory", 0)  # eviction goes on while the estimate of the overhead settles
         digest = client.must("DEBUG", "DIGEST")
     with Node(**(options | {"maxmemory": 0})) as node, node.client() as client:
         assert client.must("DEBUG", "DIGEST") == digest
