@@ -179,7 +179,7 @@ class Command:
         """Flag names as COMMAND INFO shows them."""
         return [(flag.name or "").lower() for flag in SHOWN_FLAGS if self.flags & flag]
 
-    def miscounted(self) -> ReplyError:
+    def arity_error(self) -> ReplyError:
         """The error for a wrong number of arguments."""
         return ReplyError(f"ERR wrong number of arguments for '{self.name}' command")
 

@@ -49,7 +49,7 @@ GATES: Final[tuple[Gate, ...]] = (
 def check(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """None if a request may run; otherwise the answer of the first gate that stops it."""
     if not command.fewest <= len(words) <= command.most:
-        return command.miscounted()
+        return command.arity_error()
     if session.plain and ctx.readiness.calm:
         needs_route = ctx.sharding.routing and (command.keys or command.name in OF_ALL_SHARDS)
         return ctx.commands.route(session, command, words) if needs_route else None

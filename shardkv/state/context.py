@@ -352,7 +352,7 @@ class Context(Call):
             raise TypeError("call takes the words of a request as a list of bytes")
         if (command := self.commands.look_up(request)) is not None:
             if not command.fewest <= len(request) <= command.most:
-                return command.miscounted()
+                return command.arity_error()
             if command.flags & Flags.NOSCRIPT or (command.is_write and not self.command.is_write):
                 return ReplyError(f"ERR '{command.name}' cannot be called from '{self.command.name}'")
             if (refusal := self.clients.access.refuse(self.session, command, request)) is not None:

@@ -145,7 +145,7 @@ def test_a_node_that_makes_others_wait_is_a_missed_promise() -> None:
     assert complaint == "stalls: FLUSHALL makes others wait 11.0 ms, promised 10 at most"
 
 
-def test_freeing_many_elements_stalls_nobody() -> None:
+def test_freeing_many_elements_stalls_no_client() -> None:
     """The short form of ``make bench ARGS=--stalls``."""
     [case, *_] = stalls.cases(300_000)
     [row] = stalls.measure([case], lambda text: None)

@@ -289,7 +289,7 @@ WITHOUT_KEYS = r"""
 """
 
 
-def test_keys_of_a_slot_that_is_given_up(alone: tuple[Side, Side]) -> None:
+def test_keys_of_a_slot_that_is_no_longer_owned(alone: tuple[Side, Side]) -> None:
     agree(*alone, WITHOUT_KEYS)
 
 
@@ -377,5 +377,5 @@ WAITING = r"""
 """
 
 
-def test_who_waits_for_keys_that_are_no_longer_served_is_told(alone: tuple[Side, Side]) -> None:
+def test_a_client_blocked_on_keys_that_are_no_longer_served_gets_an_error(alone: tuple[Side, Side]) -> None:
     agree(*alone, WAITING)

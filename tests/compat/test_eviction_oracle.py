@@ -188,12 +188,12 @@ def test_out_of_memory_is_said_to_the_same_requests_in_the_same_words(redis: Ser
     agree(redis, FULL.replace("{policy}", policy).replace("{library}", LIBRARY))
 
 
-def test_use_is_told_as_the_policy_counts_it(redis: Server) -> None:
+def test_use_is_reported_as_the_policy_counts_it(redis: Server) -> None:
     agree(redis, USE)
 
 
 @pytest.mark.parametrize("lazy", ["no", "yes"])
-def test_what_is_given_up_is_logged_alike(redis_kind: type[Redis], lazy: str) -> None:
+def test_what_is_evicted_is_logged_alike(redis_kind: type[Redis], lazy: str) -> None:
     ours = EngineClient()
     propagated = ours.propagated()
     with redis_kind(appendonly="yes") as server:

@@ -461,7 +461,7 @@ REFUSALS = """
     [DEFAULT, TRANSACTIONS, FLUSHES, OPTING, LOOPS, BROADCAST, REDIRECTS, REFUSALS],
     ids=["default", "transactions", "flushes", "opting", "loops", "broadcast", "redirects", "refusals"],
 )
-def test_every_cache_is_told_what_redis_tells_it(oracle: Redis, script: str, cast: Cast) -> None:
+def test_every_cache_gets_the_invalidations_that_redis_sends(oracle: Redis, script: str, cast: Cast) -> None:
     agree(oracle, script, cast)
 
 

@@ -241,7 +241,7 @@ CALLS = [
 ]  # fmt: skip
 
 
-def test_functions_are_loaded_called_and_told_of_as_by_redis(oracle: Redis) -> None:
+def test_functions_are_loaded_called_and_listed_as_by_redis(oracle: Redis) -> None:
     requests = [[b"FUNCTION", b"FLUSH"]]
     requests += [[b"FUNCTION", b"LOAD", code.encode()] for code in LIBRARIES]
     requests += [[b"FUNCTION", b"LOAD", b"REPLACE", code.encode()] for code in LIBRARIES]

@@ -79,7 +79,7 @@ class Storm:
             "ended in good order": (server.terminate, lambda: self._world.start(server)),
             "frozen": (lambda: server.signal(signal.SIGSTOP), lambda: server.signal(signal.SIGCONT)),
             "cut off": (lambda: self._network.cut(side), lambda: self._network.heal(side)),
-            "heard by nobody": (lambda: self._network.mute(side), lambda: self._network.unmute(side)),
+            "muted": (lambda: self._network.mute(side), lambda: self._network.unmute(side)),
             "told to take over": (lambda: self._take_over(server), lambda: None),
         }
         name = self._rng.choice(list(faults))

@@ -125,7 +125,7 @@ class World:
         for start, end, primary, *replicas in reply:
             if start <= slot <= end and replicas:
                 return by_port[primary[1]], by_port[replicas[0][1]]
-        raise AssertionError(f"nobody serves {tag}, or without a replica")
+        raise AssertionError(f"{tag} has no primary with a replica")
 
     def _alive(self) -> Client:
         for server in self.servers:

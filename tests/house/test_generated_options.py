@@ -35,7 +35,7 @@ def test_every_option_is_explained_in_sentences() -> None:
         assert option.no_effect is None or option.awaits is None, option.name
 
 
-def test_every_option_is_read_by_somebody_or_says_why_not() -> None:
+def test_every_option_is_read_or_marked_as_without_effect() -> None:
     root = Path(__file__).parents[2]
     read = {
         word

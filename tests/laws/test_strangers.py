@@ -47,7 +47,7 @@ def owner(request: pytest.FixtureRequest) -> EngineClient:
 
 
 @given(seed=st.integers(0, 1 << 32))
-def test_a_stranger_is_told_nothing_and_changes_nothing(owner: EngineClient, seed: int) -> None:
+def test_an_unauthenticated_client_learns_and_changes_nothing(owner: EngineClient, seed: int) -> None:
     rng = Random(seed)
     sent = owner.propagated()
     for command in rng.sample(list(SERVER_COMMANDS.values()), len(SERVER_COMMANDS)):
@@ -80,7 +80,7 @@ def test_every_wrong_guess_is_refused_and_counted() -> None:
     assert stranger("AUTH", PASSWORD) == "OK"
 
 
-def test_a_guess_costs_the_same_whoever_is_named_and_however_much_is_right(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_wrong_password_costs_the_same_for_any_user_and_any_prefix(monkeypatch: pytest.MonkeyPatch) -> None:
     # Timing is unreliable, so count the work: one hash of the guess, and one constant-time comparison per password (at
     # least one).
     kv = EngineClient()

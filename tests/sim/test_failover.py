@@ -90,7 +90,7 @@ def test_no_replica_takes_over_while_most_primaries_are_unreachable(pairs: Clust
     assert pairs.view("n2").state == "fail"
 
 
-def test_replicas_that_cannot_be_elected_do_not_tell_of_a_failure_that_is_over(shards: Cluster) -> None:
+def test_replicas_that_cannot_be_elected_do_not_report_a_failure_that_is_over(shards: Cluster) -> None:
     """Each FAIL message would make the others mark the primary as failed again."""
     for name in ("n3", "n6"):
         shards.reconfigure(name, no_failover=True, validity_factor=0)
@@ -280,7 +280,7 @@ def test_force_does_without_the_primary_and_takeover_without_the_others(pairs: C
     assert refusal.text == "ERR You should send CLUSTER FAILOVER to a replica"
 
 
-def test_a_replica_told_not_to_take_over_does_not(seed: int) -> None:
+def test_a_replica_configured_not_to_take_over_does_not(seed: int) -> None:
     world = Cluster(6, seed, node_timeout=NODE_TIMEOUT, no_failover=True)
     world.form_shards(3, 1)
     world.crash("n0")

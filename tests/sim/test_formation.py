@@ -28,7 +28,7 @@ def test_meeting_works_though_a_third_of_all_messages_is_lost(seed: int) -> None
     world.loss = 0.3
     world.join()
     for _ in range(3):
-        # A handshake is given up after five seconds; an operator looks, and tries again.
+        # A handshake times out after five seconds; an operator looks, and tries again.
         world.wait(10)
         for name in list(world.hosts)[1:]:
             if world.id(name) not in world.view("n0").nodes:

@@ -156,7 +156,7 @@ class Move:
         self.drop()
         assert self.keys[SOURCE] | self.keys[TARGET] == KEYS, f"keys are lost ({self.told})"
         claims = [name for name, host in self.world.hosts.items() if host.disk.me.slots >> SLOT & 1]
-        assert claims, f"nobody has the slot on disk ({self.told})"
+        assert claims, f"no node has the slot on disk ({self.told})"
         assert not self.settled or TARGET in claims, f"the new owner has not ({self.told})"
 
     def kill(self, victims: list[str], forgetful: bool) -> None:
@@ -198,9 +198,7 @@ def live_through(seed: int, fatal: str, victims: list[str], unheard: bool) -> No
     for _ in move.steps():
         move.check()
     world.until(world.agreed, 60, f"peace after the fault ({move.told})")
-    world.until(
-        lambda: not world.hosts[TARGET].disk.taken, 60, f"the source gives up what it is asked for ({move.told})"
-    )
+    world.until(lambda: not world.hosts[TARGET].disk.taken, 60, f"the source releases the slot ({move.told})")
     move.wait(0.5)
     world.check()
     assert world.view(WITNESS).owners[SLOT] == world.id(TARGET)

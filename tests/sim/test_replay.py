@@ -27,7 +27,7 @@ def story(seed: int) -> int:
     return world.trace
 
 
-def test_the_same_seed_tells_the_same_story(seed: int) -> None:
+def test_the_same_seed_gives_the_same_history(seed: int) -> None:
     assert story(seed) == story(seed)
     assert story(seed) != story(seed + 1)
 

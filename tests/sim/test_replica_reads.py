@@ -55,7 +55,7 @@ def read_on(seed: int, steps: int = 20) -> tuple[int, list[str]]:
 
 
 @pytest.mark.parametrize("number", range(4))
-def test_no_replica_tells_what_is_older_than_it_may(seed: int, number: int) -> None:
+def test_no_replica_serves_data_older_than_allowed(seed: int, number: int) -> None:
     told, wrong = read_on(seed * 1000 + number)
     assert not wrong, f"seed {seed * 1000 + number}"
     assert told > 100

@@ -41,7 +41,7 @@ def test_a_new_user_may_do_nothing(kv: EngineClient) -> None:
     assert kv("ACL", "USERS") == ["ada", "default"]
 
 
-def test_getuser_tells_all_rules_in_their_own_words(kv: EngineClient) -> None:
+def test_getuser_reports_all_rules_in_their_own_words(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada", "on", ">pw", "+@read", "-get", "~a*", "%R~b", "&news", "(+set %W~c)")
     digest = hashlib.sha256(b"pw").hexdigest()
     selector = ["commands", "-@all +set", "keys", "%W~c", "channels", ""]
@@ -163,7 +163,7 @@ def test_requirepass_is_the_password_of_the_default_user(kv: EngineClient) -> No
     assert kv("ACL", "LIST") == ["user default on nopass sanitize-payload ~* &* +@all"]
 
 
-def test_whoever_waits_at_the_door_comes_in_when_no_password_is_needed_any_more(kv: EngineClient) -> None:
+def test_an_unauthenticated_client_is_admitted_when_the_password_is_removed(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "requirepass", "secret")
     stranger = kv.other()
     kv("CONFIG", "SET", "requirepass", "")
@@ -203,7 +203,7 @@ def test_a_command_may_be_allowed_with_one_first_word_only(kv: EngineClient) -> 
         ada("SELECT", 0)
 
 
-def test_nobody_needs_a_right_to_authenticate_or_leave(kv: EngineClient) -> None:
+def test_auth_and_quit_need_no_permission(kv: EngineClient) -> None:
     ada = as_user(kv)
     assert ada("AUTH", "default", "") == "OK"
     assert as_user(kv)("QUIT") == "OK"
@@ -257,7 +257,7 @@ def test_a_selector_allows_command_and_keys_together(kv: EngineClient) -> None:
         ada("SET", "a", "x")
 
 
-def test_sort_follows_patterns_only_for_who_may_read_every_key(kv: EngineClient) -> None:
+def test_sort_follows_patterns_only_for_users_that_may_read_every_key(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "~a:*")
     ada("RPUSH", "a:list", 2, 1)
     assert ada("SORT", "a:list") == ["1", "2"]
@@ -308,7 +308,7 @@ def test_a_pattern_to_listen_by_must_be_one_that_is_allowed(kv: EngineClient) ->
     assert ada("PSUBSCRIBE", "news:*") == ["psubscribe", "news:*", 1]
 
 
-def test_subscribers_who_lose_a_channel_are_closed(kv: EngineClient) -> None:
+def test_subscribers_that_lose_a_channel_are_closed(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "&news:*", "&x")
     ada("SUBSCRIBE", "news:1")
     kv("ACL", "SETUSER", "ada", "resetchannels", "&news:*")
@@ -360,7 +360,7 @@ def test_rights_are_asked_again_when_a_wait_ends(kv: EngineClient) -> None:
 # ---- dry runs, categories, passwords
 
 
-def test_dryrun_tells_what_a_request_would_meet(kv: EngineClient) -> None:
+def test_dryrun_reports_what_a_request_would_meet(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada", "+@all", "-set", "~a", "&c")
     assert kv("ACL", "DRYRUN", "ada", "GET", "a") == "OK"
     assert kv("ACL", "DRYRUN", "ada", "SET", "a", "x") == "User ada has no permissions to run the 'set' command"

@@ -15,7 +15,7 @@ def test_bit_0_is_the_highest_of_the_first_byte(kv: EngineClient) -> None:
     assert kv("GET", "k") == b"\x80"
 
 
-def test_setbit_tells_the_bit_before(kv: EngineClient) -> None:
+def test_setbit_returns_the_previous_bit(kv: EngineClient) -> None:
     kv("SETBIT", "k", 7, 1)
     assert kv("SETBIT", "k", 7, 0) == 1
     assert kv("GETBIT", "k", 7) == 0
@@ -123,7 +123,7 @@ def test_bitfield_counts_in_fields_with_a_hash_sign(kv: EngineClient) -> None:
 
 
 @pytest.mark.parametrize(("overflow", "expected"), [("WRAP", -128), ("SAT", 127), ("FAIL", None)])
-def test_bitfield_overflows_as_it_is_told(kv: EngineClient, overflow: str, expected: int | None) -> None:
+def test_bitfield_overflows_as_requested(kv: EngineClient, overflow: str, expected: int | None) -> None:
     kv("BITFIELD", "k", "SET", "i8", 0, 127)
     assert kv("BITFIELD", "k", "OVERFLOW", overflow, "INCRBY", "i8", 0, 1) == [expected]
 

@@ -93,7 +93,7 @@ def source(kv: EngineClient) -> Iterator[EngineClient]:
     kv("CONFIG", "SET", "import-mode", "no")
 
 
-def test_only_who_brings_data_in_sees_what_has_expired(kv: EngineClient, source: EngineClient) -> None:
+def test_only_an_importing_client_sees_expired_keys(kv: EngineClient, source: EngineClient) -> None:
     source("SET", "n", 1, "PX", 5)
     kv.wait(10)
     assert kv("GET", "n") is None

@@ -32,7 +32,7 @@ def test_a_name_is_one_printable_word(kv: EngineClient, name: str) -> None:
         kv("CLIENT", "SETNAME", name)
 
 
-def test_a_library_tells_its_name_and_version(kv: EngineClient) -> None:
+def test_a_library_reports_its_name_and_version(kv: EngineClient) -> None:
     assert kv("CLIENT", "SETINFO", "LIB-NAME", "redis-py") == "OK"
     assert kv("CLIENT", "SETINFO", "lib-ver", "8.0.0") == "OK"
     shown = fields(kv("CLIENT", "INFO").rstrip("\n"))
@@ -81,7 +81,7 @@ def test_client_info_has_the_fields_of_redis_7_4_in_their_order(kv: EngineClient
     ]
 
 
-def test_client_info_tells_what_the_connection_is_doing(kv: EngineClient) -> None:
+def test_client_info_reports_what_the_connection_is_doing(kv: EngineClient) -> None:
     kv("SELECT", 3)
     kv("WATCH", "a", "b")
     kv("CLIENT", "NO-EVICT", "ON")
@@ -132,7 +132,7 @@ def test_filters_all_have_to_fit_and_the_killed_are_counted(kv: EngineClient) ->
     assert not kv.session.close_after_reply
 
 
-def test_skipme_no_kills_the_one_who_asks_as_well_after_its_reply(kv: EngineClient) -> None:
+def test_skipme_no_kills_the_caller_too_after_its_reply(kv: EngineClient) -> None:
     assert kv("CLIENT", "KILL", "SKIPME", "no", "USER", "default") == 1
     assert kv.session.close_after_reply
 
@@ -159,9 +159,7 @@ def test_maxage_kills_those_that_are_old_enough(kv: EngineClient, other: EngineC
         (["ID", "2", "ADDR"], "ERR syntax error"),
     ],
 )
-def test_a_filter_that_makes_no_sense_kills_nobody(
-    kv: EngineClient, other: EngineClient, words: list[str], text: str
-) -> None:
+def test_an_invalid_filter_kills_no_client(kv: EngineClient, other: EngineClient, words: list[str], text: str) -> None:
     with refused(text):
         kv("CLIENT", "KILL", *words)
     assert not other.session.closed

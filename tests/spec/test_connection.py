@@ -71,7 +71,7 @@ def test_quit_closes_after_a_last_reply(kv: EngineClient) -> None:
 # ---- HELLO
 
 
-def test_hello_says_who_the_server_is(kv: EngineClient) -> None:
+def test_hello_identifies_the_server(kv: EngineClient) -> None:
     assert kv("HELLO", 3) == {
         "server": "redis",
         "version": REDIS_VERSION,
@@ -84,7 +84,7 @@ def test_hello_says_who_the_server_is(kv: EngineClient) -> None:
     assert kv.raw("GET", "nothing") == b"_\r\n"
 
 
-def test_who_prefers_near_replicas_is_told_where_the_node_stands(kv: EngineClient) -> None:
+def test_the_availability_zone_is_reported(kv: EngineClient) -> None:
     assert b"availability_zone" not in kv.raw("INFO", "server")
     kv("CONFIG", "SET", "availability-zone", "eu-1a")
     assert kv("HELLO", 3)["availability_zone"] == "eu-1a"

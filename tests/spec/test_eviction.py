@@ -164,7 +164,7 @@ def test_giving_up_stops_after_a_while_and_goes_on_later(kv: EngineClient) -> No
         kv("SET", "k", "v")
 
 
-def test_keys_of_every_database_are_given_up(kv: EngineClient) -> None:
+def test_keys_of_every_database_are_evicted(kv: EngineClient) -> None:
     limited(kv, "allkeys-random", 2**30)
     fill(kv, 1000)
     kv("SELECT", 3)
@@ -176,7 +176,7 @@ def test_keys_of_every_database_are_given_up(kv: EngineClient) -> None:
     assert books_are_true(kv)
 
 
-def test_nothing_is_given_up_while_data_are_loaded_or_clients_are_paused(kv: EngineClient) -> None:
+def test_nothing_is_evicted_while_data_are_loaded_or_clients_are_paused(kv: EngineClient) -> None:
     fill(kv, 100)
     limited(kv, "allkeys-lru", 2**30)
     kv.engine.begin_loading(LoadProgress(kv.now // 1000, 1))
@@ -189,7 +189,7 @@ def test_nothing_is_given_up_while_data_are_loaded_or_clients_are_paused(kv: Eng
     assert kv("DBSIZE") == 0
 
 
-def test_a_replica_leaves_it_to_its_primary_unless_told_otherwise(kv: EngineClient) -> None:
+def test_a_replica_leaves_eviction_to_its_primary_by_default(kv: EngineClient) -> None:
     fill(kv, 100)
     kv("REPLICAOF", "127.0.0.1", 1)
     limited(kv, "allkeys-lru", 1)
@@ -253,7 +253,7 @@ def test_room_is_made_before_a_pipeline_of_writes() -> None:
 # ---- notifications and propagation
 
 
-def test_what_is_given_up_is_propagated_key_by_key(kv: EngineClient) -> None:
+def test_what_is_evicted_is_propagated_key_by_key(kv: EngineClient) -> None:
     kv("MSET", "a", 1, "b", 2)
     limited(kv, "allkeys-random", 2**30)
     sent = kv.propagated()
@@ -262,7 +262,7 @@ def test_what_is_given_up_is_propagated_key_by_key(kv: EngineClient) -> None:
     assert sorted(sent) == [[b"DEL", b"a"], [b"DEL", b"b"]]
 
 
-def test_what_is_given_up_may_be_propagated_as_unlink(kv: EngineClient) -> None:
+def test_what_is_evicted_may_be_propagated_as_unlink(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     limited(kv, "allkeys-random", 2**30)
     sent = kv.propagated()
@@ -271,7 +271,7 @@ def test_what_is_given_up_may_be_propagated_as_unlink(kv: EngineClient) -> None:
     assert sent == [[b"UNLINK", b"a"]]
 
 
-def test_there_is_an_event_for_a_key_that_is_given_up(kv: EngineClient) -> None:
+def test_there_is_an_event_for_a_key_that_is_evicted(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     kv("CONFIG", "SET", "notify-keyspace-events", "Ee")
     ear = kv.other(resp3=True)
@@ -283,7 +283,7 @@ def test_there_is_an_event_for_a_key_that_is_given_up(kv: EngineClient) -> None:
     assert event[-1] == b"a"
 
 
-def test_a_transaction_fails_if_what_it_watches_is_given_up(kv: EngineClient) -> None:
+def test_a_transaction_fails_if_what_it_watches_is_evicted(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     kv("WATCH", "a")
     kv("MULTI")
@@ -292,7 +292,7 @@ def test_a_transaction_fails_if_what_it_watches_is_given_up(kv: EngineClient) ->
     assert kv("EXEC") is None
 
 
-def test_caches_forget_what_is_given_up(kv: EngineClient) -> None:
+def test_caches_forget_what_is_evicted(kv: EngineClient) -> None:
     cache = kv.other(resp3=True)
     cache("CLIENT", "TRACKING", "ON")
     kv("SET", "a", 1)
@@ -389,7 +389,7 @@ def used(kv: EngineClient) -> int:
         ["SET a 1", "SELECT 2", "SET b 2", "FLUSHDB", "SELECT 0", "DEL a"],
     ],
 )
-def test_what_came_and_went_leaves_nothing_in_the_books(counted: EngineClient, requests: list[str]) -> None:
+def test_deleted_keys_leave_nothing_in_the_accounting(counted: EngineClient, requests: list[str]) -> None:
     for request in requests:
         counted.raw(*request.split())
         assert books_are_true(counted), request
@@ -456,7 +456,7 @@ def test_keys_that_are_there_when_the_limit_is_set_are_counted_step_by_step(
     assert used(kv) == 0
 
 
-def test_without_a_limit_there_are_no_books(counted: EngineClient) -> None:
+def test_without_a_limit_there_is_no_accounting(counted: EngineClient) -> None:
     counted("SET", "k", "v")
     counted("CONFIG", "SET", "maxmemory", 0)
     assert counted.engine.keys.memory.accounting is None
@@ -465,7 +465,7 @@ def test_without_a_limit_there_are_no_books(counted: EngineClient) -> None:
     assert counted.pipeline(["SET", "k", "w"], ["GET", "k"]) == b"+OK\r\n$1\r\nw\r\n"
 
 
-def test_info_and_memory_stats_tell_the_same(counted: EngineClient) -> None:
+def test_info_and_memory_stats_report_the_same(counted: EngineClient) -> None:
     fill(counted, 100)
     stats = counted("MEMORY", "STATS")
     assert isinstance(stats, list | dict)
@@ -479,7 +479,7 @@ def test_info_and_memory_stats_tell_the_same(counted: EngineClient) -> None:
 # ---- use
 
 
-def test_each_key_has_its_own_idle_time_where_keys_are_given_up_by_it(counted: EngineClient) -> None:
+def test_each_key_has_its_own_idle_time_where_keys_are_evicted_by_it(counted: EngineClient) -> None:
     counted("MSET", "{t}a", 1, "{t}b", 2)
     counted.wait(10_000)
     counted("GET", "{t}a")

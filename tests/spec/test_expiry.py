@@ -18,7 +18,7 @@ def test_a_key_is_gone_after_its_time_and_not_at_it(kv: EngineClient) -> None:
     assert kv("PTTL", "k") == -2
 
 
-def test_the_time_left_is_told_in_both_units(kv: EngineClient) -> None:
+def test_the_time_left_is_reported_in_both_units(kv: EngineClient) -> None:
     kv("SET", "k", "v")
     assert (kv("TTL", "k"), kv("PTTL", "k"), kv("EXPIRETIME", "k"), kv("PEXPIRETIME", "k")) == (-1, -1, -1, -1)
     kv("PEXPIRE", "k", 1499)
@@ -99,7 +99,7 @@ def test_an_expired_key_is_no_key_for_a_write(kv: EngineClient) -> None:
     assert kv("TTL", "n") == -1
 
 
-def test_the_active_cycle_finds_keys_that_nobody_asks_for(kv: EngineClient) -> None:
+def test_the_active_cycle_finds_keys_that_are_never_read(kv: EngineClient) -> None:
     for number in range(200):
         kv("SET", number, "v", "PX", number + 1)
     kv.wait(101)
@@ -120,7 +120,7 @@ def test_the_active_cycle_finds_keys_that_nobody_asks_for(kv: EngineClient) -> N
         ("SET k v", "PERSIST k", "", ""),
     ],
 )
-def test_what_an_expiry_tells_subscribers_and_replicas(
+def test_what_an_expiry_sends_to_subscribers_and_replicas(
     kv: EngineClient, before: str, request_: str, events: str, sent: str
 ) -> None:
     kv(*before.split())

@@ -153,7 +153,7 @@ def test_a_call_that_makes_no_sense(kv: EngineClient, words: tuple[str | int, ..
 # ---- introspection
 
 
-def test_list_tells_of_libraries_and_functions(kv: EngineClient) -> None:
+def test_list_reports_libraries_and_functions(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", COUNTER)
     kv("FUNCTION", "LOAD", library("other", "f"))
     shown = kv("FUNCTION", "LIST", "LIBRARYNAME", "COUNT*", "WITHCODE")
@@ -171,13 +171,13 @@ def test_list_tells_of_libraries_and_functions(kv: EngineClient) -> None:
         kv("FUNCTION", "LIST", "LIBRARYNAME")
 
 
-def test_stats_count_and_tell_what_runs(kv: EngineClient) -> None:
+def test_stats_count_and_report_what_runs(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", COUNTER)
     counts = ["LUA", ["libraries_count", 1, "functions_count", 2]]
     assert kv("FUNCTION", "STATS") == ["running_script", None, "engines", counts]
 
 
-def test_a_slow_function_is_told_of_and_ended_by_function_kill() -> None:
+def test_a_slow_function_is_reported_and_ended_by_function_kill() -> None:
     config = Config()
     config.set([(b"busy-reply-threshold", b"1")])
     kv = EngineClient(config=config)

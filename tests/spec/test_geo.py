@@ -27,7 +27,7 @@ def test_geoadd_is_propagated_as_zadd(kv: EngineClient) -> None:
     assert events == [("new", "g"), ("zadd", "g")]
 
 
-def test_geoadd_adds_or_moves_only_as_told(sicily: EngineClient) -> None:
+def test_geoadd_adds_or_moves_only_as_requested(sicily: EngineClient) -> None:
     assert sicily("GEOADD", "sicily", "NX", 0, 0, "Palermo", 0, 0, "Null Island") == 1
     assert sicily("GEOADD", "sicily", "XX", "CH", 1, 1, "Null Island", 2, 2, "nobody") == 1
     assert sicily("ZCARD", "sicily") == 3
@@ -78,7 +78,7 @@ def test_a_search_in_a_box(sicily: EngineClient) -> None:
     assert sicily("GEOSEARCH", "sicily", "FROMMEMBER", "Palermo", "BYBOX", 400, 100, "km") == ["Palermo"]
 
 
-def test_what_is_told_comes_in_a_fixed_order(sicily: EngineClient) -> None:
+def test_what_is_reported_comes_in_a_fixed_order(sicily: EngineClient) -> None:
     words = ("WITHCOORD", "WITHHASH", "WITHDIST")
     (told,) = sicily("GEORADIUS", "sicily", 15, 37, 100, "km", *words)
     assert told == ["Catania", "56.4413", 3479447370796909, ["15.087267458438873", "37.50266842333162"]]

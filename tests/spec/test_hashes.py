@@ -9,7 +9,7 @@ from tests.support.engine_client import EngineClient, refused
 WRONGTYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
 
 
-def test_hset_tells_how_many_fields_are_new(kv: EngineClient) -> None:
+def test_hset_reports_how_many_fields_are_new(kv: EngineClient) -> None:
     assert kv("HSET", "user", "name", "ada", "age", 36) == 2
     assert kv("HSET", "user", "age", 37, "town", "london") == 1
     assert kv("HGETALL", "user") == ["name", "ada", "age", "37", "town", "london"]

@@ -8,7 +8,7 @@ from tests.support.engine_client import EngineClient, refused
 NO_SKETCH = "WRONGTYPE Key is not a valid HyperLogLog string value."
 
 
-def test_pfadd_tells_whether_anything_was_learnt(kv: EngineClient) -> None:
+def test_pfadd_reports_whether_anything_was_learnt(kv: EngineClient) -> None:
     assert kv("PFADD", "h", "a", "b") == 1
     assert kv("PFADD", "h", "a", "b") == 0
     assert kv("PFCOUNT", "h") == 2

@@ -54,13 +54,13 @@ def test_noack_is_for_new_entries_only(filled: EngineClient) -> None:
     assert [entry[0] for entry in filled("XPENDING", "x", "g", "-", "+", 9)] == ["1-0", "2-0"]
 
 
-def test_a_history_is_told_as_ever(filled: EngineClient) -> None:
+def test_a_history_is_reported_as_ever(filled: EngineClient) -> None:
     assert filled("XREADGROUP", "GROUP", "g", "ann", "CLAIM", 0, "COUNT", 1, "STREAMS", "x", "0") == [
         ["x", [["1-0", ["f", "1"]]]]
     ]
 
 
-def test_replicas_hear_who_has_what(filled: EngineClient) -> None:
+def test_replicas_learn_the_owners_of_pending_entries(filled: EngineClient) -> None:
     told: list[list[bytes]] = []
     filled.engine.replication.propagation.sinks.append(lambda database, words: told.append(words))
     filled(*READ, "CLAIM", 100, "COUNT", 1, "STREAMS", "x", ">")

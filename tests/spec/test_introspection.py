@@ -19,7 +19,7 @@ def test_command_lists_every_command_with_its_subcommands(kv: EngineClient) -> N
     ]
 
 
-def test_command_info_tells_of_commands_and_subcommands_by_name(kv: EngineClient) -> None:
+def test_command_info_reports_commands_and_subcommands_by_name(kv: EngineClient) -> None:
     get, missing, listing = kv("COMMAND", "INFO", "GET", "nosuch", "client|list")
     assert get[:6] == ["get", 2, ["readonly", "fast"], 1, 1, 1]
     assert get[6] == ["@read", "@string", "@fast"]
@@ -62,7 +62,7 @@ def docs(kv: EngineClient, *names: str) -> dict[str, dict[str, Any]]:
     return {name: as_map(entry) for name, entry in as_map(kv("COMMAND", "DOCS", *names)).items()}
 
 
-def test_command_docs_tells_what_a_command_does_and_takes(kv: EngineClient) -> None:
+def test_command_docs_reports_what_a_command_does_and_takes(kv: EngineClient) -> None:
     found = docs(kv, "client|kill", "nosuch")
     assert list(found) == ["client|kill"]
     entry = found["client|kill"]

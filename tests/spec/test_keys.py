@@ -17,7 +17,7 @@ def test_keys_are_counted_as_often_as_they_are_named(kv: EngineClient) -> None:
     assert kv("EXISTS", "a", "b") == 0
 
 
-def test_type_tells_what_a_key_holds(kv: EngineClient) -> None:
+def test_type_reports_what_a_key_holds(kv: EngineClient) -> None:
     kv("SET", "k", "v")
     kv("APPEND", "raw", "v")
     kv("INCR", "n")
@@ -144,7 +144,7 @@ def test_every_key_can_be_the_random_one(kv: EngineClient) -> None:
     assert {kv("RANDOMKEY") for _ in range(1000)} == names
 
 
-def test_object_tells_how_a_string_is_held(kv: EngineClient) -> None:
+def test_object_reports_how_a_string_is_held(kv: EngineClient) -> None:
     kv("MSET", "n", 12, "short", "x" * 44, "long", "x" * 45)
     assert kv("OBJECT", "ENCODING", "n") == "int"
     assert kv("OBJECT", "ENCODING", "short") == "embstr"
@@ -212,7 +212,7 @@ def test_wait_waits_for_its_time_and_finds_no_replica(kv: EngineClient) -> None:
         ("SET k v", "OBJECT ENCODING k", "", ""),
     ],
 )
-def test_what_a_change_tells_subscribers_and_replicas(
+def test_what_a_change_sends_to_subscribers_and_replicas(
     kv: EngineClient, before: str, request_: str, events: str, sent: str
 ) -> None:
     kv(*before.split())

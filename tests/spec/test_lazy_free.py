@@ -162,7 +162,7 @@ def test_a_string_of_many_megabytes_goes_piece_by_piece(kv: EngineClient, words:
     assert kv.db.freeing.freed == 1
 
 
-def test_a_string_that_somebody_is_being_sent_stays_whole(kv: EngineClient) -> None:
+def test_a_string_that_is_being_sent_stays_whole(kv: EngineClient) -> None:
     kv("SET", "long", b"x" * (5 * PIECE + 1))
     sent = kv.db.get(b"long")
     kv("DEL", "long")
@@ -203,7 +203,7 @@ def test_a_value_stored_over_its_own_source_lives_on(kv: EngineClient) -> None:
     assert kv("SCARD", "big") == MANY + 1
 
 
-def test_a_flushed_database_is_freed_in_steps_and_told_by_info(kv: EngineClient) -> None:
+def test_a_flushed_database_is_freed_in_steps_and_reported_by_info(kv: EngineClient) -> None:
     fill_list(kv)
     for number in range(MANY):
         kv("SET", number, "x")
@@ -218,7 +218,7 @@ def test_a_flushed_database_is_freed_in_steps_and_told_by_info(kv: EngineClient)
     kv.db.check()
 
 
-def test_expired_keys_are_told_as_unlink_if_the_option_says_so(kv: EngineClient) -> None:
+def test_expired_keys_are_propagated_as_unlink_if_configured(kv: EngineClient) -> None:
     sent = kv.propagated()
     for yes, word in (("no", b"DEL"), ("yes", b"UNLINK")):
         kv("CONFIG", "SET", "lazyfree-lazy-expire", yes)

@@ -64,7 +64,7 @@ def test_lset_replaces_one_element(kv: EngineClient) -> None:
         kv("LSET", "nothing", 0, "y")
 
 
-def test_lrem_counts_from_the_end_it_is_told(kv: EngineClient) -> None:
+def test_lrem_counts_from_the_requested_end(kv: EngineClient) -> None:
     kv("RPUSH", "tasks", "x", "a", "x", "b", "x")
     assert kv("LREM", "tasks", -2, "x") == 2
     assert kv("LRANGE", "tasks", 0, -1) == ["x", "a", "b"]
@@ -163,7 +163,7 @@ def test_waits_that_have_ended_before_their_time_are_forgotten(kv: EngineClient,
     assert kv.engine.observers.waiting.keys == 1
 
 
-def test_a_key_of_another_type_wakes_nobody(kv: EngineClient, other: EngineClient) -> None:
+def test_a_key_of_another_type_wakes_no_client(kv: EngineClient, other: EngineClient) -> None:
     kv.send("BLPOP", "tasks", 0)
     other("SADD", "tasks", "a")
     other("DEL", "tasks")
@@ -238,7 +238,7 @@ def test_a_timeout_is_a_number_of_seconds(kv: EngineClient, word: str, text: str
         ("RPUSH l a", "BRPOPLPUSH l m 0", "new(m) lpush(m) rpop(l) del(l)", "RPOPLPUSH l m"),
     ],
 )
-def test_what_a_change_tells_and_propagates(
+def test_what_a_change_publishes_and_propagates(
     kv: EngineClient, setup: str, request_line: str, events: str, sent: str
 ) -> None:
     if setup:

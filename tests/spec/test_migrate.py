@@ -39,7 +39,7 @@ def test_keys_are_gone_once_they_are_there(kv: EngineClient) -> None:
     assert kv("EXISTS", "a", "b") == 0
 
 
-def test_a_script_that_has_not_said_so_may_not_write_what_is_on_its_way(kv: EngineClient, other: EngineClient) -> None:
+def test_a_script_may_not_write_an_undeclared_key_that_is_being_migrated(kv: EngineClient, other: EngineClient) -> None:
     kv("MSET", "a", 1, "b", 1)
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
     assert other("EVAL", "return redis.call('GET', 'a')", 0) == "1"
@@ -79,7 +79,7 @@ def test_a_target_that_falls_silent_loses_nothing(kv: EngineClient) -> None:
     assert kv("GET", "a") == "1"
 
 
-def test_a_write_to_a_key_on_its_way_waits_and_a_read_does_not(kv: EngineClient, other: EngineClient) -> None:
+def test_a_write_to_a_migrating_key_waits_and_a_read_does_not(kv: EngineClient, other: EngineClient) -> None:
     kv("MSET", "a", 1, "b", 1)
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
     assert other("GET", "a") == "1"

@@ -31,12 +31,12 @@ def ask_for(kv: EngineClient, classes: str) -> None:
     kv("CONFIG", "SET", "notify-keyspace-events", classes)
 
 
-def test_nothing_is_told_unless_it_is_asked_for(kv: EngineClient, ear: EngineClient) -> None:
+def test_nothing_is_reported_unless_it_is_asked_for(kv: EngineClient, ear: EngineClient) -> None:
     kv("SET", "name", "ada")
     assert heard(ear) == []
 
 
-def test_an_event_is_told_by_key_and_by_event(kv: EngineClient, ear: EngineClient) -> None:
+def test_an_event_is_reported_by_key_and_by_event(kv: EngineClient, ear: EngineClient) -> None:
     ask_for(kv, "KEA")
     kv("SET", "name", "ada")
     assert heard(ear) == [("__keyspace@0__:name", "set"), ("__keyevent@0__:set", "name")]
@@ -49,7 +49,7 @@ def test_an_event_is_told_by_key_and_by_event(kv: EngineClient, ear: EngineClien
 
 
 @pytest.mark.parametrize("classes", ["K", "E", "A", "g$", "KE"])
-def test_classes_without_a_channel_or_a_channel_without_classes_tell_nothing(
+def test_classes_without_a_channel_or_a_channel_without_classes_report_nothing(
     kv: EngineClient, ear: EngineClient, classes: str
 ) -> None:
     ask_for(kv, classes)
@@ -64,7 +64,7 @@ def test_the_channel_names_the_database(kv: EngineClient, ear: EngineClient) -> 
     assert heard(ear) == [("__keyevent@3__:set", "name")]
 
 
-def test_only_the_classes_asked_for_are_told(kv: EngineClient, ear: EngineClient) -> None:
+def test_only_the_classes_asked_for_are_reported(kv: EngineClient, ear: EngineClient) -> None:
     ask_for(kv, "E$")
     kv("SET", "name", "ada", "EX", 100)
     kv("DEL", "name")
@@ -87,7 +87,7 @@ def test_misses_and_new_keys_must_be_asked_for_by_themselves(kv: EngineClient, e
     assert events(ear) == [("keymiss", "other"), ("new", "other")]
 
 
-def test_an_expired_key_is_told_of_when_it_is_deleted(kv: EngineClient, ear: EngineClient) -> None:
+def test_an_expired_key_is_reported_when_it_is_deleted(kv: EngineClient, ear: EngineClient) -> None:
     ask_for(kv, "Exm")
     kv("SET", "name", "ada", "PX", 10)
     kv.wait(11)
@@ -96,7 +96,7 @@ def test_an_expired_key_is_told_of_when_it_is_deleted(kv: EngineClient, ear: Eng
     assert events(ear) == [("expired", "name"), ("keymiss", "name")]
 
 
-def test_events_of_a_transaction_are_told_command_by_command(kv: EngineClient, ear: EngineClient) -> None:
+def test_events_of_a_transaction_are_reported_command_by_command(kv: EngineClient, ear: EngineClient) -> None:
     ask_for(kv, "EA")
     kv("MULTI")
     kv("SET", "name", "ada")

@@ -117,7 +117,7 @@ def test_a_transaction_is_remembered_command_by_command(kv: EngineClient) -> Non
 # ---- the latency monitor
 
 
-def test_slow_moments_are_told_by_event(kv: EngineClient, clock: SlowClock) -> None:
+def test_slow_moments_are_reported_by_event(kv: EngineClient, clock: SlowClock) -> None:
     kv("CONFIG", "SET", "latency-monitor-threshold", 100)
     clock.each = 0.15
     kv("GET", "a")
@@ -166,7 +166,7 @@ def test_a_graph_has_a_column_for_each_moment(kv: EngineClient) -> None:
         kv("LATENCY", "GRAPH", "fork")
 
 
-def test_the_doctor_tells_what_was_slow(kv: EngineClient) -> None:
+def test_the_doctor_reports_what_was_slow(kv: EngineClient) -> None:
     assert "off" in kv("LATENCY", "DOCTOR")
     kv("CONFIG", "SET", "latency-monitor-threshold", 100)
     assert "No event" in kv("LATENCY", "DOCTOR")

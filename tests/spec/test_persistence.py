@@ -46,7 +46,7 @@ def test_one_snapshot_at_a_time(kv: EngineClient) -> None:
     assert not kv.engine.readiness.snapshots.scheduled
 
 
-def test_a_snapshot_waits_for_another_child_only_when_told_to(kv: EngineClient) -> None:
+def test_a_snapshot_waits_for_another_child_only_on_request(kv: EngineClient) -> None:
     kv.world.saving_child = "aof"
     with refused(
         "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule "
@@ -118,7 +118,7 @@ def test_a_transaction_that_was_queued_before_is_refused_as_a_whole(kv: EngineCl
     assert kv("EXISTS", "a") == 0
 
 
-def test_loading_is_told_with_its_progress(kv: EngineClient) -> None:
+def test_loading_is_reported_with_its_progress(kv: EngineClient) -> None:
     now = kv.now // 1000
     kv.engine.begin_loading(LoadProgress(now - 10, 999, used_memory=5, loaded=249))
     with refused("LOADING Redis is loading the dataset in memory"):

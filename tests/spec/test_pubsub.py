@@ -26,7 +26,7 @@ def listen(client: EngineClient, *words: str) -> EngineClient:
     return client
 
 
-def test_a_message_reaches_everybody_who_listens_to_its_channel(kv: EngineClient, other: EngineClient) -> None:
+def test_a_message_reaches_all_subscribers_of_its_channel(kv: EngineClient, other: EngineClient) -> None:
     third = listen(kv.other(), "SUBSCRIBE", "news")
     listen(other, "SUBSCRIBE", "news", "sport")
     assert kv("PUBLISH", "news", "rain") == 2
@@ -34,7 +34,7 @@ def test_a_message_reaches_everybody_who_listens_to_its_channel(kv: EngineClient
     assert heard(third) == [["message", "news", "rain"]]
 
 
-def test_a_message_that_nobody_listens_to_is_lost(kv: EngineClient, other: EngineClient) -> None:
+def test_a_message_without_subscribers_is_lost(kv: EngineClient, other: EngineClient) -> None:
     assert kv("PUBLISH", "news", "rain") == 0
     listen(other, "SUBSCRIBE", "news")
     assert heard(other) == []

@@ -95,13 +95,13 @@ def test_flush_gives_the_memory_of_scripts_back(kv: EngineClient) -> None:
 # ---- errors
 
 
-def test_an_error_tells_the_script_and_the_line(kv: EngineClient) -> None:
+def test_an_error_names_the_script_and_the_line(kv: EngineClient) -> None:
     script = "local x = 1\nreturn redis.call('incr', 'a', 'b')"
     with refused("ERR Wrong number of args calling Redis command from script" + place(script, 2)):
         kv("EVAL", script, 0)
 
 
-def test_an_error_that_is_returned_is_told_as_it_is(kv: EngineClient) -> None:
+def test_an_error_that_is_returned_is_reported_as_it_is(kv: EngineClient) -> None:
     with refused("MY err"):
         kv("EVAL", "return redis.error_reply('MY err')", 0)
     with refused("ERR one"):
@@ -300,7 +300,7 @@ def hasty() -> EngineClient:
 LOOP = "while true do end"
 
 
-def test_others_are_told_that_a_script_is_busy_and_may_end_it(hasty: EngineClient) -> None:
+def test_other_clients_get_busy_and_may_kill_the_script(hasty: EngineClient) -> None:
     other = hasty.other()
     replies: list[bytes] = []
 
@@ -441,7 +441,7 @@ def test_scripts_find_the_libraries_and_cannot_change_them(kv: EngineClient) -> 
             kv("EVAL", script, 0)
 
 
-def test_an_error_of_a_library_tells_the_line_also_behind_return(kv: EngineClient) -> None:
+def test_an_error_of_a_library_reports_the_line_also_behind_return(kv: EngineClient) -> None:
     script = "local x = 1\nreturn cjson.decode('[1,')"
     with refused("ERR user_script:2: Expected value but found T_END at character 4" + place(script, 2)):
         kv("EVAL", script, 0)

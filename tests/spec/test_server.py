@@ -126,7 +126,7 @@ def test_shutdown_abort_stands_alone(kv: EngineClient) -> None:
             kv("SHUTDOWN", *words)
 
 
-def test_lolwut_draws_something_and_tells_the_version(kv: EngineClient) -> None:
+def test_lolwut_draws_something_and_reports_the_version(kv: EngineClient) -> None:
     picture = kv("LOLWUT").splitlines()
     assert len(picture) > 10
     assert f"Redis ver. {REDIS_VERSION}" in picture[-1]
@@ -304,7 +304,7 @@ def test_debug_populate_makes_keys_where_there_are_none(kv: EngineClient) -> Non
         kv("DEBUG", "POPULATE", -1)
 
 
-def test_debug_object_tells_how_a_value_is_held(kv: EngineClient) -> None:
+def test_debug_object_reports_how_a_value_is_held(kv: EngineClient) -> None:
     kv("SET", "a", "12")
     kv.wait(3000)
     shown = kv("DEBUG", "OBJECT", "a")

@@ -9,14 +9,14 @@ from tests.support.engine_client import EngineClient, refused
 WRONGTYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
 
 
-def test_sadd_tells_how_many_members_are_new(kv: EngineClient) -> None:
+def test_sadd_reports_how_many_members_are_new(kv: EngineClient) -> None:
     assert kv("SADD", "s", "a", "b", "a") == 2
     assert kv("SADD", "s", "b", "c") == 1
     assert sorted(kv("SMEMBERS", "s")) == ["a", "b", "c"]
     assert kv("SCARD", "s") == 3
 
 
-def test_an_add_that_adds_nothing_tells_nobody(kv: EngineClient) -> None:
+def test_an_add_that_adds_nothing_sends_no_event(kv: EngineClient) -> None:
     kv("SADD", "s", "a")
     events, sent = kv.events(), kv.propagated()
     assert kv("SADD", "s", "a") == 0
@@ -31,7 +31,7 @@ def test_a_set_is_gone_once_its_last_member_is_removed(kv: EngineClient) -> None
     assert kv("EXISTS", "s") == 0
 
 
-def test_membership_is_told_for_one_and_for_many(kv: EngineClient) -> None:
+def test_membership_is_reported_for_one_and_for_many(kv: EngineClient) -> None:
     kv("SADD", "s", "1", "2")
     assert kv("SISMEMBER", "s", "1") == 1
     assert kv("SISMEMBER", "s", "01") == 0
@@ -92,7 +92,7 @@ def test_srandmember_takes_nothing_out(kv: EngineClient) -> None:
     assert kv("SCARD", "s") == 3
 
 
-def test_smove_moves_and_tells_of_both_keys(kv: EngineClient) -> None:
+def test_smove_moves_and_reports_both_keys(kv: EngineClient) -> None:
     kv("SADD", "s", "a")
     events = kv.events()
     assert kv("SMOVE", "s", "t", "a") == 1

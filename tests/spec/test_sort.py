@@ -42,7 +42,7 @@ def test_by_looks_at_other_keys_and_fields(kv: EngineClient) -> None:
     assert kv("SORT", "l", "BY", "info_*->age") == ["a", "b", "c"]
 
 
-def test_get_tells_what_other_keys_hold(kv: EngineClient) -> None:
+def test_get_returns_what_other_keys_hold(kv: EngineClient) -> None:
     kv("RPUSH", "l", 2, 1)
     kv("SET", "name_1", "one")
     kv("HSET", "info_2", "name", "two")

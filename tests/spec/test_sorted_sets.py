@@ -216,7 +216,7 @@ def test_a_wait_for_a_sorted_set_is_not_ended_by_a_list(kv: EngineClient, other:
         ("ZADD z 1 a", "ZRANGESTORE d z 0 -1", "new(d) zrangestore(d)", "ZRANGESTORE d z 0 -1"),
     ],
 )
-def test_what_a_change_tells_and_propagates(
+def test_what_a_change_publishes_and_propagates(
     kv: EngineClient, setup: str, request_line: str, events: str, sent: str
 ) -> None:
     if setup:
@@ -245,7 +245,7 @@ def test_an_end_of_a_range_is_a_decimal_number(kv: EngineClient, end: str) -> No
         kv("ZRANGEBYSCORE", "z", end, "inf")
 
 
-def test_a_scan_tells_all_digits_of_scores_only_where_the_set_is_a_skiplist(kv: EngineClient) -> None:
+def test_a_scan_reports_all_digits_of_scores_only_where_the_set_is_a_skiplist(kv: EngineClient) -> None:
     kv("ZADD", "z", 0.1, "a")
     assert kv("ZSCAN", "z", 0) == ["0", ["a", "0.1"]]
     kv("ZADD", "z", 0.1, "a" * 65)

@@ -138,7 +138,7 @@ def test_a_waiting_reader_gets_null_when_the_time_is_over(kv: EngineClient) -> N
     assert kv.taken() == b"*-1\r\n"
 
 
-def test_nobody_waits_inside_a_transaction(kv: EngineClient) -> None:
+def test_nothing_blocks_inside_a_transaction(kv: EngineClient) -> None:
     kv("MULTI")
     kv("XREAD", "BLOCK", 0, "STREAMS", "x", "$")
     assert kv("EXEC") == [None]
@@ -167,7 +167,7 @@ def test_waiting_consumers_are_served_in_their_order(filled: EngineClient, other
 
 
 @pytest.mark.parametrize("ending", [("DEL", "x"), ("XGROUP", "DESTROY", "x", "g"), ("RENAME", "x", "y")])
-def test_a_waiting_consumer_is_told_that_its_group_is_gone(
+def test_a_blocked_consumer_gets_an_error_when_its_group_is_deleted(
     filled: EngineClient, other: EngineClient, ending: tuple[str, ...]
 ) -> None:
     filled("XGROUP", "SETID", "x", "g", "$")
@@ -177,7 +177,9 @@ def test_a_waiting_consumer_is_told_that_its_group_is_gone(
         got(filled)
 
 
-def test_a_waiting_consumer_is_told_of_a_value_of_another_type(filled: EngineClient, other: EngineClient) -> None:
+def test_a_blocked_consumer_gets_an_error_for_a_value_of_another_type(
+    filled: EngineClient, other: EngineClient
+) -> None:
     filled("XGROUP", "SETID", "x", "g", "$")
     filled.send("XREADGROUP", "GROUP", "g", "ann", "BLOCK", 0, "STREAMS", "x", ">")
     other("SET", "x", "v")
@@ -272,7 +274,7 @@ def test_the_lag_is_all_of_a_trimmed_stream_that_is_left(filled: EngineClient) -
     assert group(filled)["lag"] == 2
 
 
-def test_xinfo_tells_when_a_consumer_asked_and_when_it_got_something(filled: EngineClient) -> None:
+def test_xinfo_reports_when_a_consumer_asked_and_when_it_got_something(filled: EngineClient) -> None:
     kv = EngineClient(filled.engine, resp3=True)
     kv("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "x", ">")
     kv("XGROUP", "CREATECONSUMER", "x", "g", "bob")
@@ -285,7 +287,7 @@ def test_xinfo_tells_when_a_consumer_asked_and_when_it_got_something(filled: Eng
     ]
 
 
-def test_xinfo_stream_full_tells_all(filled: EngineClient) -> None:
+def test_xinfo_stream_full_reports_all(filled: EngineClient) -> None:
     kv = EngineClient(filled.engine, resp3=True)
     kv("XREADGROUP", "GROUP", "g", "ann", "COUNT", 1, "STREAMS", "x", ">")
     told = kv("XINFO", "STREAM", "x", "FULL", "COUNT", 1)
@@ -350,7 +352,7 @@ def test_a_replica_that_is_fed_so_has_the_same_groups(filled: EngineClient) -> N
     assert group(replica) == group(filled)
 
 
-def test_events_are_told_in_order(kv: EngineClient) -> None:
+def test_events_are_reported_in_order(kv: EngineClient) -> None:
     told = kv.events()
     kv("XGROUP", "CREATE", "x", "g", "$", "MKSTREAM")
     kv("XADD", "x", "1-1", "f", "v")
@@ -368,7 +370,7 @@ def test_events_are_told_in_order(kv: EngineClient) -> None:
     ]
 
 
-def test_the_digest_tells_streams_apart(kv: EngineClient) -> None:
+def test_the_digest_distinguishes_streams(kv: EngineClient) -> None:
     kv.engine.config.enable_debug_command = "yes"
     kv("XADD", "x", "1-1", "f", "v")
     kv("XADD", "y", "1-1", "f", "w")
@@ -377,7 +379,7 @@ def test_the_digest_tells_streams_apart(kv: EngineClient) -> None:
     assert one == three != two
 
 
-def test_a_key_of_another_type_wakes_nobody_but_spoils_the_reading_of_the_others(kv: EngineClient) -> None:
+def test_a_key_of_another_type_wakes_no_client_but_fails_the_read_of_the_others(kv: EngineClient) -> None:
     waiting = kv.other()
     waiting.send("XREAD", "BLOCK", 0, "STREAMS", "x", "y", "9-9", "0")
     kv("SET", "y", "text")
@@ -397,7 +399,7 @@ def test_a_group_that_goes_ends_the_waits_of_its_readers(
     assert kv.taken().startswith(b"-NOGROUP No such key 'events' or consumer group 'g'")
 
 
-def test_a_flush_leaves_those_waiting_who_wait_for_what_was_not_there(kv: EngineClient, other: EngineClient) -> None:
+def test_a_flush_leaves_clients_blocked_on_missing_keys(kv: EngineClient, other: EngineClient) -> None:
     kv.send("BLPOP", "list", 0)
     other("SET", "a", 1)
     other("FLUSHALL")

@@ -27,7 +27,7 @@ def test_a_key_that_is_not_there_is_null(kv: EngineClient) -> None:
     assert kv.other(resp3=True).raw("GET", "nobody") == b"_\r\n"
 
 
-def test_set_forgets_the_expiry_unless_told_to_keep_it(kv: EngineClient) -> None:
+def test_set_clears_the_expiry_without_keepttl(kv: EngineClient) -> None:
     kv("SET", "k", "v", "EX", 100)
     kv("SET", "k", "w", "KEEPTTL")
     assert kv("TTL", "k") == 100
@@ -289,7 +289,7 @@ def test_what_overwrites_takes_any_type(kv: EngineClient) -> None:
         ("", "GET k", "keymiss", ""),
     ],
 )
-def test_what_a_write_tells_subscribers_and_replicas(
+def test_what_a_write_sends_to_subscribers_and_replicas(
     kv: EngineClient, before: str, request_: str, events: str, sent: str
 ) -> None:
     if before:

@@ -34,14 +34,14 @@ def read(client: EngineClient, *keys: str) -> None:
         client("GET", key)
 
 
-def test_a_client_is_told_once_that_what_it_has_read_has_changed(kv: EngineClient, cache: EngineClient) -> None:
+def test_a_client_gets_one_invalidation_for_a_key_that_it_has_read(kv: EngineClient, cache: EngineClient) -> None:
     read(cache, "name")
     kv("SET", "name", "ada")
     kv("SET", "name", "eve")
     assert told(cache) == [["name"]]
 
 
-def test_a_client_is_not_told_of_what_it_has_not_read(kv: EngineClient, cache: EngineClient) -> None:
+def test_a_client_gets_no_invalidation_for_keys_that_it_has_not_read(kv: EngineClient, cache: EngineClient) -> None:
     cache("SET", "name", "ada")
     kv("SET", "name", "eve")
     assert told(cache) == []
@@ -62,7 +62,7 @@ def test_a_table_that_may_hold_less_forgets_the_oldest_keys_at_once(kv: EngineCl
     assert told(cache) == [["c"]]
 
 
-def test_an_expired_key_is_told_of(kv: EngineClient, cache: EngineClient) -> None:
+def test_an_expired_key_is_reported(kv: EngineClient, cache: EngineClient) -> None:
     kv("SET", "name", "ada", "PX", 10)
     read(cache, "name")
     kv.engine.keys.expiring.step(kv.now + 11, 1.0)
@@ -78,13 +78,13 @@ def test_a_flush_makes_everything_invalid(kv: EngineClient, cache: EngineClient,
     assert told(cache) == []
 
 
-def test_ones_own_changes_are_told_after_the_reply(cache: EngineClient) -> None:
+def test_ones_own_changes_are_reported_after_the_reply(cache: EngineClient) -> None:
     read(cache, "name")
     cache.send("SET", "name", "ada")
     assert cache.taken() == b"+OK\r\n>2\r\n$10\r\ninvalidate\r\n*1\r\n$4\r\nname\r\n"
 
 
-def test_with_noloop_ones_own_changes_are_not_told(kv: EngineClient, cache: EngineClient) -> None:
+def test_with_noloop_ones_own_changes_are_not_reported(kv: EngineClient, cache: EngineClient) -> None:
     cache("CLIENT", "TRACKING", "ON", "NOLOOP")
     read(cache, "name")
     cache("SET", "name", "ada")
@@ -131,14 +131,14 @@ def test_with_optout_what_follows_caching_no_is_not_remembered(kv: EngineClient,
     assert told(cache) == [["b"]]
 
 
-def test_a_broadcast_tells_of_all_keys_with_a_prefix_once_a_round(kv: EngineClient) -> None:
+def test_a_broadcast_reports_all_keys_with_a_prefix_once_a_round(kv: EngineClient) -> None:
     cache = kv.other(resp3=True)
     cache("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "user:", "PREFIX", "item:")
     kv.pipeline(["SET", "user:2", 1], ["SET", "item:1", 1], ["SET", "user:1", 1], ["SET", "user:2", 2], ["SET", "x", 1])
     assert told(cache) == [["item:1"], ["user:1", "user:2"]]
 
 
-def test_a_broadcast_without_prefix_tells_of_every_key(kv: EngineClient) -> None:
+def test_a_broadcast_without_prefix_reports_every_key(kv: EngineClient) -> None:
     cache = kv.other(resp3=True)
     cache("CLIENT", "TRACKING", "ON", "BCAST", "NOLOOP")
     cache("SET", "a", 1)

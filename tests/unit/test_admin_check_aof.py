@@ -58,7 +58,7 @@ def test_a_valid_aof_is_reported_file_by_file(tmp_path: Path) -> None:
         (SET_B.replace(b"$1\r\n2", b"$999\r\n2") + SET_B, "a command is longer than the file"),
     ],
 )
-def test_damage_of_the_last_file_is_cut_off_if_told_to_and_a_copy_kept(
+def test_damage_of_the_last_file_is_cut_off_if_configured_and_a_copy_kept(
     tmp_path: Path, tail: bytes, reason: str
 ) -> None:
     manifest, [*_, path] = _log(tmp_path, SNAPSHOT, SET_A + tail)

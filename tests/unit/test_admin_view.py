@@ -134,7 +134,7 @@ def test_open_slots_and_a_cluster_that_is_down_are_found() -> None:
     assert [finding.nodes for finding in findings if finding.kind == "state"] == [(str(a.address),)]
 
 
-def test_the_document_of_a_check_is_json_and_tells_replicas() -> None:
+def test_the_document_of_a_check_is_json_and_reports_replicas() -> None:
     seen = Survey(Address("10.0.0.1", 7000), tuple(in_order(healthy())))
     told = json.loads(json.dumps(document(seen, examine(seen))))
     assert told["ok"] is True

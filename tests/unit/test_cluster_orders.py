@@ -105,7 +105,7 @@ def test_what_is_done_is_on_disk_before_it_is_answered() -> None:
     assert slots_of(machine.view.me.slots) == (*range(10), *range(20, 30))
 
 
-def test_a_replica_is_told_to_use_setslot_with_primaries() -> None:
+def test_a_replica_refuses_setslot() -> None:
     machine = a_machine()
     answer(machine, FlushSlots(empty=True))
     effects = machine.handle(Ordered(Replicate(B, empty=True), 2), 101.0)

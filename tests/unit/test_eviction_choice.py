@@ -109,7 +109,7 @@ def test_only_keys_with_a_time_are_chosen_and_the_next_goes_first() -> None:
     assert eviction.choose([database], 5, 8) == []
 
 
-def test_all_databases_give_up_keys() -> None:
+def test_keys_are_evicted_from_all_databases() -> None:
     databases = [a_database(index=number) for number in range(3)]
     for database in databases:
         for number in range(300):

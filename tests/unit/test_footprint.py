@@ -33,7 +33,7 @@ def looked(kv: EngineClient, grown: int, times: int = 1) -> float:
     return (memory.footprint.used(accounting.used) - memory.footprint.beside) / accounting.used
 
 
-def test_more_in_the_books_is_more_used_and_less_room(limited: EngineClient) -> None:
+def test_more_accounted_bytes_mean_more_used_and_less_room(limited: EngineClient) -> None:
     footprint = limited.engine.keys.memory.footprint
     assert footprint.used(0) == footprint.beside >= STARTUP
     assert footprint.used(10 * MB) > footprint.beside + 10 * MB * LEAST_WASTE

@@ -26,7 +26,7 @@ def test_what_was_written_is_read_and_anything_else_is_refused(tmp_path: Path) -
             read_position(path, NEW)
 
 
-def test_a_user_without_a_home_is_told_to_name_a_file(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_user_without_a_home_is_asked_to_name_a_file(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("XDG_STATE_HOME", raising=False)
     monkeypatch.setenv("HOME", "/ada")
     assert usual_path(NEW) == Path("/ada/.local/state/shardkv/import-new-7000.json")

@@ -21,7 +21,7 @@ def rows(history: History, after: int = 0) -> list[dict[str, Any]]:
     return [dict(zip(COLUMNS, row, strict=True)) for row in json.loads(history.since(after))]
 
 
-def test_a_sample_tells_what_has_happened_since_the_last(kv: EngineClient) -> None:
+def test_a_sample_reports_what_has_happened_since_the_last(kv: EngineClient) -> None:
     history = History()
     durations = kv.engine.statistics.stats.by_command["get"].durations
     durations.add(500_000)

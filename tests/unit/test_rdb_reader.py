@@ -62,7 +62,7 @@ def one_value(kind: int, body: bytes, version: int = 10) -> Any:
 
 
 @pytest.mark.parametrize("step", [0, 1, 2, 3, 7, 50])
-def test_a_file_tells_the_same_in_chunks_of_any_size(step: int) -> None:
+def test_a_file_reads_the_same_in_chunks_of_any_size(step: int) -> None:
     found = read(RICH, step)
     *others, last, ended = found
     assert others == [
@@ -264,7 +264,7 @@ def test_a_file_that_cannot_be_read_is_refused_with_the_reason(data: bytes, reas
             read(data, step)
 
 
-def test_a_fault_tells_where_the_key_begins() -> None:
+def test_a_fault_reports_where_the_key_begins() -> None:
     data = make_file(b"\x00\x01a\x01b" + b"\x2a\x01a\x01b")
     with pytest.raises(RdbFault) as caught:
         read(data)

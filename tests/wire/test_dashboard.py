@@ -51,7 +51,7 @@ def basic(text: str) -> dict[str, str]:
 # ---- HTTP responses
 
 
-def test_the_documents_tell_of_node_cluster_and_slow_commands(cluster_nodes: Cluster) -> None:
+def test_the_documents_report_node_cluster_and_slow_commands(cluster_nodes: Cluster) -> None:
     port = free_port()
     node, other = cluster_nodes(2, metrics_port=0, cluster_require_full_coverage="no", enable_debug_command="yes")
     with node.client() as client:

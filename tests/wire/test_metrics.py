@@ -127,7 +127,7 @@ def test_a_scrape_is_no_command_and_no_client(start_node: Start) -> None:
         assert client("DBSIZE") == 0
 
 
-def test_a_primary_and_its_replica_tell_of_each_other(start_node: Start) -> None:
+def test_a_primary_and_its_replica_report_each_other(start_node: Start) -> None:
     ports = free_port(), free_port()
     primary = start_node(metrics_port=ports[0])
     replica = start_node(metrics_port=ports[1], replicaof=("127.0.0.1", primary.port))
@@ -142,7 +142,7 @@ def test_a_primary_and_its_replica_tell_of_each_other(start_node: Start) -> None
     assert value(found, "redis_instance_info", role="slave") == 1
 
 
-def test_a_cluster_node_tells_of_its_cluster(cluster_nodes: Cluster) -> None:
+def test_a_cluster_node_reports_its_cluster(cluster_nodes: Cluster) -> None:
     port = free_port()
     node, other = cluster_nodes(2, metrics_port=0, cluster_require_full_coverage="no")
     with node.client() as client:

@@ -52,7 +52,7 @@ def test_port_and_bind_change_at_run_time(start_node: Start) -> None:
         assert client("PING") == "PONG"
 
 
-def test_a_cluster_node_tells_of_its_new_port(start_node: Start) -> None:
+def test_a_cluster_node_reports_its_new_port(start_node: Start) -> None:
     node = start_node(cluster_enabled="yes", cluster_announce_ip="127.0.0.1")
     port = free_port()
     with node.client() as client:

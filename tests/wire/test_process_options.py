@@ -88,7 +88,7 @@ def test_so_does_a_node_of_a_cluster(cluster_nodes: Cluster) -> None:
         wait_for(lambda: b"127.0.0.3:" in other.raw("CLUSTER", "NODES"))
 
 
-def test_the_watchdog_tells_what_held_the_node_up(start_node: Start) -> None:
+def test_the_watchdog_reports_what_held_the_node_up(start_node: Start) -> None:
     node = start_node(enable_debug_command="yes")
     with node.client() as client:
         client.must("CONFIG", "SET", "watchdog-period", 5)

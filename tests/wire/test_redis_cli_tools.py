@@ -84,7 +84,7 @@ def test_bigkeys_finds_the_same(servers: tuple[Node, Redis]) -> None:
     assert "Biggest   list found '\"list\"' has 1000 items" in ours
 
 
-def test_memkeys_tells_what_memory_usage_does(servers: tuple[Node, Redis]) -> None:
+def test_memkeys_reports_what_memory_usage_does(servers: tuple[Node, Redis]) -> None:
     node, _ = servers
 
     def agree() -> bool:

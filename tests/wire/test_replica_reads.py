@@ -64,7 +64,7 @@ def test_readers_are_sent_to_the_primary_while_the_copy_is_older(cluster: Cluste
         wait_for_answer(client, "k", b"new")
 
 
-def test_a_replica_that_was_frozen_tells_nothing_old(cluster: Cluster) -> None:
+def test_a_replica_that_was_frozen_serves_nothing_old(cluster: Cluster) -> None:
     primary = cluster.primary_of("k")
     (replica,) = cluster.replicas_of(primary)
     with cluster.client() as writer, reader(replica) as client:

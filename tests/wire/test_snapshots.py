@@ -113,7 +113,7 @@ def test_what_was_saved_is_there_after_a_restart(start: Start, way: str) -> None
     assert sorted(path.name for path in node.directory.iterdir()) == [f"{node.port}.log", "dump.rdb"]
 
 
-def test_a_node_without_save_points_saves_at_its_end_only_when_told_to(start: Start) -> None:
+def test_a_node_without_save_points_saves_at_shutdown_only_on_request(start: Start) -> None:
     node = start(save="", shutdown_on_sigterm="save")
     file = node.directory / "dump.rdb"
     with node.client() as client:

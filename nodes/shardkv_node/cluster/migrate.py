@@ -59,7 +59,7 @@ class MigrateSender:
                 if route.fd >= 0 and not route.unsent:
                     self._kept.wait(route, shipment, landed)
                     return
-            self._kept.let_go(route)
+            self._kept.unwatch(route)
         self._begin(shipment, landed, route)
 
     @property

@@ -114,11 +114,11 @@ class ConnectionCache:
         return sum(map(len, self._free.values())) + len(self._waiting)
 
     def take(self, target: Target) -> Route | None:
-        """An idle connection, if there is one. Pass it to ``wait``, or to ``let_go`` and later ``keep``."""
+        """An idle connection, if there is one. Pass it to ``wait``, or to ``unwatch`` and later ``keep``."""
         routes = self._free.get(target)
         return routes.pop() if routes else None
 
-    def let_go(self, route: Route) -> None:
+    def unwatch(self, route: Route) -> None:
         """Remove a connection from the reactor."""
         if route.fd >= 0:
             self._reactor.dismiss(route.fd)
@@ -174,7 +174,7 @@ class ConnectionCache:
         routes = self._free.get(target, [])
         if route in routes:
             routes.remove(route)
-        self.let_go(route)
+        self.unwatch(route)
         assert isinstance(route.stream, trio.SocketStream)
         route.stream.socket.close()
 
@@ -204,7 +204,7 @@ class ConnectionCache:
             for target, routes in list(self._free.items()):
                 for route in [route for route in routes if route.used < horizon]:
                     routes.remove(route)
-                    self.let_go(route)
+                    self.unwatch(route)
                     await trio.aclose_forcefully(route.stream)
                 if not routes:
                     self._free.pop(target, None)

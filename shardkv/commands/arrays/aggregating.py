@@ -38,7 +38,7 @@ def arop(ctx: Context, words: list[bytes]) -> bytes | int | None:
     elif operation != b"USED" and operation not in _NUMERIC:
         raise ReplyError("ERR unknown operation")
     elif len(words) != 5:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     held = read_array(ctx, words[1])
     if operation == b"USED":
         return held.count_between(start, end)

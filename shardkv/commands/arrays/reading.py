@@ -81,7 +81,7 @@ def arscan(ctx: Context, words: list[bytes]) -> list[Any]:
     """Returns the indexes and values of the elements in a range of an array, skipping gaps."""
     start, end = parse_index(words[2]), parse_index(words[3])
     if len(words) not in (4, 6):
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     if len(words) == 6 and words[4].upper() != b"LIMIT":
         raise SyntaxFault
     limit = parse_limit(words[5]) if len(words) == 6 else None
@@ -96,7 +96,7 @@ def arlastitems(ctx: Context, words: list[bytes]) -> list[bytes | None]:
     if count <= 0:
         return []
     if len(words) > 4:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     if len(words) == 4 and words[3].upper() != b"REV":
         raise SyntaxFault
     held = read_array(ctx, words[1])

@@ -48,7 +48,7 @@ def arset(ctx: Context, words: list[bytes]) -> int:
 def armset(ctx: Context, words: list[bytes]) -> int:
     """Sets the elements of an array at several indexes. Returns how many of the indexes were empty."""
     if len(words) % 2:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     indexes = [parse_index(word) for word in words[2::2]]
     added = sum(map(_writable(ctx, words[1]).set, indexes, words[3::2]))
     ctx.touch(words[1], "armset", len(indexes))
@@ -108,7 +108,7 @@ def ardel(ctx: Context, words: list[bytes]) -> int:
 def ardelrange(ctx: Context, words: list[bytes]) -> int:
     """Deletes the elements of an array in ranges of indexes and returns how many existed."""
     if len(words) % 2:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     indexes = [parse_index(word) for word in words[2:]]
     return _delete(ctx, words[1], indexes[::2], indexes[1::2], "ardelrange")
 

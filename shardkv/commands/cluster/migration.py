@@ -43,7 +43,7 @@ def cluster_migration(ctx: Context, words: list[bytes]) -> Reply:
     if verb not in (b"STATUS", b"CANCEL") or which not in (b"ID", b"ALL"):
         raise ReplyError("ERR unknown argument")
     if len(words) != (5 if which == b"ID" else 4):
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     tasks = [task for task in port.migration_tasks() if which == b"ALL" or task.id.encode() == words[4]]
     if verb == b"CANCEL":
         return sum(port.cancel_migration_task(task.id) for task in tasks if task.end_time < 0)
@@ -52,7 +52,7 @@ def cluster_migration(ctx: Context, words: list[bytes]) -> Reply:
 
 def _read_ranges(ctx: Context, words: list[bytes]) -> int:
     if len(words) % 2:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     numbers = [slot_number(word) for word in words]
     slots = 0
     for start, end in zip(numbers[::2], numbers[1::2], strict=True):

@@ -38,7 +38,7 @@ class _Options:
         self.words = read_fields(
             words[2:],
             self._take,
-            too_short=ctx.command.miscounted,
+            too_short=ctx.command.arity_error,
             bad_count="ERR invalid number of fields",
             width=2 if sets else 1,
             least=1,

@@ -202,7 +202,7 @@ def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
         taken(ctx, words[1], held, "lpop" if left else "rpop")
         return element
     if len(words) > 3:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     count = count_of(words[2])
     held = ctx.find(words[1], ListValue)
     if held is None:

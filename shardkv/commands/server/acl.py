@@ -202,7 +202,7 @@ def acl_dryrun(ctx: Context, name: bytes, *request: bytes) -> Simple | bytes:
     if asked is None:
         raise ReplyError(f"ERR Command '{to_text(words[0])}' not found")
     if not asked.fewest <= len(words) <= asked.most:
-        raise asked.miscounted()
+        raise asked.arity_error()
     refused = access.refusal(user, asked, words)
     if refused is None:
         return OK

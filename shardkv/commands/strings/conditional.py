@@ -42,7 +42,7 @@ def delex(ctx: Context, words: list[bytes]) -> int:
     """Deletes a key, optionally only if its string value meets a condition. Returns whether it was deleted."""
     name = words[1]
     if len(words) not in (2, 4):
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     if (len(words) == 4 and not _passes(ctx, name, words[2].upper(), words[3])) or not ctx.delete(name):
         return 0
     ctx.replicate(b"DEL", name)

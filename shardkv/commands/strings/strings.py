@@ -243,7 +243,7 @@ def _set_for(ctx: Context, words: list[bytes], *, seconds: bool) -> Any:
 
 def _pairs(ctx: Context, words: tuple[bytes, ...]) -> list[tuple[bytes, bytes]]:
     if len(words) % 2:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     return list(zip(words[::2], words[1::2], strict=True))
 
 

@@ -224,7 +224,7 @@ def zmscore(ctx: Context, name: bytes, *members: bytes) -> list[float | None]:
 def _rank(ctx: Context, words: list[bytes], *, reverse: bool) -> Any:
     with_score = len(words) == 4
     if len(words) > 4:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     if with_score and words[3].upper() != b"WITHSCORE":
         raise SyntaxFault
     held = ctx.read(words[1], ZSetValue)

@@ -114,7 +114,7 @@ class Planner:
         """The plan for keys in several slots, if the command can be split."""
         name = command.name
         if name == "mset" and not len(words) % 2:
-            raise command.miscounted()
+            raise command.arity_error()
         division = divide(name, words)
         if division is not None:
             return divided(division, repeatable=not command.is_write)

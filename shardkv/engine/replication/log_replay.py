@@ -107,7 +107,7 @@ class Replay:
         reply: Any
         try:
             if not command.fewest <= len(words) <= command.most:
-                raise command.miscounted()
+                raise command.arity_error()
             reply = command.run(ctx, words)
         except ReplyError as error:
             reply = error.as_reply()

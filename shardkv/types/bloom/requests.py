@@ -48,7 +48,7 @@ def insert_options(ctx: Context, words: list[bytes], known: Mapping[bytes, bool]
         if index <= len(words):
             options[token] = words[index - 1]
     if index + 1 >= len(words):
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     return options, index + 1
 
 

@@ -139,7 +139,7 @@ def arrindex(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.ARRINDEX."""
     path, bounds = path_of(words[2]), list(map(integer_value, words[4:6]))
     if len(words) > 6:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     root = root_at(ctx, words[1])
     sought = yield from parse(words[3], prefix="ERR ")
     if root is None:

@@ -47,7 +47,7 @@ def _declare(name: str, place: str, summary: str, *grammar: Arg, **details: Any)
 
     def run(ctx: Context, words: list[bytes]) -> Reply:
         if len(words) < least:
-            raise ctx.command.miscounted()
+            raise ctx.command.arity_error()
         steps = _function(place)(ctx, words)
         try:
             for _ in _UNPAUSED:

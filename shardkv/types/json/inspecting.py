@@ -107,7 +107,7 @@ def debug(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     if subcommand != b"MEMORY":
         raise ReplyError("ERR unknown subcommand - try `JSON.DEBUG HELP`")
     if len(words) < 3:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     path, root = optional_path(words, 3), root_at(ctx, words[2])
     if root is None:
         return 0 if path.legacy else []

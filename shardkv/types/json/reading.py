@@ -69,7 +69,7 @@ def _get_arguments(ctx: Context, words: list[bytes]) -> tuple[list[Path], dict[b
             if name == b"FORMAT" and not ctx.resp3 and not paths:
                 raise ReplyError(FORMAT_NEEDS_RESP3)
             if (option := next(rest, None)) is None:
-                raise ctx.command.miscounted()
+                raise ctx.command.arity_error()
             if utf8(option) not in ("STRING", "EXPAND", "EXPAND1") and name == b"FORMAT":
                 raise ReplyError(WRONG_FORMAT)
             options[name] = option

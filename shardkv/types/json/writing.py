@@ -79,7 +79,7 @@ def _with_options(ctx: Context, text: bytes, options: list[bytes], mode: str) ->
         elif option != "FORMAT" and (option != "FPHA" or mode == "MERGE"):
             raise SyntaxFault
         elif (setting := next(rest, None)) is None:
-            raise ctx.command.miscounted()
+            raise ctx.command.arity_error()
         else:
             settings[option] = setting
     return (yield from _converted(ctx, text, settings) if settings else json_value(ctx, text)), mode
@@ -122,7 +122,7 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         if word is not None and root_at(ctx, key, writing=True) is None and not path_of(word).is_root:
             raise ReplyError(_ONLY_AT_ROOT)
         if text is None:
-            raise ctx.command.miscounted()
+            raise ctx.command.arity_error()
         assignments.append((key, path_of(word), (yield from json_value(ctx, text))))
         yield
 

@@ -110,7 +110,7 @@ def vadd(ctx: Context, words: list[bytes]) -> bool:
     """Adds an element with its vector to a vector set, or updates its vector. Returns whether it is new."""
     given = read_vector(words, 2, reducible=True)
     if given.end == len(words):
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     name, element = words[1], words[given.end]
     options = _options(words, given.end + 1)
     held = ctx.edit(name, VectorSet)

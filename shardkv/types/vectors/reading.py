@@ -66,7 +66,7 @@ def vemb(ctx: Context, words: list[bytes]) -> list[Any] | None:
 def vlinks(ctx: Context, words: list[bytes]) -> list[Any] | None:
     """Returns the neighbours of an element in the graph of a vector set, layer by layer from the highest."""
     if len(words) > 4 or (len(words) == 4 and words[3].upper() != b"WITHSCORES"):
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     held = ctx.read(words[1], VectorSet)
     layers = None if held is None else held.neighbours(words[2])
     if layers is None:
@@ -122,7 +122,7 @@ def vrandmember(ctx: Context, words: list[bytes]) -> Any:
     many.
     """
     if len(words) > 3:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     rng = ctx.rng
     if len(words) == 2:
         held = ctx.read(words[1], VectorSet)
@@ -147,7 +147,7 @@ def vrandmember(ctx: Context, words: list[bytes]) -> Any:
 def vrange(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the elements of a vector set whose names lie in a range, in order."""
     if len(words) > 5:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     count = parse_int_or(words[4], "ERR invalid COUNT value") if len(words) == 5 else -1
     start, end = (_bound(words[place], which) for place, which in ((2, "start"), (3, "end")))
     if start == b"+" or end == b"-":

@@ -111,7 +111,7 @@ def test_the_commands_that_make_it_make_it_again(kv: EngineClient) -> None:
     assert kv("VGETATTR", "words", "king") == '{"born":1200,"sex":"m"}'
 
 
-def test_keyspace_events_tell_of_new_keys_only(kv: EngineClient) -> None:
+def test_keyspace_events_report_new_keys_only(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "notify-keyspace-events", "KEAn")
     listener = kv.other()
     listener.raw("PSUBSCRIBE", "__keyevent*")

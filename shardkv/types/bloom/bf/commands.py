@@ -114,7 +114,7 @@ def _reserve_options(words: list[bytes]) -> dict[bytes, bytes]:
 def reserve(ctx: Context, words: list[bytes]) -> Reply:
     """Creates an empty Bloom filter for a rate of false positives and a number of items."""
     if len(words) > 7:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     given = _reserve_options(words)
     if ctx.edit(words[1], BloomFilter) is not None:
         raise ReplyError("ERR item exists")
@@ -177,7 +177,7 @@ def card(ctx: Context, words: list[bytes]) -> Reply:
 def info(ctx: Context, words: list[bytes]) -> Reply:
     """Returns the capacity, size, sub-filters, items and expansion of a Bloom filter, or one of them."""
     if len(words) > 3:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     bloom = required(ctx.read(words[1], BloomFilter))
     size = 32 + 64 * len(bloom.layers) + bloom.nbytes  # with the overhead that it has in Redis
     values = bloom.capacity, size, len(bloom.layers), bloom.items, bloom.expansion if bloom.scaling else None

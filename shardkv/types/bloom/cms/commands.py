@@ -72,7 +72,7 @@ def initbyprob(ctx: Context, words: list[bytes]) -> Reply:
 def incrby(ctx: Context, words: list[bytes]) -> Reply:
     """Increases the counts of items in a count-min sketch. Returns their new estimates."""
     if len(words) % 2:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     sketch = ctx.edit(words[1], CountMinSketch) or _read(ctx, words[1])  # Redis counts a missing key as a miss
     increments = [parse_int_or(word, "CMS: Cannot parse number") for word in words[3::2]]
     if min(increments) < 0:

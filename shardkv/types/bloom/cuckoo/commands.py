@@ -111,7 +111,7 @@ def _counts(ctx: Context, words: list[bytes]) -> list[int]:
 def reserve(ctx: Context, words: list[bytes]) -> Reply:
     """Creates an empty cuckoo filter."""
     if len(words) % 2 == 0:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     given = {words[index].upper(): words[index + 1] for index in reversed(range(3, len(words), 2))}  # the first wins
     cuckoo = _plan(given | {b"CAPACITY": words[2]}, requests.defaults(ctx))
     if ctx.edit(words[1], CuckooFilter) is not None:

@@ -51,7 +51,7 @@ def _new(ctx: Context, compression: int) -> TDigest:
 def create(ctx: Context, words: list[bytes]) -> Reply:
     """Creates an empty t-digest. A higher compression (default 100) is more accurate and takes more memory."""
     if len(words) not in (2, 4):
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     if ctx.edit(words[1], TDigest) is not None:
         raise _error("key already exists")
     compression = _DEFAULT_COMPRESSION
@@ -90,7 +90,7 @@ def _merge_arguments(ctx: Context, words: list[bytes]) -> tuple[list[bytes], int
     compression = requests.find_token(words, b"COMPRESSION", end)
     override = bool(requests.find_token(words, b"OVERRIDE", end))
     if end > len(words) or compression == len(words) - 1:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     if end < len(words) and not (compression or override):
         raise _error("wrong keyword")
     return words[3:end], _positive(words[compression + 1], "compression parameter") if compression else None, override

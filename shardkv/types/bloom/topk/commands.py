@@ -37,7 +37,7 @@ def _read(ctx: Context, key: bytes) -> TopK:
 def reserve(ctx: Context, words: list[bytes]) -> Reply:
     """Creates a Top-K sketch, which keeps a list of the most frequent items."""
     if len(words) not in (3, 6):
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     if ctx.peek(words[1]) is not None:
         raise ReplyError("TopK: key already exists")
     parameters = words[3:] or _DEFAULTS
@@ -66,7 +66,7 @@ def add(ctx: Context, words: list[bytes]) -> Reply:
 def incrby(ctx: Context, words: list[bytes]) -> Reply:
     """Counts items in a Top-K sketch by up to 100,000 each. An invalid increment ends the reply with an error."""
     if len(words) % 2:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     top = required(ctx.edit(words[1], TopK), _MISSING)
     replies: list[Reply] = []
     try:
@@ -95,7 +95,7 @@ def count(ctx: Context, words: list[bytes]) -> Reply:
 def list_items(ctx: Context, words: list[bytes]) -> Reply:
     """Returns the list of a Top-K sketch, most frequent item first."""
     if len(words) > 3:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     if len(words) == 3 and not b"WITHCOUNT".startswith(words[2].upper()):  # Redis accepts any prefix
         raise ReplyError("WITHCOUNT keyword expected")
     ranking = _read(ctx, words[1]).ranking()

@@ -69,7 +69,7 @@ def define(ctx: Context, words: list[bytes]) -> Reply:
     if command is None or command.body not in _LOCAL_BODIES:
         raise ReplyError(f"ERR '{shown(request[0])}' does not change search definitions")
     if not command.fewest <= len(request) <= command.most:
-        raise command.miscounted()
+        raise command.arity_error()
     return _LOCAL_BODIES[command.body](ctx, request)
 
 

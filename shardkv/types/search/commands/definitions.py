@@ -138,7 +138,7 @@ def drop(ctx: Context, words: list[bytes]) -> Reply:
 
 def _drop(ctx: Context, words: list[bytes], deletes: bool) -> Steps[Reply]:
     if len(words) > 3:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     option = Arguments(words, 2).peek()
     if option not in (b"", b"DD", b"KEEPDOCS", b"_FORCEKEEPDOCS"):
         raise ReplyError(f"Unknown argument `{shown(words[2])}`")

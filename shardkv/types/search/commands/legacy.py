@@ -114,7 +114,7 @@ def add(ctx: Context, words: list[bytes]) -> Reply:
 def delete(ctx: Context, words: list[bytes]) -> Reply:
     """Deletes a document's key. Deprecated: use DEL."""
     if len(words) > 4:
-        raise ctx.command.miscounted()
+        raise ctx.command.arity_error()
     open_index(ctx, words[1], "Unknown Index name")
     return ctx.call([b"DEL", words[2]])
 
