@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+from types import FrameType
 
 import pytest
 
@@ -16,15 +17,26 @@ FAILING = {
 }
 
 
+def is_of_the_engine(item: object) -> bool:
+    """Whether an object or a frame belongs to the library. Threads of other tests may make garbage too."""
+    module = item.f_globals.get("__name__") if isinstance(item, FrameType) else type(item).__module__
+    return str(module).startswith("shardkv.")
+
+
 @pytest.mark.parametrize("requests", FAILING.values(), ids=FAILING)
 def test_errors_leave_no_cycles(kv: EngineClient, requests: list[tuple[str | int, ...]]) -> None:
     kv("SET", "a", "1")
     kv.pipeline(*requests)  # warm up one-time allocations
-    gc.collect()
+    while gc.collect():  # finalizers of earlier tests' objects can release further cycles
+        pass
     gc.disable()
+    gc.set_debug(gc.DEBUG_SAVEALL)
     try:
         for _ in range(10):
             assert b"WRONGTYPE" in kv.pipeline(*requests)
-        assert gc.collect() == 0
+        gc.collect()
+        assert not [item for item in gc.garbage if is_of_the_engine(item)]
     finally:
+        gc.set_debug(0)
+        gc.garbage.clear()
         gc.enable()
