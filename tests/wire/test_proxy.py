@@ -228,6 +228,14 @@ def compare(node: ClusterServer, single: Redis, script: str, resp3: bool) -> lis
     return found
 
 
+def test_each_request_of_a_forwarded_pipeline_is_counted_once(client: Client) -> None:
+    client.must("CONFIG", "RESETSTAT")
+    client.pipeline([words for key in (A, B, C) * 3 for words in (("GET", key), ("SET", key, 1))])
+    info = client.raw("INFO", "stats", "commandstats")
+    for field in (b"total_commands_processed:19\r", b"cmdstat_get:calls=9,", b"cmdstat_set:calls=9,"):
+        assert field in info
+
+
 def test_all_keys_of_all_shards(client: Client) -> None:
     names = {f"key:{number}".encode() for number in range(300)}
     client.must("MSET", *(word for name in names for word in (name, "x")))

@@ -146,9 +146,12 @@ class Proxying:
             else:
                 groups.setdefault(slot, []).append(Piped(len(replies), words, bool(_repeatable(command))))
                 replies.append(b"")
-                ctx.statistics.stats.by_command[command.name].calls += 1
                 if last is None or command.is_write:
+                    if last is not None:
+                        self._count(last[0])
                     last = (command, words)
+                else:
+                    self._count(command)
             size += sum(map(len, words))
             if at < end:
                 at += 1
@@ -157,6 +160,12 @@ class Proxying:
         if last is not None:
             self._forward(session, *last, pipeline(groups, replies))
         return at
+
+    def _count(self, command: Command) -> None:
+        """Count a forwarded request. The one that the client blocks on is counted when its reply arrives."""
+        stats = self._ctx.statistics.stats
+        stats.by_command[command.name].calls += 1
+        stats.commands += 1
 
     def _only_slot(self, command: Command | None, words: list[bytes]) -> int:
         """The slot of a non-blocking request that its owner can answer for any client; otherwise -1."""
