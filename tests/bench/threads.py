@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
@@ -42,14 +42,20 @@ class Row:
 
 
 def compare(plan: Plan, tell: Callable[[str], None]) -> list[Row]:
-    """Measure both servers alternately with each number of threads."""
+    """Measure both servers with each number of threads in turns, since the speed of a shared machine drifts."""
     rows = []
-    for threads in THREADS:
-        tell(f"io-threads {threads}")
-        with Node(**SETTINGS, io_threads=threads) as ours, Valkey(**SETTINGS, io_threads=threads) as theirs:
-            for depth in plan.requests:
-                pairs = [(_measure(ours, depth, plan), _measure(theirs, depth, plan)) for _ in range(plan.rounds)]
-                rows.append(Row(threads, depth, *map(_median, zip(*pairs, strict=True))))
+    with ExitStack() as stack:
+        pairs = {
+            threads: [stack.enter_context(kind(**SETTINGS, io_threads=threads)) for kind in (Node, Valkey)]
+            for threads in THREADS
+        }
+        for depth in plan.requests:
+            costs: dict[Server, list[Cost]] = {server: [] for pair in pairs.values() for server in pair}
+            for turn in range(plan.rounds):
+                tell(f"io-threads: depth {depth}, round {turn + 1}")
+                for server, taken in costs.items():
+                    taken.append(_measure(server, depth, plan))
+            rows += [Row(threads, depth, *(_median(costs[one]) for one in pair)) for threads, pair in pairs.items()]
     return rows
 
 
