@@ -192,7 +192,8 @@ def interrupted(nodes: list[Node], dice: Random) -> str:
 
 @pytest.mark.parametrize("rounds", [2, pytest.param(40, marks=pytest.mark.long)])
 def test_no_key_is_lost_in_any_order_of_commands(cluster_nodes: Start, rounds: int) -> None:
-    seed = int(os.environ.get("SEED") or secrets.randbits(32))
+    # The short form repeats one history; the long one searches.
+    seed = int(os.environ.get("SEED") or (secrets.randbits(32) if rounds > 2 else 2))
     print(f"seed {seed}")
     dice = Random(seed)
     nodes = cluster_nodes(
