@@ -13,7 +13,7 @@ from ...declaration.flags import Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault, WrongSubcommand
-from ...resp.numbers import integer_of
+from ...resp.numbers import integer_of, parse_int_or
 from ...resp.replies import Reply
 from ...state.context import Context
 from .cluster import cluster_port, count_in_slot, lasting
@@ -31,13 +31,6 @@ def _text(word: bytes) -> str:
 
 def _empty(ctx: Context) -> bool:
     return all(database is None or not database.size for database in ctx.keys.databases)
-
-
-def _number(word: bytes, fault: str) -> int:
-    number = integer_of(word)
-    if number is None:
-        raise ReplyError(fault)
-    return number
 
 
 # ---- slot assignment
@@ -164,9 +157,9 @@ def cluster_meet(ctx: Context, words: list[bytes]) -> Reply:
     if len(words) > 5:
         raise WrongSubcommand("CLUSTER", words[1])
     host = _text(words[2])
-    port = _number(words[3], f"ERR Invalid base port specified: {_text(words[3])}")
+    port = parse_int_or(words[3], f"ERR Invalid base port specified: {_text(words[3])}")
     if len(words) == 5:
-        bus_port = _number(words[4], f"ERR Invalid bus port specified: {_text(words[4])}")
+        bus_port = parse_int_or(words[4], f"ERR Invalid bus port specified: {_text(words[4])}")
     else:
         bus_port = port + 10_000
     try:
