@@ -7,6 +7,7 @@ import signal
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from random import Random
 
@@ -168,13 +169,13 @@ def test_threads_sleep_while_their_clients_are_idle(threaded: Node, clients: lis
 
 
 def test_a_light_load_uses_one_thread_unless_all_are_always_active(threaded: Node, clients: list[Client]) -> None:
-    def threads_in_use() -> int:
+    def threads_in_use_are(count: int) -> bool:
         move_to_threads(threaded, clients)  # not measured: its SIGSTOP wakes every thread
-        return threads_that_run(threaded, lambda: [client("PING") for client in clients * 3])
+        return threads_that_run(threaded, lambda: [client("PING") for client in clients * 3]) == count
 
     for always, expected in (("no", 1), ("yes", 2), ("no", 1), ("yes", 2)):
         clients[0].must("CONFIG", "SET", "io-threads-always-active", always)
-        wait_for(lambda: threads_in_use() == expected)  # noqa: B023  # called within this iteration
+        wait_for(partial(threads_in_use_are, expected))
 
 
 def test_acknowledged_writes_survive_a_rewrite_and_a_kill() -> None:
