@@ -365,7 +365,7 @@ class Node:
         self.replication.restore()
         nursery.start_soon(self.replication.run)
         nursery.start_soon(expire_keys, self.engine, self.reactor)
-        nursery.start_soon(free_values, self.engine)
+        nursery.start_soon(free_values, self.engine, self.reactor)
         nursery.start_soon(pack_values, self.engine)
         nursery.start_soon(slow_down_when_idle, self.engine)
         nursery.start_soon(self._service_jobs.run, self.reactor)

@@ -34,6 +34,8 @@ BUSY: Final = 60
 #: Keys examined between checks of the time budget. A key that is packed counts as PACKED keys.
 PORTION: Final = 128
 PACKED: Final = 16
+#: New collections that may wait for the next timed step. Older ones are packed as soon as possible.
+BACKLOG: Final = 32
 
 _PACKABLE: Final = frozenset({HashValue, ListValue, SetValue, ZSetValue})
 _NEVER: Final = -1
@@ -53,15 +55,32 @@ class NewCollections:
         there are more."""
         more = False
         for database in list(self._engine.keys.databases.opened):
-            to_pack = database.to_pack
-            grown = min(self._grown.get(database, 0), len(to_pack))
-            while grown and not spent():
-                for _ in range(min(grown, PACKED)):
-                    grown -= 1
-                    _pack(database, to_pack.popleft(), self._engine)
+            grown = self._pack_oldest(database, self._grown.get(database, 0), spent)
             more = more or bool(grown)
-            self._grown[database] = grown or len(to_pack)
+            self._grown[database] = grown or len(database.to_pack)
         return more
+
+    @property
+    def backlogged(self) -> bool:
+        """Whether collections are created faster than timed steps pack them."""
+        return any(len(database.to_pack) > BACKLOG for database in self._engine.keys.databases.opened)
+
+    def trim_backlog(self, spent: Callable[[], bool]) -> None:
+        """Pack all but the newest collections, until ``spent()``. During a bulk load this keeps the heap from growing
+        by megabytes of unpacked collections, which Python would not return to the system."""
+        for database in list(self._engine.keys.databases.opened):
+            self._pack_oldest(database, max(0, len(database.to_pack) - BACKLOG), spent)
+            self._grown[database] = 0
+
+    def _pack_oldest(self, database: Database, count: int, spent: Callable[[], bool]) -> int:
+        """Pack up to ``count`` queued collections. Returns how many of them are left."""
+        to_pack = database.to_pack
+        count = min(count, len(to_pack))
+        while count and not spent():
+            for _ in range(min(count, PACKED)):
+                count -= 1
+                _pack(database, to_pack.popleft(), self._engine)
+        return count
 
 
 class IdlePacking:

@@ -4,7 +4,7 @@
 from cpython.array cimport array
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_CheckExact, PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.math cimport INFINITY, asin, cos, fabs, isfinite, sin, sqrt
+from libc.math cimport INFINITY, asin, cos, fabs, floor, isfinite, signbit, sin, sqrt
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy
 
@@ -389,3 +389,22 @@ def set_field(bytearray data not None, long long offset, int width, object numbe
         text[at >> 3] = text[at >> 3] & ~mark | (mark if bits & 1 else 0)
         bits >>= 1
         at -= 1
+
+
+# ---- sorted sets (zsets.py)
+
+cdef double SHORT = 4294967296.0  #: 2 ** 32
+
+
+def flatten(entries):
+    """Member, score, member ... for packing. Short integral scores become integers, which take fewer bytes."""
+    cdef list flat = []
+    cdef double number
+    for score, member in entries:
+        number = score
+        flat.append(member)
+        if -SHORT < number < SHORT and floor(number) == number and (number or not signbit(number)):
+            flat.append(<long long>number)
+        else:
+            flat.append(score)
+    return flat

@@ -12,6 +12,7 @@ from __future__ import annotations
 import re
 from bisect import bisect_left, insort
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from itertools import islice
 from math import copysign, inf, nextafter
 from operator import lt
@@ -52,6 +53,21 @@ _SCORE_TEXTS: Final = re.compile(rb"[-+0-9.einfEINF]*")
 
 _NO_SCORES: Final[dict[bytes, float]] = {}  # placeholders while packed; never changed
 _NO_ORDER: Final[list[Entry]] = []
+
+
+def flatten(entries: Iterable[Entry]) -> list[Any]:
+    """Member, score, member ... for packing. Short integral scores become integers, which take fewer bytes."""
+    flat: list[Any] = []
+    for score, member in entries:
+        # As an integer, a negative zero would lose its sign.
+        whole = -_SHORT < score < _SHORT and score.is_integer() and (score or copysign(1.0, score) > 0)
+        flat += member, int(score) if whole else score
+    return flat
+
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from .kernels import flatten  # the same, compiled
 
 
 def parse_scores(texts: list[bytes]) -> list[float]:
@@ -149,13 +165,7 @@ class ZSetValue(Accounted):
         """Pack the set. False if it is already packed or too large."""
         if self._packed is not None or len(self._order) > REST_MAX:
             return False
-        flat: list[Any] = []
-        for score, member in self._order:
-            flat.append(member)
-            # A short integer packs into fewer bytes; the sign of a zero would be lost.
-            whole = -_SHORT < score < _SHORT and score.is_integer() and (score or copysign(1.0, score) > 0)
-            flat.append(int(score) if whole else score)
-        packed = pack_list(flat)
+        packed = pack_list(flatten(self._order))
         if len(packed) > PACKED_MAX:
             return False
         self._packed, self._count = packed, len(self._order)

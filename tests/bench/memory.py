@@ -107,7 +107,7 @@ def data(scale: float = 1.0) -> list[Data]:
     return [
         Data("hashes of 5", 1.0, 5 * small, lambda: _hashes(small)),
         Data("hashes by field", 1.0, 5 * small, lambda: _hashes_by_field(small)),
-        Data("zsets by member", 1.5, 100 * many, lambda: _zsets_by_member(many)),
+        Data("zsets by member", 1.05, 100 * many, lambda: _zsets_by_member(many)),
         Data("zsets of 100", 1.0, 100 * many, lambda: _zsets(many)),
         Data("lists of 100", 1.0, 100 * many, lambda: _collections(b"RPUSH", many)),
         Data("sets of 100", 1.0, 100 * many, lambda: _collections(b"SADD", many)),

@@ -56,6 +56,7 @@ class Reactor:
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.send_forwarded: Callable[[], None] | None = None  #: sends the requests that are forwarded to other nodes
         self._has_forwarded = False  #: there are such requests
+        self.after_rounds: Callable[[], None] | None = None  #: called before other tasks get their turn
         self._serving = False  #: a client's command may be running, so other clients must not be resumed
         self._wait = WAIT_SECONDS
         self.delay = 0.0  #: seconds before clients are served (DEBUG DELAY-CLIENTS)
@@ -135,6 +136,8 @@ class Reactor:
             self._serving = True
             busy = self._serve_for(0.0 if self.delay else ROUNDS_SECONDS, self._wait if busy else 0.0)
             self._serving = False
+            if self.after_rounds is not None:
+                self.after_rounds()
             still_idle()
             if engine.deadline is not None and unix_ms() >= engine.deadline:
                 self.tick()

@@ -57,10 +57,16 @@ def _spent_in(seconds: float) -> Callable[[], bool]:
     return lambda: clock.stopwatch() >= until
 
 
-async def free_values(engine: Engine) -> None:
+async def free_values(engine: Engine, reactor: Reactor) -> None:
     """Incrementally free large deleted values and the spare memory of new collections."""
     new_collections = NewCollections(engine)
     seen = 0
+
+    def trim_backlog() -> None:
+        if new_collections.backlogged:
+            new_collections.trim_backlog(_spent_in(TIDY_STEP_SECONDS))
+
+    reactor.after_rounds = trim_backlog
 
     def step() -> bool:
         more = new_collections.step(_spent_in(TIDY_STEP_SECONDS))
