@@ -14,6 +14,7 @@ disk, and the owner reported to the operator stays the owner.
 from __future__ import annotations
 
 from .core import Core
+from .effects import CountKeys
 from .failure_detection import trust_elected
 from .losses import settle_losses
 from .messages import Header, Pong, Update
@@ -77,6 +78,9 @@ def take_slots(core: Core, claimant: NodeId, epoch: int, claimed: int) -> None:
     lost = before.my_shard_primary.slots & won
     if lost and before.my_shard_primary.id != claimant:
         core.lost[claimant] = core.lost.get(claimant, 0) | lost
+    # An unassigned slot may have keys here: after DELSLOTS, or after FORGET of the node it was being imported from.
+    if before.me.is_primary and (unassigned := won & ~before.assigned):
+        core.out.append(CountKeys(unassigned))
 
 
 def _follow_source(before: ClusterView, view: ClusterView) -> ClusterView:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import pytest
-from shardkv_testing.simulation.network import Cluster
+from shardkv_testing.simulation.network import BUS_PORT, PORT, Cluster
 
 from shardkv.cluster.orders import (
     AddSlots,
     BumpEpoch,
     DelSlots,
     Failover,
+    ForgetNode,
+    MeetNode,
     OfferSlots,
     SetSlotImporting,
     SetSlotMigrating,
@@ -97,6 +99,26 @@ def test_an_offer_may_be_withdrawn(cluster: Cluster) -> None:
     claim(cluster, "n1", 0, 0)
     cluster.until(lambda: cluster.view("n0").importing == {0: cluster.id("n1")}, 20, "n0 keeps what n1 lacks")
     assert operator.held("n0", 0) == {"key"}
+
+
+def test_keys_of_a_deleted_slot_are_marked_when_another_node_claims_it(cluster: Cluster) -> None:
+    Operator(cluster).put("n0", 0, ["key"])
+    assert cluster.order("n0", DelSlots(((0, 1),))) == OK
+    claim(cluster, "n1", 0, 1)
+    cluster.until(lambda: cluster.view("n0").importing == {0: cluster.id("n1")}, 20, "n0 keeps what n1 lacks")
+
+
+def test_imported_keys_are_marked_again_when_their_forgotten_source_returns(cluster: Cluster) -> None:
+    operator = Operator(cluster)
+    operator.put("n0", 0, ["key"])
+    assert cluster.order("n1", SetSlotImporting(0, cluster.id("n0"))) == OK
+    assert cluster.order("n0", SetSlotMigrating(0, cluster.id("n1"))) == OK
+    assert operator.migrate("n0", "n1", 0, "key")
+    assert cluster.order("n1", ForgetNode(cluster.id("n0"))) == OK
+    assert not cluster.view("n1").importing
+    cluster.wait(130)  # the ban on the forgotten node expires
+    assert cluster.order("n1", MeetNode(cluster.hosts["n0"].ip, PORT, BUS_PORT)) == OK
+    cluster.until(lambda: cluster.view("n1").importing == {0: cluster.id("n0")}, 20, "n1 keeps what n0 lacks")
 
 
 def test_a_primary_without_slots_follows_the_winner_when_its_last_key_has_gone(cluster: Cluster) -> None:

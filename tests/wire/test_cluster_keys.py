@@ -65,14 +65,14 @@ def all_somewhere(nodes: list[Node], after: str) -> None:
         assert not lost, f"{len(lost)} key(s) of slot {slot} are lost after: {after}"
 
 
-def mended(nodes: list[Node]) -> None:
+def mended(nodes: list[Node], *flags: str) -> None:
     """``redis-cli --cluster fix`` brings all keys to where clients find them."""
     deadline = time.monotonic() + 600
     place = addresses(nodes)[0]
     while not agree(place) or any(names_in(slot) - held(owner_of(nodes, slot), slot) for slot in SLOTS):
         assert time.monotonic() < deadline, redis_cli("--cluster", "check", place)
         subprocess.run(
-            ["redis-cli", "--cluster", "fix", place], input=YES, capture_output=True, timeout=600, check=False
+            ["redis-cli", "--cluster", "fix", place, *flags], input=YES, capture_output=True, timeout=600, check=False
         )
         all_somewhere(nodes, "redis-cli --cluster fix")
     wait_for(lambda: all(state_of(node) == "ok" for node in nodes), 30)
@@ -118,6 +118,18 @@ def test_a_slot_that_another_claims_keeps_its_keys(cluster_nodes: Start) -> None
         assert other("GET", first) == first
     mended(nodes)
     assert sorted(len(held(node, 100)) for node in nodes) == [0, 0, KEYS]
+
+
+def test_keys_of_a_deleted_slot_are_found_after_another_node_claims_it(cluster_nodes: Start) -> None:
+    nodes = cluster_nodes(3, **OPTIONS)
+    make(nodes)
+    filled(nodes)
+    loser, winner, _ = nodes
+    with loser.client() as client, winner.client() as other:
+        client.must("CLUSTER", "DELSLOTS", 100)
+        other.must("CLUSTER", "SETSLOT", 100, "NODE", id_of(winner))
+    wait_for(lambda: f"[100-<-{id_of(winner)}]" in redis_cli("-p", loser.port, "CLUSTER", "NODES"), 10)
+    mended(nodes)
 
 
 def test_a_node_that_lost_all_slots_but_has_keys_stays_a_primary(cluster_nodes: Start) -> None:
@@ -192,7 +204,7 @@ def interrupted(nodes: list[Node], dice: Random) -> str:
 
 @pytest.mark.parametrize("rounds", [2, pytest.param(40, marks=pytest.mark.long)])
 def test_no_key_is_lost_in_any_order_of_commands(cluster_nodes: Start, rounds: int) -> None:
-    # The short form repeats one history; the long one searches.
+    # The short form has a fixed seed: after a random FLUSHSLOTS, redis-cli needs minutes to assign each slot again.
     seed = int(os.environ.get("SEED") or (secrets.randbits(32) if rounds > 2 else 2))
     print(f"seed {seed}")
     dice = Random(seed)
@@ -211,7 +223,9 @@ def test_no_key_is_lost_in_any_order_of_commands(cluster_nodes: Start, rounds: i
             story.append(slip(nodes, dice) if dice.random() < 0.7 else interrupted(nodes, dice))
             print(story[-1])
             all_somewhere(nodes, "; ".join(story))
-        mended(nodes)
+        # As in Redis, SETSLOT STABLE clears the importing state even if keys remain. Only a search finds those.
+        cleared = any("STABLE" in step for step in story)
+        mended(nodes, *(["--cluster-search-multiple-owners"] if cleared else []))
 
 
 def test_keys_of_two_slots_are_refused_even_if_nothing_is_there() -> None:

@@ -316,10 +316,11 @@ class ClusterNode:
         self.hide()
 
     def _count_keys(self, slots: int) -> None:
-        """Report which of these lost slots hold keys. During loading, ``claim_loaded`` does that later."""
-        if not self._loading:
-            holds, going = self._engine.keys.databases.holds, self._dropping.slots
-            filled = bitmap_of(slot for slot in slots_of(slots) if slot not in going and holds(slot))
+        """Report which of these foreign slots hold keys. During loading, ``claim_loaded`` does that later."""
+        databases = self._engine.keys.databases
+        if not self._loading and any(database.live for database in databases.opened):
+            hidden = self._engine.sharding.hidden
+            filled = bitmap_of(slot for slot in slots_of(slots) if slot not in hidden and databases.holds(slot))
             if filled:
                 self.driver.submit(KeysLeft(filled))
         self.driver.submit(self._progress())
