@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 class LoneCluster:
     """Implements ``shardkv.state.ports.ClusterPort`` where there are no other nodes."""
 
-    lasting = True
+    persisted = True
     hesitates = False
 
     def __init__(self, engine: Engine, clock: Clock, seed: int) -> None:
@@ -54,7 +54,7 @@ class LoneCluster:
         self._route()
         return next(effect.reply for effect in effects if isinstance(effect, Answer))
 
-    def when_lasting(self, callback: Callable[[], None]) -> None:
+    def when_persisted(self, callback: Callable[[], None]) -> None:
         callback()
 
     def depart(self) -> None:

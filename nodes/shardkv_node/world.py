@@ -318,7 +318,7 @@ class NodeWorld:
     def delay_clients(self, seconds: float) -> None:
         """See World."""
         self.reactor.delay = seconds
-        self.reactor.hasten()  # end the current round
+        self.reactor.yield_soon()  # end the current round
 
     def log(self, level: str, text: str) -> None:
         """A line for the log."""

@@ -29,11 +29,11 @@ class ClusterPort(Protocol):
         """Run a CLUSTER subcommand that changes state. Returns its reply or a ReplyError."""
 
     @property
-    def lasting(self) -> bool:
+    def persisted(self) -> bool:
         """Whether the cluster state that this node is committed to is on disk."""
 
-    def when_lasting(self, callback: Callable[[], None]) -> None:
-        """Call back once ``lasting`` is true."""
+    def when_persisted(self, callback: Callable[[], None]) -> None:
+        """Call back once ``persisted`` is true."""
 
     def depart(self) -> None:
         """Keys are about to be migrated, so the open slots must be persisted."""

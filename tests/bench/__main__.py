@@ -49,25 +49,25 @@ BRIEF = {1: 30_000, 16: 240_000}
 
 
 def _logged(chosen: argparse.Namespace) -> list[str]:
-    with_log = logged.compare(_plan(chosen), _tell)
+    with_log = logged.compare(_plan(chosen), _progress)
     print(f"\n{logged.as_table(with_log)}")
     return logged.missed(with_log)
 
 
 def _conditions(chosen: argparse.Namespace) -> list[str]:
-    rows = conditions.compare(_plan(chosen), _tell)
+    rows = conditions.compare(_plan(chosen), _progress)
     print(f"\n{conditions.as_table(rows)}")
     return conditions.missed(rows)
 
 
 def _large_values(chosen: argparse.Namespace) -> list[str]:
-    rows = large_values.compare(_plan(chosen), _tell)
+    rows = large_values.compare(_plan(chosen), _progress)
     print(f"\n{conditions.as_table(rows)}")
     return large_values.missed(rows)
 
 
 def _sweep(chosen: argparse.Namespace) -> list[str]:
-    swept = sweep.measure(chosen.rounds or (1 if chosen.quick else 3), _tell, chosen.cases)
+    swept = sweep.measure(chosen.rounds or (1 if chosen.quick else 3), _progress, chosen.cases)
     if not swept:
         return [f"no request of --sweep matches {chosen.cases!r}"]
     print(f"\n{sweep.as_table(swept)}")
@@ -75,20 +75,20 @@ def _sweep(chosen: argparse.Namespace) -> list[str]:
 
 
 def _threads(chosen: argparse.Namespace) -> list[str]:
-    rows = threads.compare(_plan(chosen), _tell)
+    rows = threads.compare(_plan(chosen), _progress)
     print(f"\n{threads.as_table(rows)}")
     return threads.missed(rows)
 
 
 def _replicated(chosen: argparse.Namespace) -> list[str]:
-    followed = replicated.compare(_plan(chosen), _tell)
-    syncs = replicated.full_syncs(replicated.KEYS // (10 if chosen.quick else 1), chosen.rounds or 1, _tell)
+    followed = replicated.compare(_plan(chosen), _progress)
+    syncs = replicated.full_syncs(replicated.KEYS // (10 if chosen.quick else 1), chosen.rounds or 1, _progress)
     print(f"\n{replicated.as_table(followed, syncs)}")
     return replicated.missed(followed, syncs)
 
 
 def _durable(chosen: argparse.Namespace) -> list[str]:
-    prices = durable.compare(_plan(chosen), _tell)
+    prices = durable.compare(_plan(chosen), _progress)
     print(f"\n{durable.as_table(prices)}")
     return durable.missed(prices)
 
@@ -96,48 +96,48 @@ def _durable(chosen: argparse.Namespace) -> list[str]:
 def _snapshots(chosen: argparse.Namespace) -> list[str]:
     scale = 10 if chosen.quick else 1
     rounds = chosen.rounds or (1 if chosen.quick else 3)
-    works = snapshots.compare(snapshots.KEYS // scale, rounds, _tell)
-    works.append(snapshots.compare_logs(snapshots.KEYS // scale, rounds, _tell))
-    felt = snapshots.feel(snapshots.KEYS_IN_BACKGROUND // scale, _tell)
+    works = snapshots.compare(snapshots.KEYS // scale, rounds, _progress)
+    works.append(snapshots.compare_logs(snapshots.KEYS // scale, rounds, _progress))
+    felt = snapshots.feel(snapshots.KEYS_IN_BACKGROUND // scale, _progress)
     print(f"\n{snapshots.as_table(works, felt)}")
     return snapshots.missed(works, felt)
 
 
 def _scripts(chosen: argparse.Namespace) -> list[str]:
-    scripted, each = scripts.compare(_plan(chosen), _tell), scripts.cache_bytes(_tell)
+    scripted, each = scripts.compare(_plan(chosen), _progress), scripts.cache_bytes(_progress)
     print(f"\n{scripts.as_table(scripted, each)}")
     return scripts.missed(scripted, each)
 
 
 def _bulk(chosen: argparse.Namespace) -> list[str]:
-    rows = bulk.compare(chosen.rounds or (1 if chosen.quick else 5), _tell)
+    rows = bulk.compare(chosen.rounds or (1 if chosen.quick else 5), _progress)
     print(f"\n{bulk.as_table(rows)}")
     return bulk.missed(rows)
 
 
 def _memory(chosen: argparse.Namespace) -> list[str]:
-    grown = memory.compare(memory.data(0.1 if chosen.quick else 1.0), _tell, chosen.beside or ())
+    grown = memory.compare(memory.data(0.1 if chosen.quick else 1.0), _progress, chosen.beside or ())
     print(f"\n{memory.as_table(grown)}")
     return memory.missed(grown)
 
 
 def _costs(chosen: argparse.Namespace) -> list[str]:
-    rows = costs.measure(costs.SIZES[:2] if chosen.quick else costs.SIZES, _tell)
+    rows = costs.measure(costs.SIZES[:2] if chosen.quick else costs.SIZES, _progress)
     print(f"\n{costs.as_table(rows)}")
     return costs.missed(rows)
 
 
 def _stalls(chosen: argparse.Namespace) -> list[str]:
     scale = 10 if chosen.quick else 1
-    waits = stalls.measure(stalls.cases(stalls.ELEMENTS // scale, stalls.KEYS // scale), _tell)
+    waits = stalls.measure(stalls.cases(stalls.ELEMENTS // scale, stalls.KEYS // scale), _progress)
     print(f"\n{stalls.as_table(waits)}")
     return stalls.missed(waits)
 
 
 def _eviction(chosen: argparse.Namespace) -> list[str]:
     scale = 10 if chosen.quick else 1
-    hits, full = eviction.hit_rates(scale, _tell), eviction.fullness(scale // 5 or 1, _tell)
-    costs_of_it = eviction.prices(_plan(chosen), _tell)
+    hits, full = eviction.hit_rates(scale, _progress), eviction.fullness(scale // 5 or 1, _progress)
+    costs_of_it = eviction.prices(_plan(chosen), _progress)
     print(f"\n{eviction.as_table(hits, full, costs_of_it)}")
     return eviction.missed(hits, full, costs_of_it)
 
@@ -145,9 +145,13 @@ def _eviction(chosen: argparse.Namespace) -> list[str]:
 def _clustered(chosen: argparse.Namespace) -> list[str]:
     rounds = chosen.rounds or (1 if chosen.quick else 3)
     plan = _plan(chosen)
-    pairs = [*clustered.throughput(plan, _tell), *clustered.forwarded(plan, _tell), *clustered.reshard(rounds, _tell)]
-    pairs.append(clustered.rebalance(_tell))
-    whole, waited = clustered.atomic(rounds, _tell)
+    pairs = [
+        *clustered.throughput(plan, _progress),
+        *clustered.forwarded(plan, _progress),
+        *clustered.reshard(rounds, _progress),
+    ]
+    pairs.append(clustered.rebalance(_progress))
+    whole, waited = clustered.atomic(rounds, _progress)
     print(f"\n{clustered.as_table([*pairs, whole], waited)}")
     return clustered.missed([*pairs, whole], waited)
 
@@ -159,7 +163,7 @@ def _rest(chosen: argparse.Namespace) -> list[str]:
 
 
 def _vectors(chosen: argparse.Namespace) -> list[str]:
-    rows = vectors.compare(vectors.ELEMENTS // (10 if chosen.quick else 1), _tell)
+    rows = vectors.compare(vectors.ELEMENTS // (10 if chosen.quick else 1), _progress)
     print(f"\n{vectors.as_table(rows)}")
     return vectors.missed(rows)
 
@@ -168,39 +172,39 @@ def _modules(chosen: argparse.Namespace) -> list[str]:
     cases = modules.cases(chosen.cases)
     if not cases:
         return [f"no case of --modules matches {chosen.cases!r}"]
-    rows = modules.compare(cases, chosen.rounds or (1 if chosen.quick else 3), 10 if chosen.quick else 1, _tell)
+    rows = modules.compare(cases, chosen.rounds or (1 if chosen.quick else 3), 10 if chosen.quick else 1, _progress)
     print(f"\n{modules.as_table(rows)}")
     return modules.missed(rows)
 
 
 def _retention(chosen: argparse.Namespace) -> list[str]:
-    result = retention.measure(retention.SERIES // (10 if chosen.quick else 1), _tell)
+    result = retention.measure(retention.SERIES // (10 if chosen.quick else 1), _progress)
     print(f"\n{retention.as_text(result)}")
     return retention.missed(result)
 
 
 def _search(chosen: argparse.Namespace) -> list[str]:
-    rows = search.compare(search.DOCUMENTS // (10 if chosen.quick else 1), chosen.rounds or 5, _tell)
+    rows = search.compare(search.DOCUMENTS // (10 if chosen.quick else 1), chosen.rounds or 5, _progress)
     print(f"\n{modules.as_table(rows)}")
     return modules.missed(rows)
 
 
 def _search_scale(chosen: argparse.Namespace) -> list[str]:
-    rows = search_scale.measure(search_scale.DOCUMENTS // (10 if chosen.quick else 1), _tell)
+    rows = search_scale.measure(search_scale.DOCUMENTS // (10 if chosen.quick else 1), _progress)
     print(f"\n{search_scale.as_table(rows)}")
     return search_scale.missed(rows)
 
 
 def _fixtures(chosen: argparse.Namespace) -> list[str]:
-    waits = fixtures.measure(_tell)
+    waits = fixtures.measure(_progress)
     print(f"\n{fixtures.as_table(waits)}")
-    rows = beside_fakeredis.measure(chosen.rounds or (1 if chosen.quick else 3), _tell)
+    rows = beside_fakeredis.measure(chosen.rounds or (1 if chosen.quick else 3), _progress)
     print(f"\n{beside_fakeredis.as_table(rows)}")
     return fixtures.missed(waits) + beside_fakeredis.missed(rows)
 
 
 def _watching(chosen: argparse.Namespace) -> list[str]:
-    works = watching.measure(_tell)
+    works = watching.measure(_progress)
     print(f"\n{watching.as_table(works)}")
     return watching.missed(works)
 
@@ -288,10 +292,10 @@ def _speed(chosen: argparse.Namespace, names: Sequence[str]) -> list[str]:
     wanted = chosen.tests or (QUICK if chosen.quick else names)
     workloads = [workload for workload in WORKLOADS if workload.name in wanted]
     if chosen.beside:
-        results = beside.compare(chosen.beside, workloads, _plan(chosen), _tell)
+        results = beside.compare(chosen.beside, workloads, _plan(chosen), _progress)
         print((beside.as_json if chosen.json else beside.as_markdown)(results))
         return beside.missed(results)
-    rows, skipped = side_by_side(workloads, _plan(chosen), LEAST, _tell)
+    rows, skipped = side_by_side(workloads, _plan(chosen), LEAST, _progress)
     complaints = missed(rows)
     if chosen.json:
         print(as_json(rows, skipped, complaints))
@@ -310,8 +314,8 @@ def _plan(chosen: argparse.Namespace) -> Plan:
     )
 
 
-def _tell(progress: str) -> None:
-    print(progress, file=sys.stderr, flush=True)
+def _progress(line: str) -> None:
+    print(line, file=sys.stderr, flush=True)
 
 
 if __name__ == "__main__":

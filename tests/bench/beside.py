@@ -52,7 +52,7 @@ def server_kind(program: str) -> type[Server]:
 
 
 def compare(
-    kinds: Sequence[type[Server]], workloads: Sequence[Workload], plan: Plan, tell: Callable[[str], None]
+    kinds: Sequence[type[Server]], workloads: Sequence[Workload], plan: Plan, progress: Callable[[str], None]
 ) -> list[Result]:
     """Measure a node, redis-server and ``kinds``. Each test runs on all of them in a row, in rotating order."""
     kinds = [Node, Redis, *kinds]
@@ -66,7 +66,7 @@ def compare(
         for depth in plan.requests:
             taken: dict[tuple[Workload, Server], list[Sample]] = {}
             for turn in range(plan.rounds):
-                tell(f"depth {depth}, round {turn + 1}")
+                progress(f"depth {depth}, round {turn + 1}")
                 for server in servers:
                     prepare(server, workloads)
                 for number, workload in enumerate(workloads):

@@ -79,11 +79,11 @@ def _costs(library: str) -> list[float]:
         return [*map(float, (folder / "costs").read_text().split()), _pytest(folder, _SUITE.format(**names))]
 
 
-def measure(rounds: int, tell: Callable[[str], None]) -> list[Cost]:
+def measure(rounds: int, progress: Callable[[str], None]) -> list[Cost]:
     """The rows; of each figure the best round counts."""
     runs: dict[str, list[list[float]]] = {library: [] for library in _CLIENTS}
     for library in list(_CLIENTS) * rounds:
-        tell(f"tests on {library}")
+        progress(f"tests on {library}")
         runs[library].append(_costs(library))
     return [
         Cost(what, **{library: min(run[row] for run in runs[library]) for library in _CLIENTS})

@@ -53,12 +53,12 @@ class Row:
         return self.ours / self.theirs
 
 
-def compare(rounds: int, tell: Callable[[str], None]) -> list[Row]:
+def compare(rounds: int, progress: Callable[[str], None]) -> list[Row]:
     """Measure both servers alternately."""
     with Node(**SETTINGS) as ours, Redis(**SETTINGS) as theirs:
         rows = []
         for what, (data, lines) in REQUESTS.items():
-            tell(f"{COMMANDS:,} {what}")
+            progress(f"{COMMANDS:,} {what}")
             seconds: dict[Server, list[float]] = {ours: [], theirs: []}
             for turn in range(rounds):
                 for server in (ours, theirs) if turn % 2 == 0 else (theirs, ours):

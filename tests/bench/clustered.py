@@ -91,14 +91,14 @@ def _id(node: Server) -> str:
 # redis-benchmark ------------------------------------------------------------------------------------------------------
 
 
-def throughput(plan: Plan, tell: Callable[[str], None]) -> list[Pair]:
+def throughput(plan: Plan, progress: Callable[[str], None]) -> list[Pair]:
     """SET and GET over two nodes, over two of Redis Cluster, and on one redis-server."""
     with cluster(Node, 2) as nodes, cluster(Redis, 2) as others, Redis(**SETTINGS) as alone:
         pairs = []
         for depth, test in itertools.product(plan.requests, TESTS):
             runs: list[tuple[float, float, float]] = []
             for turn in range(plan.rounds):
-                tell(f"cluster: {test}, depth {depth}, round {turn + 1}")
+                progress(f"cluster: {test}, depth {depth}, round {turn + 1}")
                 of_two = (_benchmark(two, test, depth, plan, "--cluster") for two in (nodes, others))
                 runs.append((*of_two, _benchmark([alone], test, depth, plan)))  # type: ignore[arg-type]  # two and one
             ours, two, one = (statistics.median(figures) for figures in zip(*runs, strict=True))
@@ -108,7 +108,7 @@ def throughput(plan: Plan, tell: Callable[[str], None]) -> list[Pair]:
     return pairs
 
 
-def forwarded(plan: Plan, tell: Callable[[str], None]) -> list[Pair]:
+def forwarded(plan: Plan, progress: Callable[[str], None]) -> list[Pair]:
     """GET forwarded by ``cluster-proxy``, compared with GET on the owner."""
     request = ("get", f"{{{_TAG}}}__rand_int__")
     with cluster(Node, 2) as nodes:
@@ -120,7 +120,7 @@ def forwarded(plan: Plan, tell: Callable[[str], None]) -> list[Pair]:
         for depth in plan.requests:
             runs: list[tuple[float, float]] = []
             for turn in range(plan.rounds):
-                tell(f"forwarded: get, depth {depth}, round {turn + 1}")
+                progress(f"forwarded: get, depth {depth}, round {turn + 1}")
                 runs.append((_run([other], depth, plan, *request), _run([owner], depth, plan, *request)))
             there, here = (statistics.median(figures) for figures in zip(*runs, strict=True))
             pairs.append(Pair(f"get, forwarded, depth {depth}", "rps", there, here, "the owner", FORWARDED[depth]))
@@ -172,14 +172,14 @@ def _served(client: Client) -> int:
 # slots that move -----------------------------------------------------------------------------------------------------
 
 
-def reshard(rounds: int, tell: Callable[[str], None]) -> tuple[Pair, Pair]:
+def reshard(rounds: int, progress: Callable[[str], None]) -> tuple[Pair, Pair]:
     """Keys per second of ``redis-cli --cluster reshard``, and slots per second where they are empty."""
     speeds: dict[type[Server], list[float]] = {Node: [], Redis: []}
     empty: dict[type[Server], list[float]] = {Node: [], Redis: []}
     for kind, found in speeds.items():
         with cluster(kind, 3) as nodes:
             for turn in range(rounds):
-                tell(f"reshard: {kind.__name__.lower()}, round {turn + 1}")
+                progress(f"reshard: {kind.__name__.lower()}, round {turn + 1}")
                 found.append(_SLOTS * _KEYS / _reshard_once(nodes, turn))
                 empty[kind].append(_EMPTY_SLOTS / _reshard(nodes, _EMPTY_SLOTS))
     ours, theirs = (statistics.median(found) for found in speeds.values())
@@ -210,11 +210,11 @@ def _reshard(nodes: list[Server], slots: int) -> float:
     return time.monotonic() - started
 
 
-def rebalance(tell: Callable[[str], None]) -> Pair:
+def rebalance(progress: Callable[[str], None]) -> Pair:
     """Slots per second while ``redis-cli --cluster rebalance`` gives a quarter of the slots, all empty, to one node."""
     speeds = []
     for kind in (Node, Redis):
-        tell(f"rebalance: {kind.__name__.lower()}")
+        progress(f"rebalance: {kind.__name__.lower()}")
         with cluster(kind, 4) as nodes:
             command = ["redis-cli", "--cluster", "rebalance", f"127.0.0.1:{nodes[0].port}"]
             command += ["--cluster-weight", f"{_id(nodes[0])}=3"]
@@ -224,7 +224,7 @@ def rebalance(tell: Callable[[str], None]) -> Pair:
     return Pair("rebalance, 4,096 slots", "slots/s", speeds[0], speeds[1], "redis-server", EMPTY)
 
 
-def atomic(rounds: int, tell: Callable[[str], None]) -> tuple[Pair, float]:
+def atomic(rounds: int, progress: Callable[[str], None]) -> tuple[Pair, float]:
     """Keys per second of CLUSTER MIGRATESLOTS, and the longest time that writes waited for ours (milliseconds)."""
     speeds: dict[type[Server], list[float]] = {Node: [], Valkey: []}
     waited = 0.0
@@ -234,7 +234,7 @@ def atomic(rounds: int, tell: Callable[[str], None]) -> tuple[Pair, float]:
                 for start in range(0, _ATOMIC_KEYS, 500):
                     client.must("MSET", *(w for n in range(start, start + 500) for w in (f"{{b}}{n}", _VALUE)))
             for turn in range(rounds):
-                tell(f"atomic migration: {kind.__name__.lower()}, round {turn + 1}")
+                progress(f"atomic migration: {kind.__name__.lower()}, round {turn + 1}")
                 found.append(_migrate_once(nodes[turn % 2], nodes[(turn + 1) % 2]))
             if kind is Node:
                 waited = max(_waits(nodes[:2]))

@@ -52,12 +52,12 @@ CONDITIONS: Final = (
 )
 
 
-def compare(plan: Plan, tell: Callable[[str], None]) -> list[Row]:
+def compare(plan: Plan, progress: Callable[[str], None]) -> list[Row]:
     """Measures all conditions."""
-    return [row for condition in CONDITIONS for row in _rows(condition, plan, tell)] + _mixed(plan, tell)
+    return [row for condition in CONDITIONS for row in _rows(condition, plan, progress)] + _mixed(plan, progress)
 
 
-def _rows(condition: Condition, plan: Plan, tell: Callable[[str], None]) -> list[Row]:
+def _rows(condition: Condition, plan: Plan, progress: Callable[[str], None]) -> list[Row]:
     options = SETTINGS | condition.options
     with ExitStack() as stack:
         servers = stack.enter_context(Node(**options)), stack.enter_context(Redis(**options))
@@ -67,21 +67,21 @@ def _rows(condition: Condition, plan: Plan, tell: Callable[[str], None]) -> list
         rows = []
         for depth in plan.requests:
             for workload in condition.workloads:
-                tell(f"{condition.name}: {workload.name}, depth {depth}")
+                progress(f"{condition.name}: {workload.name}, depth {depth}")
                 measure = partial(run, workload=workload, depth=depth, plan=plan, clients=condition.clients)
                 ours, theirs = in_turns(*servers, plan.rounds, measure, LEAST[depth])
                 rows.append(Row(f"{condition.name}: {workload.name}", depth, ours, theirs))
         return rows
 
 
-def _mixed(plan: Plan, tell: Callable[[str], None]) -> list[Row]:
+def _mixed(plan: Plan, progress: Callable[[str], None]) -> list[Row]:
     """Pipelines of different commands, which redis-benchmark does not send."""
     rows = []
     with Node(**SETTINGS) as node, Redis(**SETTINGS) as redis:
         for depth in plan.requests:
             for clients in (CLIENTS, 1):
                 name = "mixed pipeline" if clients > 1 else "mixed pipeline, alone"
-                tell(f"a {name}, depth {depth}")
+                progress(f"a {name}, depth {depth}")
                 measure = partial(_send_mixed, depth=depth, clients=clients, count=plan.requests[depth] // 2)
                 ours, theirs = in_turns(node, redis, plan.rounds, measure, LEAST[depth])
                 rows.append(Row(name, depth, ours, theirs))

@@ -339,11 +339,11 @@ COSTS: Final = (
 )
 
 
-def measure(sizes: Sequence[int] = SIZES, tell: Callable[[str], None] = lambda line: None) -> list[Row]:
+def measure(sizes: Sequence[int] = SIZES, progress: Callable[[str], None] = lambda line: None) -> list[Row]:
     """All costs at all sizes."""
     times: dict[str, dict[int, float]] = {cost.name: {} for cost in COSTS}
     for size in sizes:
-        tell(f"costs at {size:,}")
+        progress(f"costs at {size:,}")
         subject = Subject(size)
         for cost in sorted(COSTS, key=lambda cost: cost.takes):
             subject.need(cost.needs)

@@ -35,7 +35,7 @@ class Price:
         return self.quorum.rps / self.local.rps
 
 
-def compare(plan: Plan, tell: Callable[[str], None]) -> list[Price]:
+def compare(plan: Plan, progress: Callable[[str], None]) -> list[Price]:
     """Measure a single client for latency, then the usual number for throughput."""
     prices = []
     with (
@@ -48,7 +48,7 @@ def compare(plan: Plan, tell: Callable[[str], None]) -> list[Price]:
         for clients, depth in ((1, 1), *((CLIENTS, depth) for depth in plan.requests)):
             samples: dict[str, list[Sample]] = {"local": [], "quorum": []}
             for turn in range(max(plan.rounds, ROUNDS)):
-                tell(f"durability: {clients} clients, depth {depth}, round {turn + 1}")
+                progress(f"durability: {clients} clients, depth {depth}, round {turn + 1}")
                 for durability in samples if turn % 2 == 0 else reversed(samples):
                     _switch(client, other, durability)
                     count = {depth: plan.requests.get(depth, 100_000) // (10 if clients == 1 else 1)}

@@ -106,13 +106,13 @@ def trace(requests: int, keys: int, seed: int = 1) -> list[int]:
     return [names[bisect(sums, rng.random() * sums[-1])] for _ in range(requests)]
 
 
-def hit_rates(scale: int, tell: Callable[[str], None]) -> list[Hits]:
+def hit_rates(scale: int, progress: Callable[[str], None]) -> list[Hits]:
     """Play the trace to both servers under both policies; all sizes are divided by ``scale``."""
     asked = trace(REQUESTS // scale, KEYS // scale)
     found = []
     for policy in ("allkeys-lru", "allkeys-lfu"):
         for kind in (Node, Redis):
-            tell(f"hit rate: {kind.__name__.lower()}, {policy}")
+            progress(f"hit rate: {kind.__name__.lower()}, {policy}")
             with kind(**SETTINGS, maxmemory="10gb", maxmemory_policy=policy, maxmemory_samples=SAMPLES) as server:
                 found.append(_play(server, kind.__name__.lower(), policy, asked, HELD // scale))
     return found
@@ -171,10 +171,10 @@ def _used(client: Client) -> int:
 # ---- memory
 
 
-def fullness(scale: int, tell: Callable[[str], None]) -> Fullness:
+def fullness(scale: int, progress: Callable[[str], None]) -> Fullness:
     """Write four times the limit at full speed, and sample the memory."""
     limit = LIMIT // scale
-    tell(f"memory at full write load, limit {limit >> 20} MB")
+    progress(f"memory at full write load, limit {limit >> 20} MB")
     with Node(**SETTINGS, maxmemory=limit, maxmemory_policy="allkeys-lru") as server, server.client() as client:
         before = resident(server.pid)
         done = threading.Event()
@@ -214,18 +214,18 @@ def _sizes(count: int) -> Iterator[tuple[bytes, ...]]:
 # ---- throughput
 
 
-def prices(plan: Plan, tell: Callable[[str], None]) -> list[Price]:
+def prices(plan: Plan, progress: Callable[[str], None]) -> list[Price]:
     """Measure SET of new keys on both servers."""
-    return [price for kind in (Node, Redis) for price in _prices(kind, plan, tell)]
+    return [price for kind in (Node, Redis) for price in _prices(kind, plan, progress)]
 
 
-def _prices(kind: type[Server], plan: Plan, tell: Callable[[str], None]) -> list[Price]:
+def _prices(kind: type[Server], plan: Plan, progress: Callable[[str], None]) -> list[Price]:
     name = kind.__name__.lower()
     found = []
     for depth in plan.requests:
         samples: dict[str, list[Sample]] = {"free": [], "accounted": [], "evicting": []}
         for turn in range(max(plan.rounds, ROUNDS)):
-            tell(f"SET of new keys: {name}, depth {depth}, round {turn + 1}")
+            progress(f"SET of new keys: {name}, depth {depth}, round {turn + 1}")
             for limit in samples:
                 with kind(**SETTINGS, maxmemory_policy="allkeys-lru") as server, server.client() as client:
                     if limit != "free":

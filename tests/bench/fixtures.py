@@ -55,7 +55,7 @@ def _run(program: str) -> tuple[float, float]:
     return first, statistics.median(others)
 
 
-def measure(tell: Callable[[str], None]) -> list[Wait]:
+def measure(progress: Callable[[str], None]) -> list[Wait]:
     """The rows, each in a process of its own."""
     rows = []
     for what, program, most, most_next in (
@@ -83,7 +83,7 @@ def measure(tell: Callable[[str], None]) -> list[Wait]:
             0.4,
         ),
     ):
-        tell(what)
+        progress(what)
         rows.append(Wait(what, *_run(program), most, most_next))
     return rows
 

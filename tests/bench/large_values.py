@@ -20,13 +20,13 @@ _KEYS: Final = 100
 _CLIENTS: Final = 10
 
 
-def compare(plan: Plan, tell: Callable[[str], None]) -> list[Row]:
+def compare(plan: Plan, progress: Callable[[str], None]) -> list[Row]:
     """Measure both servers alternately with each size."""
     rows = []
     with Node(**SETTINGS) as node, Redis(**SETTINGS) as redis:
         for kilobytes in KILOBYTES:
             for test in ("set", "get"):
-                tell(name := f"{test} of {kilobytes} KB")
+                progress(name := f"{test} of {kilobytes} KB")
                 workload = Workload(test, (), weight=kilobytes, size=kilobytes * 1000)
                 measure = partial(run, workload=workload, depth=_DEPTH, plan=plan, keyspace=_KEYS, clients=_CLIENTS)
                 rows.append(Row(name, _DEPTH, *in_turns(node, redis, plan.rounds, measure, 0)))

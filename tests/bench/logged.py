@@ -33,12 +33,12 @@ class Cost:
         return 1.0 - self.without.cpu_us / self.with_log.cpu_us
 
 
-def compare(plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
+def compare(plan: Plan, progress: Callable[[str], None]) -> list[Cost]:
     """Measure both servers."""
-    return [cost for kind in (Node, Redis) for cost in _costs(kind, plan, tell)]
+    return [cost for kind in (Node, Redis) for cost in _costs(kind, plan, progress)]
 
 
-def _costs(kind: type[Server], plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
+def _costs(kind: type[Server], plan: Plan, progress: Callable[[str], None]) -> list[Cost]:
     with kind(**SETTINGS) as without, kind(**(SETTINGS | {"appendonly": "yes"})) as with_log:
         servers = (without, with_log)
         if plan.pin:
@@ -48,7 +48,7 @@ def _costs(kind: type[Server], plan: Plan, tell: Callable[[str], None]) -> list[
         for depth in plan.requests:
             samples: dict[Server, list[Sample]] = {without: [], with_log: []}
             for turn in range(max(plan.rounds, ROUNDS)):
-                tell(f"log of writes: {kind.__name__.lower()}, depth {depth}, round {turn + 1}")
+                progress(f"log of writes: {kind.__name__.lower()}, depth {depth}, round {turn + 1}")
                 for server in servers if turn % 2 == 0 else servers[::-1]:
                     samples[server].append(run(server, BY_NAME["set"], depth, plan))
             costs.append(Cost(kind.__name__.lower(), depth, median(samples[without]), median(samples[with_log])))

@@ -83,7 +83,7 @@ def in_turns(
 
 
 def side_by_side(
-    workloads: Sequence[Workload], plan: Plan, least: float, tell: Callable[[str], None]
+    workloads: Sequence[Workload], plan: Plan, least: float, progress: Callable[[str], None]
 ) -> tuple[list[Row], list[str]]:
     """Measures both servers as ``in_turns`` does, all tests in each round, and returns the rows and the names of the
     tests that the node doesn't support.
@@ -104,7 +104,9 @@ def side_by_side(
                     asked = [load for load in known if _row(load, depth, *taken[load].values()).ratio < least]
                 if not asked:
                     break
-                tell(f"depth {depth}, round {turn + 1}" + (": " + ", ".join(w.name for w in asked)) * (asked != known))
+                progress(
+                    f"depth {depth}, round {turn + 1}" + (": " + ", ".join(w.name for w in asked)) * (asked != known)
+                )
                 for server in servers:
                     prepare(server, known)
                 for workload in asked:

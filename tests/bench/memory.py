@@ -119,12 +119,14 @@ def data(scale: float = 1.0) -> list[Data]:
     ]
 
 
-def compare(wanted: Sequence[Data], tell: Callable[[str], None], beside: Sequence[type[Server]] = ()) -> list[Growth]:
+def compare(
+    wanted: Sequence[Data], progress: Callable[[str], None], beside: Sequence[type[Server]] = ()
+) -> list[Growth]:
     """Fills a fresh node, redis-server and server of each kind in ``beside`` with each of ``wanted``."""
     kinds: list[type[Server]] = [Node, Redis, *beside]
     rows = []
     for one in wanted:
-        tell(f"memory of {one.name}")
+        progress(f"memory of {one.name}")
         with ExitStack() as stack:
             servers = [stack.enter_context(kind(**SETTINGS)) for kind in kinds]
             before = [_fill(server, one) for server in servers]

@@ -169,15 +169,15 @@ def cases(wanted: str = "") -> list[Speed | Memory]:
     return [case for case in found if wanted.lower() in case.name.lower()]
 
 
-def compare(chosen: Sequence[Speed | Memory], rounds: int, scale: int, tell: Callable[[str], None]) -> list[Row]:
+def compare(chosen: Sequence[Speed | Memory], rounds: int, scale: int, progress: Callable[[str], None]) -> list[Row]:
     """Measures the cases, with their counts divided by ``scale``. Times are medians of ``rounds`` runs."""
     if not RedisStack.program:
-        tell("SHARDKV_REDIS_STACK is not set: measuring shardkv alone")
+        progress("SHARDKV_REDIS_STACK is not set: measuring shardkv alone")
     rows: list[Row] = []
     loaded = None
     with both_servers() as servers:
         for case in chosen:
-            tell(case.name)
+            progress(case.name)
             if isinstance(case, Memory):
                 rows.append(_memory(case, scale))
                 continue

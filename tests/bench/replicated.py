@@ -57,12 +57,12 @@ class FullSync:
     seconds: float
 
 
-def compare(plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
+def compare(plan: Plan, progress: Callable[[str], None]) -> list[Cost]:
     """Measure SET on both servers."""
-    return [cost for kind in (Node, Redis) for cost in _costs(kind, plan, tell)]
+    return [cost for kind in (Node, Redis) for cost in _costs(kind, plan, progress)]
 
 
-def _costs(kind: type[Server], plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
+def _costs(kind: type[Server], plan: Plan, progress: Callable[[str], None]) -> list[Cost]:
     name = kind.__name__.lower()
     with kind(**_OPTIONS) as alone, kind(**_OPTIONS) as followed, kind(**_OPTIONS) as replica:
         if plan.pin:
@@ -76,7 +76,7 @@ def _costs(kind: type[Server], plan: Plan, tell: Callable[[str], None]) -> list[
                 samples: dict[Server, list[Sample]] = {alone: [], followed: []}
                 lags, replica_us = [], []
                 for turn in range(max(plan.rounds, ROUNDS)):
-                    tell(f"a replica: {name}, depth {depth}, round {turn + 1}")
+                    progress(f"a replica: {name}, depth {depth}, round {turn + 1}")
                     for server in (alone, followed) if turn % 2 == 0 else (followed, alone):
                         before = cpu_seconds(replica)
                         samples[server].append(run(server, BY_NAME["set"], depth, plan))
@@ -104,7 +104,7 @@ def _seconds_behind(primary: Client, replica: Client) -> float:
     return time.monotonic() - started
 
 
-def full_syncs(keys: int, rounds: int, tell: Callable[[str], None]) -> list[FullSync]:
+def full_syncs(keys: int, rounds: int, progress: Callable[[str], None]) -> list[FullSync]:
     """Measure full synchronisations of both servers."""
     found = []
     for kind in (Node, Redis):
@@ -117,7 +117,7 @@ def full_syncs(keys: int, rounds: int, tell: Callable[[str], None]) -> list[Full
                 client.must(*words)
             seconds = []
             for turn in range(rounds):
-                tell(f"full synchronisation: {name}, round {turn + 1}")
+                progress(f"full synchronisation: {name}, round {turn + 1}")
                 with kind(**_OPTIONS) as replica, replica.client() as other:
                     started = time.monotonic()
                     link_to(primary, other, 120)

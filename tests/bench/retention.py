@@ -30,7 +30,7 @@ class Result:
     worked_ms: float
 
 
-def measure(series: int, tell: Callable[[str], None]) -> Result:
+def measure(series: int, progress: Callable[[str], None]) -> Result:
     """Fills the series in turns. Housekeeping falls between the ends of two pipelines, so none is missed."""
     heads = [b"*4" + request("TS.ADD", f"sensor:{number}")[2:] for number in range(series)]
     batches = [[*heads[first : first + PIPELINE], b""] for first in range(0, series, PIPELINE)]
@@ -47,7 +47,7 @@ def measure(series: int, tell: Callable[[str], None]) -> Result:
                 before, worked = worked, cpu_seconds(node)
                 worst = max(worst, worked - before)
             if second % (SAMPLES // 4) == 0:
-                tell(f"retention: {second * series:,} samples")
+                progress(f"retention: {second * series:,} samples")
                 megabytes.append(resident_bytes(node) / 1e6)
         replies.close()
     return Result(megabytes, 1000 * worst)

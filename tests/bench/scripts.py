@@ -53,7 +53,7 @@ def _library(script: str) -> str:
     return f"#!lua name={_sha(script)}\nredis.register_function('{_sha(script)}', function(KEYS) {script} end)"
 
 
-def compare(plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
+def compare(plan: Plan, progress: Callable[[str], None]) -> list[Cost]:
     """Measure both servers alternately."""
     with Node(**SETTINGS) as ours, Redis(**SETTINGS) as theirs:
         servers: tuple[Server, Server] = (ours, theirs)
@@ -70,7 +70,7 @@ def compare(plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
             for name, script in SCRIPTS.items():
                 key = "text" if "get" in script else "number"
                 for command in ("EVALSHA", "FCALL"):
-                    tell(f"scripts: {command} of {name}, depth {depth}")
+                    progress(f"scripts: {command} of {name}, depth {depth}")
                     workload = Workload(name, (command, _sha(script), "1", key), weight=2 if name == "one GET" else 10)
                     measure = partial(run, workload=workload, depth=depth, plan=plan)
                     samples = in_turns(ours, theirs, plan.rounds, measure, 1 / MOST[name])
@@ -78,9 +78,9 @@ def compare(plan: Plan, tell: Callable[[str], None]) -> list[Cost]:
         return costs
 
 
-def cache_bytes(tell: Callable[[str], None]) -> float:
+def cache_bytes(progress: Callable[[str], None]) -> float:
     """Resident bytes per script loaded with SCRIPT LOAD."""
-    tell(f"scripts: {CACHED} in the cache")
+    progress(f"scripts: {CACHED} in the cache")
     with Node(**SETTINGS) as node, node.client() as client:
         client.must("EVAL", "return 1", 0)
         before = _resident(node)

@@ -112,9 +112,9 @@ def _queries(servers: list[Server], rounds: int) -> Iterator[Row]:
         yield Row(name, "µs", 1.0, *map(median, zip(*taken, strict=True)))
 
 
-def compare(count: int, rounds: int, tell: Callable[[str], None]) -> list[Row]:
+def compare(count: int, rounds: int, progress: Callable[[str], None]) -> list[Row]:
     """Measures shardkv and, if ``SHARDKV_REDIS_STACK`` is set, Redis Stack. They take turns, since the speed of a
     shared machine changes from minute to minute. A query's time is the median of ``rounds`` turns."""
     with both_servers() as servers:
-        tell(f"{count:,} documents")
+        progress(f"{count:,} documents")
         return [*_writes(servers, count), *_queries(servers, rounds)]

@@ -136,11 +136,11 @@ def _other_writes() -> Iterator[Figure]:
             yield Figure(f"cost outside of an index, against none: {name}", median(ratios), MOST_LOSS)
 
 
-def measure(count: int, tell: Callable[[str], None]) -> list[Figure]:
+def measure(count: int, progress: Callable[[str], None]) -> list[Figure]:
     """All figures, with up to ``count`` documents."""
     figures = []
     for figure in chain(_large_index(count), _other_writes()):
-        tell(f"{figure.name}: {figure.value:.2f}")
+        progress(f"{figure.name}: {figure.value:.2f}")
         figures.append(figure)
     return figures
 

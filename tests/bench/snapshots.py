@@ -93,17 +93,19 @@ def mixed(count: int, seed: int = 7) -> Iterator[list[Word]]:
                 yield ["SADD", f"ids:{number}", *(rng.randrange(100_000) for _ in range(10))]
 
 
-def compare(count: int, rounds: int, tell: Callable[[str], None]) -> list[Work]:
+def compare(count: int, rounds: int, progress: Callable[[str], None]) -> list[Work]:
     """Let both servers save and load the same keys; the medians."""
     with Redis(**SETTINGS) as theirs, Node(**SETTINGS) as ours:
         saved: dict[Server, float] = {}
         for server in (theirs, ours):
-            _fill(server, count, tell)
-            tell("saving")
+            _fill(server, count, progress)
+            progress("saving")
             saved[server] = statistics.median(_save(server) for _ in range(rounds))
         # Both load Redis's file, whose keys are not ordered by slot.
         shutil.copy(theirs.directory / _DUMP, ours.directory / _DUMP)
-        loaded = {server: statistics.median(_load(server, tell) for _ in range(rounds)) for server in (theirs, ours)}
+        loaded = {
+            server: statistics.median(_load(server, progress) for _ in range(rounds)) for server in (theirs, ours)
+        }
         again = statistics.median(_save(ours) for _ in range(rounds))
         return [
             Work("save what was written", saved[ours], saved[theirs]),
@@ -112,19 +114,19 @@ def compare(count: int, rounds: int, tell: Callable[[str], None]) -> list[Work]:
         ]
 
 
-def compare_logs(count: int, rounds: int, tell: Callable[[str], None]) -> Work:
+def compare_logs(count: int, rounds: int, progress: Callable[[str], None]) -> Work:
     """Let both servers load the AOF that redis-server has written of the same keys; the medians."""
     settings: dict[str, OptionValue] = {**SETTINGS, "appendonly": "yes", "auto_aof_rewrite_percentage": 0}
     with Redis(**settings) as theirs, Node(**settings) as ours:
-        _fill(theirs, count, tell)
+        _fill(theirs, count, progress)
         shutil.rmtree(ours.directory / _LOG)
         shutil.copytree(theirs.directory / _LOG, ours.directory / _LOG)
-        loaded = [statistics.median(_load(server, tell, _LOG) for _ in range(rounds)) for server in (ours, theirs)]
+        loaded = [statistics.median(_load(server, progress, _LOG) for _ in range(rounds)) for server in (ours, theirs)]
         return Work("load a log", *loaded)
 
 
-def _fill(server: Server, count: int, tell: Callable[[str], None]) -> None:
-    tell(f"{count} mixed keys into {type(server).__name__.lower()}")
+def _fill(server: Server, count: int, progress: Callable[[str], None]) -> None:
+    progress(f"{count} mixed keys into {type(server).__name__.lower()}")
     with server.client(timeout=120) as client:
         batch: list[list[Word]] = []
         for words in mixed(count):
@@ -142,9 +144,9 @@ def _save(server: Server) -> float:
         return server.cpu_seconds() - before
 
 
-def _load(server: Server, tell: Callable[[str], None], name: str = _DUMP) -> float:
+def _load(server: Server, progress: Callable[[str], None], name: str = _DUMP) -> float:
     """CPU seconds of a start with the file, or an AOF directory, minus those of one without."""
-    tell(f"{type(server).__name__.lower()} loads")
+    progress(f"{type(server).__name__.lower()} loads")
     file, aside = server.directory / name, server.directory / "aside"
     server.kill()
     file.rename(aside)
@@ -159,10 +161,10 @@ def _load(server: Server, tell: Callable[[str], None], name: str = _DUMP) -> flo
         return server.cpu_seconds() - empty
 
 
-def feel(count: int, tell: Callable[[str], None]) -> Felt:
+def feel(count: int, progress: Callable[[str], None]) -> Felt:
     """Measure the latency of sequential requests, at rest and during a background save."""
     with Node(**(SETTINGS | {"enable_debug_command": "yes"})) as node, node.client(timeout=120) as client:
-        tell(f"{count} keys, and a snapshot of them in the background")
+        progress(f"{count} keys, and a snapshot of them in the background")
         client.must("DEBUG", "POPULATE", count)
         rng = random.Random(1)
         quiet = _times(client, rng, count, lambda asked: asked < 20_000)

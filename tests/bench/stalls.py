@@ -193,11 +193,11 @@ def cases(elements: int = ELEMENTS, keys: int = KEYS) -> list[Case]:
     ]
 
 
-def measure(wanted: Sequence[Case], tell: Callable[[str], None]) -> list[Stall]:
+def measure(wanted: Sequence[Case], progress: Callable[[str], None]) -> list[Stall]:
     """Each case on a fresh node."""
     rows = []
     for case in wanted:
-        tell(f"stalls: {case.name}")
+        progress(f"stalls: {case.name}")
         with Node(**SETTINGS, enable_debug_command="yes") as node:
             send(node, case.data(case.scale))
             with undisturbed(node.pid):

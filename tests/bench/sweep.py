@@ -58,24 +58,24 @@ class Cost:
         return EVERYDAY_MOST if self.request.split()[0] in EVERYDAY or self.request in RECENT else MOST
 
 
-def measure(rounds: int, tell: Callable[[str], None], commands: str = "") -> list[Cost]:
+def measure(rounds: int, progress: Callable[[str], None], commands: str = "") -> list[Cost]:
     """Every kind of request on both servers in turns, or only those with one of the comma-separated ``commands``."""
     wanted = set(commands.upper().split(","))
     costs = []
     for other, kinds in ((Redis, REQUESTS), (Redis88, RECENT)):
         if chosen := [kind for kind in kinds if not commands or wanted.intersection(kind.split())]:
-            costs += _measure(other, chosen, rounds, tell)
+            costs += _measure(other, chosen, rounds, progress)
     return sorted(costs, key=lambda cost: -cost.ratio)
 
 
-def _measure(other: type[Redis], kinds: Sequence[str], rounds: int, tell: Callable[[str], None]) -> list[Cost]:
+def _measure(other: type[Redis], kinds: Sequence[str], rounds: int, progress: Callable[[str], None]) -> list[Cost]:
     costs = []
     with Node(**SETTINGS) as node, other(**SETTINGS) as redis, node.client() as ours, redis.client() as theirs:
         for client in (ours, theirs):
             _prepare(client)
             if other is Redis88:
                 _prepare_recent(client)
-        tell(f"{len(kinds)} kinds of requests")
+        progress(f"{len(kinds)} kinds of requests")
         for kind in kinds:
             count = _SLOW_COUNT if kind.split()[0] in _SLOW else _COUNT
             taken: list[tuple[float, float]] = []

@@ -41,7 +41,7 @@ class Row:
     theirs: Cost
 
 
-def compare(plan: Plan, tell: Callable[[str], None]) -> list[Row]:
+def compare(plan: Plan, progress: Callable[[str], None]) -> list[Row]:
     """Measure both servers with each number of threads in turns, since the speed of a shared machine drifts."""
     rows = []
     with ExitStack() as stack:
@@ -52,7 +52,7 @@ def compare(plan: Plan, tell: Callable[[str], None]) -> list[Row]:
         for depth in plan.requests:
             costs: dict[Server, list[Cost]] = {server: [] for pair in pairs.values() for server in pair}
             for turn in range(plan.rounds):
-                tell(f"io-threads: depth {depth}, round {turn + 1}")
+                progress(f"io-threads: depth {depth}, round {turn + 1}")
                 for server, taken in costs.items():
                     taken.append(_measure(server, depth, plan))
             rows += [Row(threads, depth, *(_median(costs[one]) for one in pair)) for threads, pair in pairs.items()]

@@ -61,13 +61,13 @@ def _measure(server: Server, dimension: int, options: Sequence[str], elements: i
     return Figures((added - began) / elements * 1e6, (searched - added) / SEARCHES * 1e6, hits / SEARCHES / 10)
 
 
-def compare(elements: int, tell: Callable[[str], None]) -> list[Row]:
+def compare(elements: int, progress: Callable[[str], None]) -> list[Row]:
     """All forms, on both servers one after the other."""
     rows = []
     with Node(save="") as ours, RedisOfWheel(save="") as theirs:
         for dimension, options in FORMS:
             form = f"{dimension} dimensions {' '.join(options)}".rstrip()
-            tell(form)
+            progress(form)
             rows.append(Row(form, *(_measure(server, dimension, options, elements) for server in (ours, theirs))))
     return rows
 

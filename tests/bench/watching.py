@@ -32,7 +32,7 @@ class Work:
     step: float
 
 
-def measure(tell: Callable[[str], None]) -> list[Work]:
+def measure(progress: Callable[[str], None]) -> list[Work]:
     """Run each task ``ROUNDS`` times, on an engine with widely spread command latencies."""
     engine = EngineClient().engine
     paint(engine, thirty_shards())
@@ -58,7 +58,7 @@ def measure(tell: Callable[[str], None]) -> list[Work]:
     }
     found = []
     for name, work in works.items():
-        tell(name)
+        progress(name)
         found.append(_timed(name, work))
     return found
 

@@ -36,7 +36,7 @@ class Port:
     """A cluster port around a state machine. Messages and file writes are discarded."""
 
     hesitates = False
-    lasting = True
+    persisted = True
 
     def __init__(self) -> None:
         view = ClusterView.alone(Node(A, "127.0.0.1", 7000, 17000))
@@ -74,7 +74,7 @@ class Port:
     def lease_over(self) -> None:
         """The lease never expires."""
 
-    def when_lasting(self, told: Any) -> None:
+    def when_persisted(self, told: Any) -> None:
         """Run the callback at once."""
         told()
 

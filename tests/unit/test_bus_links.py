@@ -377,8 +377,8 @@ class Diary:
             self.written = self.asked
         return self.asked
 
-    def hurry(self) -> None:
-        self.lines.append("hurry")
+    def write_now(self) -> None:
+        self.lines.append("write_now")
 
     def driver(self, machine: Script, log: Callable[[str, str], None] | None = None) -> ClusterDriver:
         return ClusterDriver(
@@ -444,13 +444,13 @@ def test_commitments_are_announced_only_once_on_disk_while_events_continue() -> 
     driver = diary.driver(machine)
     for link in (1, 2, 3):
         driver.submit(LinkUp(link))
-    assert not driver.lasting
+    assert not driver.persisted
     assert diary.lines == ["persist", "won", "persist", "persist", "route"]
     assert driver.routed == VIEW
     diary.lines.clear()
     diary.written = 1
-    assert driver.lasting
-    driver.lasts()
+    assert driver.persisted
+    driver.on_written()
     driver.submit(LinkUp(4))
     assert diary.lines == ["send 1", "connect 2", "follow None"]  # the route of the first is out of date
 
@@ -460,15 +460,15 @@ def test_that_a_slot_is_open_binds_the_node_from_the_first_key_on() -> None:
     diary = Diary(at_once=False)
     driver = diary.driver(Script(lambda event: [Persist(VIEW, awaited=False, opens=True)]))
     driver.submit(Tick())
-    assert driver.lasting
+    assert driver.persisted
     driver.depart()
-    assert not driver.lasting
-    assert diary.lines == ["persist", "hurry"]
+    assert not driver.persisted
+    assert diary.lines == ["persist", "write_now"]
     diary.written = 1
-    assert driver.lasting
+    assert driver.persisted
     driver.depart()
-    assert driver.lasting
-    assert diary.lines == ["persist", "hurry"]
+    assert driver.persisted
+    assert diary.lines == ["persist", "write_now"]
 
 
 def test_a_failed_persist_stops_everything_after_it() -> None:

@@ -14,15 +14,15 @@ from cpython.exc cimport PyErr_SetFromErrno
 from libc.errno cimport EAGAIN, errno
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy, memmove
-from posix.time cimport CLOCK_MONOTONIC, clock_gettime, timespec
+from posix.time cimport CLOCK_MONOTONIC
 from posix.types cimport clockid_t
 from posix.unistd cimport close
 
 from .system cimport (
     EFD_CLOEXEC, EFD_NONBLOCK, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLLET, EPOLLIN, EPOLLRDHUP, MSG_DONTWAIT,
-    MSG_NOSIGNAL, SHUT_RDWR, SIG_SETMASK, epoll_create1, epoll_ctl, epoll_event, epoll_wait, eventfd, eventfd_write,
-    pthread_create, pthread_getcpuclockid, pthread_join, pthread_mutex_init, pthread_mutex_lock, pthread_mutex_unlock,
-    pthread_setname_np, pthread_sigmask, recv, send, shutdown, sigfillset, sigset_t,
+    MSG_NOSIGNAL, SHUT_RDWR, SIG_SETMASK, clock_seconds, epoll_create1, epoll_ctl, epoll_event, epoll_wait, eventfd,
+    eventfd_write, pthread_create, pthread_getcpuclockid, pthread_join, pthread_mutex_init, pthread_mutex_lock,
+    pthread_mutex_unlock, pthread_setname_np, pthread_sigmask, recv, send, shutdown, sigfillset, sigset_t,
 )
 
 from os import strerror
@@ -202,11 +202,6 @@ cdef int checked(int result) except -1:
     return result
 
 
-cdef double seconds_of(clockid_t clock) noexcept:
-    cdef timespec time
-    return 0 if clock_gettime(clock, &time) else time.tv_sec + time.tv_nsec * 1e-9
-
-
 cdef class IoThreads:
     """``count`` workers, which wake the main thread through its ``epoll``. Raises OSError."""
 
@@ -278,14 +273,14 @@ cdef class IoThreads:
 
     cdef int adjust(self, object config) except -1:
         """Choose the number of active workers from the CPU time that they have used, if that is due."""
-        cdef double now = seconds_of(CLOCK_MONOTONIC), worked = 0, cores
+        cdef double now = clock_seconds(CLOCK_MONOTONIC), worked = 0, cores
         cdef clockid_t clock
         cdef int i
         if now < self.adjusted + ADJUST_SECONDS:
             return 0
         for i in range(self.count):
             if pthread_getcpuclockid(self.workers[i].thread, &clock) == 0:
-                worked += seconds_of(clock)
+                worked += clock_seconds(clock)
         cores = max(0, worked - self.worked) / (now - self.adjusted)
         self.adjusted, self.worked = now, worked
         if config.io_threads_always_active:

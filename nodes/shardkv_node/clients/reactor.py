@@ -60,7 +60,7 @@ class Reactor:
         self._serving = False  #: a client's command may be running, so other clients must not be resumed
         self._wait = WAIT_SECONDS
         self.delay = 0.0  #: seconds before clients are served (DEBUG DELAY-CLIENTS)
-        self._hurries: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
+        self._yield_reasons: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
         self._sleep: tuple[trio.CancelScope, float | None] | None = None  #: while ``run`` waits, with its deadline
         self._rounds = connections.rounds = self._compiled_rounds()
         self._serve = self._serve_round if self._rounds is None else self._rounds.serve
@@ -130,7 +130,7 @@ class Reactor:
                     self._sleep = scope, deadline
                     await trio.lowlevel.wait_readable(self._poller.fileno())
                 self._sleep = None
-            self._set_wait(0.0 if self._hurries or self.delay else WAIT_SECONDS)
+            self._set_wait(0.0 if self._yield_reasons or self.delay else WAIT_SECONDS)
             if self.delay:
                 await trio.sleep(self.delay)
             self._serving = True
@@ -233,17 +233,17 @@ class Reactor:
         if self._sleep is not None and (self._postponed or self._engine.deadline != self._sleep[1]):
             self._sleep[0].cancel()
 
-    def hasten(self) -> None:
+    def yield_soon(self) -> None:
         """A request has given another task work: do not wait for clients before that task's turn."""
         self._set_wait(0.0)
 
-    def hurry(self, why: str, on: bool) -> None:
-        """Like ``hasten``, for as long as this reason is on."""
+    def keep_yielding(self, why: str, on: bool) -> None:
+        """Like ``yield_soon``, for as long as this reason is on."""
         if on:
-            self._hurries[why] = None
+            self._yield_reasons[why] = None
             self._set_wait(0.0)
         else:
-            self._hurries.pop(why, None)
+            self._yield_reasons.pop(why, None)
 
     def _set_wait(self, seconds: float) -> None:
         self._wait = seconds

@@ -13,6 +13,7 @@ from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
 from libc.errno cimport EAGAIN, EINTR, errno
 from libc.string cimport memcpy
+from posix.time cimport CLOCK_MONOTONIC, CLOCK_REALTIME
 
 from shardkv.engine.lane.borrowed cimport (
     Py_SIZE, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_GET_SIZE, slot_add,
@@ -23,7 +24,9 @@ from shardkv.engine.lane.requests cimport KEPT_MOST, Turn
 
 from .client_table cimport MAIN, RUNNING, SENDING, THREAD, Client, ClientTable
 from .io_threads cimport INPUT, NOTHING, RECEIVE, Channel
-from .system cimport EPOLLIN, FIONREAD, MSG_DONTWAIT, MSG_NOSIGNAL, epoll_event, epoll_wait, ioctl, recv, send
+from .system cimport (
+    EPOLLIN, FIONREAD, MSG_DONTWAIT, MSG_NOSIGNAL, clock_ms, clock_seconds, epoll_event, epoll_wait, ioctl, recv, send,
+)
 
 from shardkv.state.session import Session
 from shardkv.state.statistics.stats import Stats
@@ -31,23 +34,6 @@ from shardkv.resp.parser import RequestParser
 
 from .connection import Connection
 from .poller import ROUND_MAX
-
-cdef extern from *:
-    """
-    #include <time.h>
-    static inline long long unix_ms(void) {
-        struct timespec t;
-        clock_gettime(CLOCK_REALTIME, &t);
-        return t.tv_sec * 1000LL + t.tv_nsec / 1000000;
-    }
-    static inline double seconds_now(void) {
-        struct timespec t;
-        clock_gettime(CLOCK_MONOTONIC, &t);
-        return (double)t.tv_sec + t.tv_nsec * 1e-9;
-    }
-    """
-    long long unix_ms() noexcept nogil
-    double seconds_now() noexcept nogil
 
 cdef enum:
     ROUND = 32
@@ -150,7 +136,7 @@ cdef class Rounds(ClientTable):
                 if ready <= 0:
                     return False
                 self.round(events, ready)
-                if PyDict_GET_SIZE(<PyObject *>self.postponed) or seconds_now() >= until:
+                if PyDict_GET_SIZE(<PyObject *>self.postponed) or clock_seconds(CLOCK_MONOTONIC) >= until:
                     return True
                 wait = self.wait
         finally:
@@ -174,7 +160,7 @@ cdef class Rounds(ClientTable):
         """Serve the ready descriptors in order, then what the I/O threads have read."""
         cdef int i, fd
         cdef bint from_threads = False
-        cdef long long now = unix_ms()
+        cdef long long now = clock_ms(CLOCK_REALTIME)
         if now != self.lane.begun:
             self.engine.time.begin(now)
         self.crowded = ready > 1

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from ..disk.durable_files import close
-from ..disk.saving_child import close_all_but, exit_code, fork, send_signal, shed_signals
+from ..disk.saving_child import close_all_but, exit_code, fork, reset_signals, send_signal
 
 if TYPE_CHECKING:
     from shardkv.scripting.debugger import Conversation
@@ -87,7 +87,7 @@ def _be_child(line: Line, work: Callable[[Conversation], bytes], telling: int, l
     """The child's main function. Does not return."""
     try:
         gc.disable()
-        shed_signals()
+        reset_signals()
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # it ends with its client, or with the node
         close_all_but({line.descriptor, telling})
         line.send(work(line))

@@ -1,6 +1,7 @@
 """The Linux calls that the compiled rounds and the I/O threads use."""
 
 from libc.stdint cimport uint64_t
+from posix.time cimport clock_gettime, timespec
 from posix.types cimport clockid_t
 
 
@@ -51,3 +52,13 @@ cdef extern from "<pthread.h>" nogil:
     int pthread_mutex_init(pthread_mutex_t *mutex, void *attributes)
     int pthread_mutex_lock(pthread_mutex_t *mutex)
     int pthread_mutex_unlock(pthread_mutex_t *mutex)
+
+
+cdef inline double clock_seconds(clockid_t clock) noexcept nogil:
+    cdef timespec time
+    return 0 if clock_gettime(clock, &time) else time.tv_sec + time.tv_nsec * 1e-9
+
+
+cdef inline long long clock_ms(clockid_t clock) noexcept nogil:
+    cdef timespec time
+    return 0 if clock_gettime(clock, &time) else time.tv_sec * 1000LL + time.tv_nsec // 1000000

@@ -78,7 +78,7 @@ class ClusterNode:
         self._awaiting: list[Callable[[], None]] = []
         self._loading = True
         self._strays = 0  #: slots to empty once loading has finished
-        self._hurry = trio.Event()
+        self._progress_needed = trio.Event()
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
         self._unreachable: frozenset[NodeId] = frozenset()
 
@@ -184,13 +184,13 @@ class ClusterNode:
         still_idle()
         self._reactor.flush_woken()
         if self.machine.hurried:
-            self._hurry.set()
+            self._progress_needed.set()
 
     async def _report_progress_often(self) -> None:
         """Report it more often while a manual failover waits for this replica to catch up."""
         while True:
-            await self._hurry.wait()
-            self._hurry = trio.Event()
+            await self._progress_needed.wait()
+            self._progress_needed = trio.Event()
             self._report_progress()
             await trio.sleep(HURRIED_SECONDS)
 
@@ -213,20 +213,20 @@ class ClusterNode:
         if not self.machine.steady:
             still_idle()
         if self.machine.hurried:
-            self._hurry.set()
+            self._progress_needed.set()
         self._reactor.flush_woken()
 
     def _on_persisted(self) -> None:
         """Resume what was waiting for nodes.conf. Clients that sent CLUSTER commands come first, because becoming a
         replica disconnects all blocked clients."""
-        if self._awaiting and self.driver.lasting:
+        if self._awaiting and self.driver.persisted:
             awaiting, self._awaiting = self._awaiting, []
             for callback in awaiting:
                 callback()
-        spoken = self.driver.spoken
-        self.driver.lasts()
-        if self.driver.spoken != spoken:
-            self._reactor.hasten()  # let the bus send its messages
+        bus_effects = self.driver.bus_effects
+        self.driver.on_written()
+        if self.driver.bus_effects != bus_effects:
+            self._reactor.yield_soon()  # let the bus send its messages
         self._reactor.flush_woken()
 
     def _route(self, view: ClusterView) -> None:
@@ -364,10 +364,10 @@ class ClusterNode:
     def order(self, order: Order) -> Any:
         """Execute a CLUSTER command that changes state and return its reply."""
         was_replica = self.machine.view.me.is_replica
-        spoken = self.driver.spoken
+        bus_effects = self.driver.bus_effects
         reply = self.driver.order(order)
-        if self.driver.spoken != spoken:
-            self._reactor.hasten()  # let the bus send its messages
+        if self.driver.bus_effects != bus_effects:
+            self._reactor.yield_soon()  # let the bus send its messages
         if isinstance(order, ResetNode) and was_replica and not isinstance(reply, ReplyError):
             self._file.settle()  # it stops replicating now
             self._engine.keys.empty()  # its keys were another node's
@@ -376,29 +376,29 @@ class ClusterNode:
     @property
     def view(self) -> ClusterView:
         """See ``ClusterPort``, as for the next three."""
-        return self.machine.view if self.driver.lasting else self.driver.routed or self.machine.view
+        return self.machine.view if self.driver.persisted else self.driver.routed or self.machine.view
 
     @property
-    def lasting(self) -> bool:
+    def persisted(self) -> bool:
         """Whether all of this node's commitments are in nodes.conf."""
-        return self.driver.lasting
+        return self.driver.persisted
 
     def depart(self) -> None:
         """See ``ClusterPort``."""
         self.driver.depart()
 
-    def when_lasting(self, callback: Callable[[], None]) -> None:
+    def when_persisted(self, callback: Callable[[], None]) -> None:
         self._awaiting.append(callback)
 
     def settle(self) -> None:
         """See ``ClusterPort``."""
         self._file.settle()
-        if not self.driver.lasting:
+        if not self.driver.persisted:
             raise ReplyError("ERR The cluster config file can't be updated. Check the server logs.")
 
-    def hurry(self, on: bool) -> None:
+    def set_migrating(self, on: bool) -> None:
         """Whether slots are being migrated."""
-        self._reactor.hurry("slots", on)
+        self._reactor.keep_yielding("slots", on)
 
     def flush_woken(self) -> None:
         """Send the replies that a background task has produced."""

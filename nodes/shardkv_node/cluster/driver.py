@@ -74,12 +74,12 @@ class Records(Protocol):
 
     @property
     def written(self) -> int:
-        """The number of the last view on disk. Call ``ClusterDriver.lasts`` after raising it."""
+        """The number of the last view on disk. Call ``ClusterDriver.on_written`` after raising it."""
 
     def write(self, view: ClusterView, *, urgent: bool) -> int:
         """Schedule a view to be written, without delay if urgent. Returns its number."""
 
-    def hurry(self) -> None:
+    def write_now(self) -> None:
         """Write the latest view without delay, if it is not on disk."""
 
 
@@ -127,7 +127,7 @@ class ClusterDriver:
         self._served = 0  #: the slots of this node by the last route that was performed
         self._busy = False
         self._tickets = 0
-        self.spoken = 0  #: the number of effects passed to the bus
+        self.bus_effects = 0  #: the number of effects passed to the bus
         self._alarm = Alarm(self._on_alarm)
         self._sleeps_until = 0.0
 
@@ -154,7 +154,7 @@ class ClusterDriver:
         return [] if self._busy else self._work()
 
     @property
-    def lasting(self) -> bool:
+    def persisted(self) -> bool:
         """Whether all of this node's commitments are on disk."""
         return self._records.written >= self._awaited
 
@@ -162,9 +162,9 @@ class ClusterDriver:
         """Keys are about to be migrated, so the slots' migrating state now has to be on disk."""
         if self._opened > self._awaited:
             self._awaited = self._opened
-            self._records.hurry()
+            self._records.write_now()
 
-    def lasts(self) -> None:
+    def on_written(self) -> None:
         """A view is on disk: perform the effects held for it. Not for use from within an effect."""
         if not self._busy:  # else it was written at once, and nothing waits
             self._work()
@@ -216,7 +216,7 @@ class ClusterDriver:
             case _:
                 if isinstance(effect, Route):
                     self._route_due = effect.view
-                if self._held or not self.lasting:
+                if self._held or not self.persisted:
                     self._held.append((self._awaited, effect))
                 else:
                     self._perform(effect)
@@ -224,13 +224,13 @@ class ClusterDriver:
     def _perform(self, effect: Effect) -> None:
         match effect:
             case Send(link, message):
-                self.spoken += 1
+                self.bus_effects += 1
                 self._bus.send(link, message)
             case Connect():
-                self.spoken += 1
+                self.bus_effects += 1
                 self._bus.connect(effect)
             case Disconnect(link):
-                self.spoken += 1
+                self.bus_effects += 1
                 self._bus.disconnect(link)
             case Route(view):
                 if view is self._route_due:

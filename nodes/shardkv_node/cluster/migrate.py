@@ -81,7 +81,7 @@ class MigrateSender:
         assert self._nursery is not None
         self._nursery.start_soon(self._carry, shipment, landed, kept)
         self._under_way += 1
-        self._reactor.hurry("shipments", True)
+        self._reactor.keep_yielding("shipments", True)
 
     async def _carry(self, shipment: Shipment, landed: Landed, kept: Route | None) -> None:
         outcome = await self._try(shipment, kept)
@@ -89,7 +89,7 @@ class MigrateSender:
             # A cached connection turned out to be dead: the target may have closed it for being idle.
             outcome = await self._try(shipment, None)
         self._under_way -= 1
-        self._reactor.hurry("shipments", bool(self._under_way))
+        self._reactor.keep_yielding("shipments", bool(self._under_way))
         landed(outcome if outcome is not None else Outcome(fault="writing to target instance"))
         self._reactor.flush_woken()
 

@@ -53,12 +53,12 @@ class NodesFile:
     """Implements ``driver.Records``. Views are numbered in the order in which they are to be written."""
 
     def __init__(
-        self, path: Path, log: Callable[[str, str], None], lasts: Callable[[], None], reactor: Reactor
+        self, path: Path, log: Callable[[str, str], None], on_written: Callable[[], None], reactor: Reactor
     ) -> None:
-        """``lasts`` is called whenever ``written`` has grown."""
+        """``on_written`` is called whenever ``written`` has grown."""
         self._path = path
         self._log = log
-        self._lasts = lasts
+        self._on_written = on_written
         self._reactor = reactor
         self._asked = 0
         self._view: ClusterView
@@ -90,7 +90,7 @@ class NodesFile:
         if not self._running:
             self.settle()
         elif urgent:
-            self.hurry()
+            self.write_now()
         else:
             self._changed.set()
         return self._asked
@@ -127,7 +127,7 @@ class NodesFile:
                 await self._changed.wait()
                 await trio.sleep(SOON_SECONDS)
                 self._changed = trio.Event()
-                self.hurry()
+                self.write_now()
         finally:
             self._running = False
             self._reactor.dismiss(ends)  # the targets of the held effects are shut down
@@ -138,7 +138,7 @@ class NodesFile:
             close(ends)
             close(tells)
 
-    def hurry(self) -> None:
+    def write_now(self) -> None:
         """See ``Records``: it is written as soon as the thread is free."""
         self._due = self._asked
         if not self._given and self.written < self._due:
@@ -178,7 +178,7 @@ class NodesFile:
     def _note(self, number: int) -> None:
         if number > self.written:
             self.written = number
-            self._lasts()
+            self._on_written()
 
     def _store(self, number: int, view: ClusterView, *, journal: bool = False) -> bool:
         """Write a view; True if it or a later one is on disk. While writes fail, commitments are not announced, so a

@@ -92,7 +92,7 @@ class Pool:
     def _new(self, node: Node, protocol: LinkProtocol) -> Link:
         link = Link(node, protocol, self._reactor)
         self._fresh.append(link)
-        self._reactor.hurry("proxy", True)
+        self._reactor.keep_yielding("proxy", True)
         self._wake.set()
         return link
 
@@ -100,7 +100,7 @@ class Pool:
         self._dialling += 1
         await link.open(self._config, self._tls())
         self._dialling -= 1
-        self._reactor.hurry("proxy", bool(self._dialling or self._fresh))
+        self._reactor.keep_yielding("proxy", bool(self._dialling or self._fresh))
         self._reactor.flush_woken()
 
     def _maintain(self) -> None:

@@ -213,7 +213,7 @@ class SlotJobs:
         elif not wanted and self._propagated in sinks:
             sinks.remove(self._propagated)
         self._node.hide()
-        self._node.hurry(wanted)
+        self._node.set_migrating(wanted)
 
     @property
     def propagates(self) -> bool:
@@ -338,10 +338,10 @@ class SlotJobs:
         claim."""
         self._still_mine(job)
         self._node.order(OfferSlots(job.slots, job.target))
-        if not self._node.lasting:
-            lasts = trio.Event()
-            self._node.when_lasting(lasts.set)
-            await lasts.wait()
+        if not self._node.persisted:
+            persisted = trio.Event()
+            self._node.when_persisted(persisted.set)
+            await persisted.wait()
 
     async def _send_changes(self, job: SlotJob, target: _Peer) -> None:
         changed, job.changed = list(job.changed), {}

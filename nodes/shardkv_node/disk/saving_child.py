@@ -295,7 +295,7 @@ def _child_main(work: Callable[[Report], None], report: Report, keep: set[int]) 
     code = 1
     try:
         gc.disable()
-        shed_signals()
+        reset_signals()
         close_all_but(keep)
         work(report)
         report.done()
@@ -308,7 +308,7 @@ def _child_main(work: Callable[[Report], None], report: Report, keep: set[int]) 
         os._exit(code)
 
 
-def shed_signals() -> None:
+def reset_signals() -> None:
     """Remove the node's signal handling. A child is stopped by SIGKILL, SIGTERM or ``ABORT_SIGNAL``."""
     signal.set_wakeup_fd(-1)
     for number in (signal.SIGTERM, ABORT_SIGNAL):

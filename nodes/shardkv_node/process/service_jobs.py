@@ -35,7 +35,7 @@ class ServiceJobs:
             self._work = trio.Event()
             more = self._slice()
             reactor.flush_woken()
-            reactor.hurry("services", more)
+            reactor.keep_yielding("services", more)
             if more:
                 await trio.lowlevel.checkpoint()
             else:

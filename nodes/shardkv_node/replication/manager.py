@@ -148,7 +148,7 @@ class ReplicationManager:
     def request_snapshot(self) -> None:
         """See ``Transport``."""
         self.sender.nursery.start_soon(self._begin_snapshot)
-        self._reactor.hasten()
+        self._reactor.yield_soon()
 
     async def _begin_snapshot(self) -> None:
         """Fork outside PSYNC, so that the other clients of that round get their replies first. The fork is the latency

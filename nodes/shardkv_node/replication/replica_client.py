@@ -197,7 +197,7 @@ class ReplicaClient:
                 self._answer()
                 return
         self._reactor.dismiss(sock.fileno())
-        self._reactor.hasten()
+        self._reactor.yield_soon()
         self._wait.cancel()
 
     def _read(self, sock: socket.socket | SecureSocket) -> bytes | None:

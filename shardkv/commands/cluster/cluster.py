@@ -30,10 +30,10 @@ def cluster_port(ctx: Context) -> ClusterPort:
     return port
 
 
-def lasting(ctx: Context, reply: Reply) -> Reply:
+def after_persisting(ctx: Context, reply: Reply) -> Reply:
     """Defer the reply until the cluster state is on disk. Other clients are served meanwhile."""
     port = cluster_port(ctx)
-    if port.lasting or isinstance(reply, ReplyError):
+    if port.persisted or isinstance(reply, ReplyError):
         return reply
     if ctx.inside:
         port.settle()
@@ -46,7 +46,7 @@ def lasting(ctx: Context, reply: Reply) -> Reply:
         if session.blocked is blocked is not None:
             ctx.observers.waiting.end(session, reply)
 
-    port.when_lasting(send_reply)
+    port.when_persisted(send_reply)
     return pending
 
 

@@ -16,13 +16,13 @@ from ...errors import ReplyError, SyntaxFault, WrongSubcommand
 from ...resp.numbers import integer_of, parse_int_or
 from ...resp.replies import Reply
 from ...state.context import Context
-from .cluster import cluster_port, count_in_slot, lasting
+from .cluster import after_persisting, cluster_port, count_in_slot
 
 _ADMIN = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
 
 
 def _order(ctx: Context, order: Any) -> Reply:
-    return lasting(ctx, cluster_port(ctx).order(order))
+    return after_persisting(ctx, cluster_port(ctx).order(order))
 
 
 def _text(word: bytes) -> str:

@@ -23,7 +23,7 @@ from ...keyspace.slots import key_slot
 from ...resp.numbers import integer_of, parse_int
 from ...resp.replies import OK, Reply
 from ...state.context import Context
-from .cluster import cluster_port, lasting
+from .cluster import after_persisting, cluster_port
 from .imported_keys import store_batches
 
 _ADMIN: Final = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
@@ -151,7 +151,7 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
     word, rest = words[2].upper(), words[3:]
     if word == b"BEGIN" and len(rest) == 3:
         port.begin_import(ctx.session, rest[0].decode("latin-1"), rest[1].decode("latin-1"), _bitmap(rest[2]))
-        return lasting(ctx, OK)
+        return after_persisting(ctx, OK)
     if word == b"EXPORT" and len(rest) == 3:
         port.migrate_slots([(_bitmap(rest[2]), rest[1].decode("latin-1"))], rest[0].decode("latin-1"))
         return OK
@@ -175,7 +175,7 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
                 _inside(ctx, rest[at], [b"DEL", rest[at + 1]])
     elif word == b"TAKE" and not rest:
         port.take_slots(job)
-        return lasting(ctx, OK)
+        return after_persisting(ctx, OK)
     else:
         raise SyntaxFault
     return OK

@@ -197,9 +197,9 @@ def _start_transfer(ctx: Context, shipment: Shipment, parsed: _Options) -> Reply
 
     def landed(outcome: Outcome) -> None:
         port = ctx.sharding.cluster
-        if port is not None and not port.lasting:
+        if port is not None and not port.persisted:
             # The migrating state must be on disk first. Without it the moved keys would appear lost after a restart.
-            port.when_lasting(lambda: landed(outcome))
+            port.when_persisted(lambda: landed(outcome))
             return
         ctx.sharding.migrating_keys.end(db, shipment.keys)
         answer = ctx.commands.apart(db, words, lambda: _finish_transfer(ctx, shipment, parsed, outcome))

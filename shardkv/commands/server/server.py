@@ -83,7 +83,7 @@ def _invalidate_flushed(ctx: Context, words: list[bytes], database: Database | N
     ctx.keys.flushed(database)
     lazy = ctx.config.lazyfree_lazy_user_flush if len(words) == 1 else words[1].upper() == b"ASYNC"
     if not ctx.inside and not lazy:
-        ctx.observers.messages.hasten()
+        ctx.observers.messages.flush_deferred()
 
 
 def _check_flush_type(words: list[bytes]) -> None:

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 RUN_MAX: Final = 256
 RUN_BYTES: Final = 1024 * 1024
 _WAITS: Final = frozenset({"wait", "waitaof"})
-_KNOWS_NOT: Final = "ERR %s cannot track writes that cluster-proxy forwarded to other nodes"
+_UNTRACKED_WRITES: Final = "ERR %s cannot track writes that cluster-proxy forwarded to other nodes"
 _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
 
 
@@ -92,7 +92,7 @@ class Proxying:
         if session.queue is not None:
             return self._queue(session, command, words)
         if command.name in _WAITS:
-            return ReplyError(_KNOWS_NOT % command.name.upper()) if session.wrote_elsewhere else refusal
+            return ReplyError(_UNTRACKED_WRITES % command.name.upper()) if session.wrote_elsewhere else refusal
         try:
             plan = self._planner.request(session, command, words, partial(self._watches, session))
         except ReplyError as error:
@@ -146,9 +146,10 @@ class Proxying:
             else:
                 groups.setdefault(slot, []).append(Piped(len(replies), words, bool(_repeatable(command))))
                 replies.append(b"")
-                if last is None or command.is_write:
-                    if last is not None:
-                        self._count(last[0])
+                if last is None:
+                    last = (command, words)
+                elif command.is_write:
+                    self._count(last[0])
                     last = (command, words)
                 else:
                     self._count(command)

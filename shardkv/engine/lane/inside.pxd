@@ -47,6 +47,6 @@ cdef class Inside:
     cdef int answer(self, Word *words, int count, bint resp3) except -1
     cdef int propagate_words(self, Word *words, int count) except -1
     cdef int record_call(self) except -1
-    cdef int count_up(self) except -1
+    cdef int flush_count(self) except -1
     cpdef begin(self, run, bint free, bint reads_only)
     cpdef end(self)

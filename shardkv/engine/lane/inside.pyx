@@ -101,7 +101,7 @@ cdef class Inside:
         if lane.reads_only and not known.reads:
             return LEFT
         if known is not self.last:
-            self.count_up()
+            self.flush_count()
             self.last = known
         timed = self.count % SAMPLED == 0
         lane.resp3 = resp3
@@ -157,10 +157,10 @@ cdef class Inside:
 
     cdef int record_call(self) except -1:
         """Count the last command's calls before another command runs or reads the statistics. Their time is sampled."""
-        self.count_up()
+        self.flush_count()
         return self.lane.book_calls() if self.lane.counted else 0
 
-    cdef int count_up(self) except -1:
+    cdef int flush_count(self) except -1:
         """Like ``record_call``, but the lane reports the counts at the end of its round."""
         if not self.count:
             return 0
@@ -224,7 +224,7 @@ cdef class Inside:
 
     cpdef end(self):
         """End the script."""
-        self.count_up()
+        self.flush_count()
         if self.lane.turns == NULL:
             self.record_call()
         self.call.open = False
@@ -280,7 +280,7 @@ cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
 cdef void leave(ScriptCall *call) noexcept with gil:
     """Prepare for the plain function, which may change any state or read the statistics."""
     call.astray = True
-    (<Inside>call.inside).count_up()
+    (<Inside>call.inside).flush_count()
     (<Inside>call.inside).lane.close_run()
 
 

@@ -238,7 +238,7 @@ class Messages:
         self._call.client.out += invalid
         self._call.client, self._outer, self._served = self._outer, None, None
 
-    def hasten(self) -> None:
+    def flush_deferred(self) -> None:
         """Send the deferred messages now, before the reply."""
         if self.held is not None:
             self.replied()
