@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 #: Bytes of buffered output that all clients together are sent in a round, and the least share of each.
 SEND: Final = 1024 * 1024
-SEND_LEAST: Final = 256 * 1024
+SEND_LEAST: Final = 32 * 1024
 #: Pieces of output are joined up to this size; larger ones are sent from where they are.
 JOIN: Final = 32 * 1024
 #: Pieces per system call.

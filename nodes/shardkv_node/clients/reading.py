@@ -23,8 +23,10 @@ if TYPE_CHECKING:
 
 #: Bytes per read: more than a usual pipeline, too few for one client to occupy the node for long.
 RECEIVE: Final = 32768
-#: Bytes per read inside a large argument.
+#: The rest of an argument is read at once up to this size.
 RECEIVE_LARGE: Final = 1024 * 1024
+#: Bytes per read while more than that is missing. Such a value needs new pages, which can take milliseconds per MB.
+RECEIVE_HUGE: Final = 128 * 1024
 #: Requests of one client that run before their replies are sent. A long pipeline starts with fewer, because the size of
 #: its replies is not known yet.
 BATCH: Final = 64
@@ -94,7 +96,8 @@ class Reader:
     def _read_large(self, connection: Connection) -> bool:
         """Read part of a large argument directly into its string. Returns whether that ends the client's turn."""
         parser = connection.parser
-        size = parser.read_awaited(cast("socket", connection.sock).recv_into, RECEIVE_LARGE)
+        most = RECEIVE_LARGE if parser.awaited <= RECEIVE_LARGE else RECEIVE_HUGE
+        size = parser.read_awaited(cast("socket", connection.sock).recv_into, most)
         self._stats.bytes_in += size
         self._stats.reads += 1
         self._check_unparsed(connection)

@@ -81,7 +81,7 @@ class Sender:
             return
         if connection.recall is not None and self._connections.rounds is not None:
             self._connections.rounds.recall_if_sending(session.fd)
-        if connection.unsent or size > (SEND_LEAST if len(out) == 1 else JOIN):
+        if connection.unsent or size > JOIN:
             connection.keep(size)
             self.flush(connection)
             return
