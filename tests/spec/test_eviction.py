@@ -389,10 +389,13 @@ def used(kv: EngineClient) -> int:
         ["SET a 1", "SELECT 2", "SET b 2", "FLUSHDB", "SELECT 0", "DEL a"],
     ],
 )
-def test_deleted_keys_leave_nothing_in_the_accounting(counted: EngineClient, requests: list[str]) -> None:
+@pytest.mark.parametrize("recount", [True, False])  # a recount checks each step, but it also erases drift
+def test_deleted_keys_leave_nothing_in_the_accounting(
+    counted: EngineClient, requests: list[str], recount: bool
+) -> None:
     for request in requests:
         counted.raw(*request.split())
-        assert books_are_true(counted), request
+        assert not recount or books_are_true(counted), request
     while counted.engine.deadline is not None:
         counted.wait(1)
     assert used(counted) == 0
