@@ -104,7 +104,7 @@ def _grow_and_shrink(nodes: list[Node], places: list[str]) -> None:
     assert f"Node {new[3]} is not empty" in refusal
 
     redis_cli(*balance, "--cluster-weight", f"{id_of(fourth)}=0")
-    assert sorted(shares(nodes[:4])) == [0, 5461, 5461, 5462]
+    wait_for(lambda: sorted(shares(nodes[:4])) == [0, 5461, 5461, 5462], 20)
     wait_for(lambda: agree(places[0]), 20)
     wait_for(lambda: is_linked(fourth), 20)  # it replicates the node that took its last slot
     redis_cli("--cluster", "del-node", places[0], id_of(fourth))

@@ -106,7 +106,7 @@ def test_redis_cli_moves_slots_and_nodes_while_clients_write(cluster_nodes: Star
     with counting(nodes[1], "f") as told:  # its slot, 3168, is not among the first
         options = ["--cluster-from", one, "--cluster-to", two, "--cluster-slots", 20, "--cluster-yes"]
         redis_cli("--cluster", "reshard", places[0], *options)
-        assert slots_of(nodes[2], one) == 5441
+        wait_for(lambda: slots_of(nodes[2], one) == 5441, 20)  # older gossip can briefly undo the last step
         redis_cli("--cluster", "add-node", addresses(nodes)[3], places[0])
         wait_for(lambda: all(four in redis_cli("-p", node.port, "CLUSTER", "NODES") for node in nodes), 20)
         # All of 20 slots to the newcomer by weight, and away again.
