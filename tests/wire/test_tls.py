@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 import ssl
+import struct
 import subprocess
 import sys
 from collections.abc import Callable
@@ -173,6 +174,17 @@ def test_certificates_are_renewed_while_the_node_runs(secure: Secure) -> None:
         assert owner("CONFIG", "SET", *words, "sesame") == "OK"
         assert shown_by(secure) != before
         assert old("PING") == "PONG"
+
+
+def test_a_client_that_resets_its_connection_disconnects_no_other(secure: Secure) -> None:
+    """OpenSSL has one error queue per thread, and some Python versions leave a socket's error in it."""
+    with secure.client() as steady, secure.node.client() as owner:
+        for _ in range(5):
+            with secure.client() as rude:
+                assert rude("PING") == "PONG"
+                rude.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            wait_for(lambda: b"connected_clients:3" not in owner.raw("INFO", "clients"), 10)
+            assert steady("PING") == "PONG"
 
 
 def test_versions_and_ciphers_are_chosen(secure: Secure) -> None:

@@ -10,6 +10,7 @@ import socket
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import trio
@@ -45,6 +46,21 @@ _BAD_PROTOCOLS: Final = (
 
 class TlsFault(Exception):
     """The TLS options are invalid; ``str()`` is one line for the log."""
+
+
+def clear_openssl_errors() -> None:
+    """Empty this thread's OpenSSL error queue. Call it after a system error on a TLS socket.
+
+    CPython can leave that error in the queue (gh-148594), and the next connection that has to wait then fails with it.
+    ``ssl`` has no function for this, but rejecting a cipher list clears the queue.
+    """
+    with suppress(ssl.SSLError):
+        _scratch_context().set_ciphers("none")
+
+
+@cache
+def _scratch_context() -> ssl.SSLContext:
+    return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
 
 class SecureSocket:
@@ -89,6 +105,9 @@ class SecureSocket:
             except ssl.SSLError as error:
                 self._log("verbose", f"Error accepting a client connection: {error.reason or error}")
                 raise
+            except OSError:
+                clear_openssl_errors()
+                raise
             if not piece:
                 break  # end of input; the next recv reports it again
             pieces.append(piece)
@@ -109,14 +128,19 @@ class SecureSocket:
                 if sent:
                     break
                 raise BlockingIOError from None
+            except OSError:
+                clear_openssl_errors()
+                raise
         return sent
 
     def close(self) -> None:
         """Send close_notify if that does not block, and close."""
         try:
             self._secure.unwrap()
-        except (OSError, ValueError):
+        except (ssl.SSLError, ValueError):
             pass  # it would have to wait for the peer, or there was no handshake
+        except OSError:
+            clear_openssl_errors()
         self._secure.close()
 
     def dup(self) -> SharedSocket:
@@ -339,6 +363,7 @@ class Tls:
             except ssl.SSLWantWriteError:
                 await trio.lowlevel.wait_writable(secure)
             except BaseException:
+                clear_openssl_errors()
                 secure.close()
                 raise
             else:

@@ -14,7 +14,7 @@ from hiredis import ProtocolError, Reader, ReplyError
 
 from shardkv.commands.keys.migrate import Outcome, Shipment
 
-from ..clients.tls import Tls
+from ..clients.tls import Tls, clear_openssl_errors
 from .migrate import needed_before, refusal_of
 from .migrate_connections import outcome_of, packed
 
@@ -34,6 +34,8 @@ def carry_now(shipment: Shipment, tls: Tls | None) -> Outcome:
                 connection = tls.wrapped(connection)
             return _exchange(connection, shipment)
         except (OSError, ProtocolError, ssl.SSLError):
+            if tls is not None:
+                clear_openssl_errors()
             return Outcome(fault="reading from target instance")
 
 
