@@ -35,7 +35,7 @@ BUSY: Final = 60
 PORTION: Final = 128
 PACKED: Final = 16
 #: New collections that may wait for the next timed step. Older ones are packed as soon as possible.
-BACKLOG: Final = 32
+QUEUED_MAX: Final = 32
 
 _PACKABLE: Final = frozenset({HashValue, ListValue, SetValue, ZSetValue})
 _NEVER: Final = -1
@@ -61,15 +61,15 @@ class NewCollections:
         return more
 
     @property
-    def backlogged(self) -> bool:
+    def overflowing(self) -> bool:
         """Whether collections are created faster than timed steps pack them."""
-        return any(len(database.to_pack) > BACKLOG for database in self._engine.keys.databases.opened)
+        return any(len(database.to_pack) > QUEUED_MAX for database in self._engine.keys.databases.opened)
 
-    def trim_backlog(self, spent: Callable[[], bool]) -> None:
+    def pack_overflow(self, spent: Callable[[], bool]) -> None:
         """Pack all but the newest collections, until ``spent()``. During a bulk load this keeps the heap from growing
         by megabytes of unpacked collections, which Python would not return to the system."""
         for database in list(self._engine.keys.databases.opened):
-            self._pack_oldest(database, max(0, len(database.to_pack) - BACKLOG), spent)
+            self._pack_oldest(database, max(0, len(database.to_pack) - QUEUED_MAX), spent)
             self._grown[database] = 0
 
     def _pack_oldest(self, database: Database, count: int, spent: Callable[[], bool]) -> int:

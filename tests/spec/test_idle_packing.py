@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sys import getsizeof
 
-from shardkv.engine.packing import BACKLOG, BUSY, IDLE, IdlePacking, NewCollections
+from shardkv.engine.packing import BUSY, IDLE, QUEUED_MAX, IdlePacking, NewCollections
 from shardkv.values.zsets import ZSetValue
 from tests.support.engine_client import EngineClient
 
@@ -120,15 +120,15 @@ def test_what_came_element_by_element_is_packed_a_moment_later(kv: EngineClient)
 
 def test_a_bulk_load_leaves_only_its_newest_collections_unpacked(kv: EngineClient) -> None:
     new_collections = NewCollections(kv.engine)
-    names = [f"zset:{number}" for number in range(3 * BACKLOG)]
+    names = [f"zset:{number}" for number in range(3 * QUEUED_MAX)]
     for name in names:
         kv("ZADD", name, 1, "a")
         kv("ZADD", name, 2, "b")
-    assert new_collections.backlogged
-    new_collections.trim_backlog(lambda: False)
+    assert new_collections.overflowing
+    new_collections.pack_overflow(lambda: False)
     values = [kv.db.get(name.encode()) for name in names]
     assert [isinstance(value, ZSetValue) and value.rests for value in values] == (
-        [True] * 2 * BACKLOG + [False] * BACKLOG
+        [True] * 2 * QUEUED_MAX + [False] * QUEUED_MAX
     )
 
 

@@ -62,11 +62,11 @@ async def free_values(engine: Engine, reactor: Reactor) -> None:
     new_collections = NewCollections(engine)
     seen = 0
 
-    def trim_backlog() -> None:
-        if new_collections.backlogged:
-            new_collections.trim_backlog(_spent_in(TIDY_STEP_SECONDS))
+    def pack_overflow() -> None:
+        if new_collections.overflowing:
+            new_collections.pack_overflow(_spent_in(TIDY_STEP_SECONDS))
 
-    reactor.after_rounds = trim_backlog
+    reactor.after_rounds = pack_overflow
 
     def step() -> bool:
         more = new_collections.step(_spent_in(TIDY_STEP_SECONDS))
