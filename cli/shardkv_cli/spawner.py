@@ -174,6 +174,7 @@ class _Parent:
         if "signal" in order:
             self._signal(order["pid"], order["signal"])
             return
+        parent = os.getpid()  # read before the fork: this process may be dead by the time the child runs
         try:
             pid = os.fork()
         except OSError as error:
@@ -182,7 +183,7 @@ class _Parent:
         if not pid:
             for end in (self._control.detach(), self._wakes, self._tells):
                 os.close(end)
-            _run_node(self._start, order)
+            _run_node(self._start, order, parent)
         self._running.add(pid)
         self._control.sendall(_line(pid=pid))
 
@@ -209,14 +210,14 @@ class _Parent:
             os.waitpid(pid, 0)
 
 
-def _run_node(start: Callable[[list[str]], int], order: dict[str, Any]) -> NoReturn:
+def _run_node(start: Callable[[list[str]], int], order: dict[str, Any], parent: int) -> NoReturn:
     """Run a node in the forked child."""
     code = 1
     try:
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         os.setpgid(0, 0)
-        _end_with_parent()
+        _end_with_parent(parent)
         output = os.open(order["output"], os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o666)
         os.dup2(output, 1)
         os.dup2(output, 2)
@@ -237,9 +238,8 @@ def _run_node(start: Callable[[list[str]], int], order: dict[str, Any]) -> NoRet
         os._exit(code)
 
 
-def _end_with_parent() -> None:
+def _end_with_parent(parent: int) -> None:
     """Have the system kill this process when its parent dies, where it can (Linux)."""
-    parent = os.getppid()
     prctl = getattr(ctypes.CDLL(None), "prctl", None)
     if prctl is not None:
         prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import errno
 import os
 import signal
+import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -164,3 +166,31 @@ def test_a_file_that_cannot_be_written_whole_leaves_the_old_one(tmp_path: Path) 
         write_file(path, [b"new"], check=orphaned)
     assert path.read_bytes() == b"old"
     assert list(tmp_path.iterdir()) == [path]
+
+
+#: A node that exits during the fork, before its child has run at all.
+SHORT_LIVED_NODE = """
+import os, time
+from shardkv_node.disk import saving_child
+
+def fork():
+    node = os.getpid()
+    if os.fork():
+        os._exit(0)
+    while os.getppid() == node:
+        time.sleep(0.001)
+    return 0
+
+def work(report):
+    try:
+        report.check_parent()
+    except OSError as error:
+        print(error.strerror, flush=True)
+
+saving_child.fork = fork
+saving_child.Children(print).start("rdb", work, print)
+"""
+
+
+def test_a_child_notices_a_node_that_exited_before_it_first_ran() -> None:
+    assert subprocess.check_output([sys.executable, "-c", SHORT_LIVED_NODE], timeout=60) == b"the node has exited\n"

@@ -34,11 +34,11 @@ ABORT_SIGNAL: Final = signal.SIGUSR1
 
 
 class Report:
-    """The child's side of the pipe. ``report(keys)`` may be called at any rate."""
+    """The child's side of the pipe. ``node`` is the node's pid. ``report(keys)`` may be called at any rate."""
 
-    def __init__(self, descriptor: int) -> None:
+    def __init__(self, descriptor: int, node: int) -> None:
         self._descriptor = descriptor
-        self._node = os.getppid()
+        self._node = node
         self._next = clock.stopwatch() + REPORT_SECONDS
         self._keys = 0
 
@@ -154,6 +154,7 @@ class Children:
             raise OSError(errno.EBUSY, f"a child is active already ({self.running.kind})")
         read_end, write_end = os.pipe()
         os.set_blocking(read_end, False)
+        node = os.getpid()  # read before the fork: the node may be dead by the time the child runs
         gc.freeze()
         started = clock.stopwatch()
         try:
@@ -163,7 +164,7 @@ class Children:
             close(write_end)
             raise
         if pid == 0:
-            _child_main(partial(self._begin, kind, work), Report(write_end), {write_end, *keep})
+            _child_main(partial(self._begin, kind, work), Report(write_end, node), {write_end, *keep})
         close(write_end)
         now = clock.stopwatch()
         self.forks += 1
