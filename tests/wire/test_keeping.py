@@ -23,6 +23,7 @@ from shardkv_cli.access import Access
 from shardkv_cli.address import Address
 from shardkv_cli.cluster.members import all_nodes_see
 from shardkv_cli.cluster.survey import survey
+from shardkv_cli.keeping.execution import admit
 from shardkv_cli.launcher.processes import read_record
 from shardkv_testing.cluster import Cluster, ClusterServer
 from shardkv_testing.keys import slot_of
@@ -137,6 +138,41 @@ def test_a_spare_takes_the_place_of_a_node_that_is_gone_and_no_key_is_lost(up: U
     told.wait(lambda: told.done("join") and told.is_well())  # as the next spare
     assert told.end(signal.SIGINT) == 0
     assert not record.living
+
+
+def test_a_forgotten_primary_is_admitted_before_it_has_heard_from_its_peers() -> None:
+    with Cluster(3, 1) as cluster:
+        old = cluster.primary_of("key")
+        cluster.kill_primary_of("key")
+        cluster.wait_until_ok()
+        peers = [node for node in cluster.nodes if node is not old]
+        for peer in peers:
+            with peer.client() as client:
+                client.execute_command("CLUSTER", "FORGET", old.id)
+        seen = trio.run(survey, Address("127.0.0.1", peers[0].port), Access())
+        for peer in peers:
+            peer.pause()
+        old.restart()
+        assert old.line().slots, "it has not heard of the failover"
+
+        def views_read() -> int:
+            with old.client() as client:
+                return int(client.info("commandstats")["cmdstat_cluster|nodes"]["calls"])
+
+        async def main() -> None:
+            before = views_read()
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(admit, Address("127.0.0.1", old.port), seen, Access())
+                await trio.to_thread.run_sync(wait_for, lambda: views_read() >= before + 2)
+                for peer in peers:
+                    peer.resume()
+
+        trio.run(main)
+        known = {peer.id for peer in peers}
+        for peer in peers:
+            [spare] = [line for line in peer.table() if line.id not in known]
+            assert spare.id != old.id
+            assert not spare.slots
 
 
 def held_by(node: ClusterServer) -> int:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, Literal
 
 import click
 import trio
@@ -155,7 +155,7 @@ async def remove_from_cluster(seen: Survey, leaving: NodeReport, access: Access)
             alone = any(line.myself and line.is_primary for line in await read_view(client))
             if alone and await client.number("DBSIZE"):
                 raise Failure(f"{leaving.address} still holds keys of slots that are no longer its own; not reset")
-            await until(f"{leaving.address} has reset itself", lambda: _reset(client))
+            await reset(client, "SOFT")
 
 
 async def _is_loaded(client: Client) -> bool:
@@ -163,12 +163,16 @@ async def _is_loaded(client: Client) -> bool:
     return not is_loading(reply)
 
 
-async def _reset(client: Client) -> bool:
-    """CLUSTER RESET; False while the node is loading. Raises Failure for another refusal."""
-    reply = await client.call("CLUSTER", "RESET", "SOFT")
-    if isinstance(reply, ReplyError) and not is_loading(reply):
-        raise Failure(f"{client.address} answered CLUSTER RESET with: {reply.text}")
-    return not isinstance(reply, ReplyError)
+async def reset(client: Client, mode: Literal["SOFT", "HARD"]) -> None:
+    """CLUSTER RESET, retried while the node is loading. Raises Failure for another refusal."""
+
+    async def is_reset() -> bool:
+        reply = await client.call("CLUSTER", "RESET", mode)
+        if isinstance(reply, ReplyError) and not is_loading(reply):
+            raise Failure(f"{client.address} answered CLUSTER RESET with: {reply.text}")
+        return not isinstance(reply, ReplyError)
+
+    await until(f"{client.address} has reset itself", is_reset)
 
 
 @click.command("remove-node")

@@ -10,7 +10,7 @@ from ..access import Access
 from ..address import Address
 from ..client import connect
 from ..cluster.create import examine_one
-from ..cluster.members import attach, join, promote_replica, remove_from_cluster
+from ..cluster.members import attach, join, promote_replica, remove_from_cluster, reset, until
 from ..cluster.moves import Move
 from ..cluster.moving import Mover
 from ..cluster.survey import Survey, read_view
@@ -21,6 +21,8 @@ from .model import Attach, Forget, HandOver, Join, MoveSlots, Release, Step
 
 #: Seconds allowed for re-adding a removed node, even if the keeper is being stopped.
 FINISHING_SECONDS: Final = 15.0
+#: Seconds allowed for a former primary to learn from its peers that its slots have new owners.
+GOSSIP_SECONDS: Final = 15.0
 
 
 async def carry_out(step: Step, seen: Survey, access: Access) -> None:
@@ -51,17 +53,20 @@ async def carry_out(step: Step, seen: Survey, access: Access) -> None:
 async def admit(place: Address, seen: Survey, access: Access) -> None:
     """Add a node to the cluster as a spare. Raises Failure.
 
-    A node that was forgotten while it was down may still consider itself a member. Its stale data is discarded if the
-    cluster is complete.
+    A node that was forgotten while it was down may still consider itself a member, and at first also the owner of its
+    slots. Its stale data is discarded if the cluster is complete. A node that keeps its slots is never reset.
     """
     async with connect(place, access) as client:
-        view = await read_view(client)
-        others = {line.id for line in view if not line.myself}
-        mine = any(line.myself and line.slots for line in view)
-        if not mine and (not others or others & {node.line.id for node in seen.nodes}):
-            served = sum(node.line.slot_count for node in seen.nodes if node.failure is None)
-            if others and served < SLOTS:
+
+        async def has_no_slots() -> bool:
+            return not any(line.myself and line.slots for line in await read_view(client))
+
+        others = {line.id for line in await read_view(client) if not line.myself}
+        is_former_member = bool(others & {node.line.id for node in seen.nodes})
+        if is_former_member:
+            if sum(node.line.slot_count for node in seen.nodes if node.failure is None) < SLOTS:
                 raise Failure(f"{place} has old data and the cluster is not healthy, so the node is not reset")
-            # It needs a new id, because a forgotten id is banned for a minute.
-            await client.ask("CLUSTER", "RESET", "HARD")
+            await until(f"{place} no longer claims slots", has_no_slots, GOSSIP_SECONDS)
+        if is_former_member or (not others and await has_no_slots()):
+            await reset(client, "HARD")  # it needs a new id, because a forgotten id is banned for a minute
     await join(seen, await examine_one(place, access), None, access)
