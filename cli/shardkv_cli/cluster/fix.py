@@ -137,7 +137,7 @@ def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: boo
         if dry_run:
             finish("fix", "planned", as_json, "Nothing was changed (--dry-run).", repairs=[str(r) for r in todo])
             return
-        confirmed("Mend them?", yes=yes)
+        confirmed("Fix them?", yes=yes)
 
         async def go() -> None:
             heads = primaries_of(seen)
@@ -145,7 +145,7 @@ def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: boo
                 async with Mover(seen.nodes, access) as mover:
                     for done, repair in enumerate(todo, 1):
                         await apply_repair(mover, repair, heads)
-                        progress.update("Slots mended", done, len(todo))
+                        progress.update("Slots fixed", done, len(todo))
 
         run(go)
     finish("fix", "done", as_json, f"{count} slot(s) fixed.", repairs=[str(repair) for repair in todo])
