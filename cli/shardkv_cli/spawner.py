@@ -149,18 +149,18 @@ class _Parent:
         self._control = control
         self._start = start
         self._running: set[int] = set()
-        self._wakes, self._tells = os.pipe()
-        os.set_blocking(self._tells, False)
-        signal.set_wakeup_fd(self._tells)
+        self._wakeup_read, self._wakeup_write = os.pipe()
+        os.set_blocking(self._wakeup_write, False)
+        signal.set_wakeup_fd(self._wakeup_write)
         signal.signal(signal.SIGCHLD, lambda *_: None)
 
     def serve(self) -> None:
         """Serve requests until the client disconnects. Raises OSError if a send detects that."""
         rest = b""
         while True:
-            ready, _, _ = select.select([self._control.fileno(), self._wakes], [], [])
-            if self._wakes in ready:
-                os.read(self._wakes, 4096)
+            ready, _, _ = select.select([self._control.fileno(), self._wakeup_read], [], [])
+            if self._wakeup_read in ready:
+                os.read(self._wakeup_read, 4096)
                 self._reap()
             if self._control.fileno() in ready:
                 data = self._control.recv(65536)
@@ -181,7 +181,7 @@ class _Parent:
             self._control.sendall(_line(error=f"no process: {error.strerror}"))
             return
         if not pid:
-            for end in (self._control.detach(), self._wakes, self._tells):
+            for end in (self._control.detach(), self._wakeup_read, self._wakeup_write):
                 os.close(end)
             _run_node(self._start, order, parent)
         self._running.add(pid)

@@ -131,7 +131,7 @@ class EngineSocket:
     # ---- other socket methods
 
     def settimeout(self, seconds: float | None) -> None:
-        """How long ``recv`` waits: None for ever, 0 not at all."""
+        """How long ``recv`` waits: None for no limit, 0 not at all."""
         self._timeout = seconds
 
     def gettimeout(self) -> float | None:

@@ -663,7 +663,7 @@ end
 
 --- The error codes in the reply being built, or nil if there are none. An error that a command returned is recorded
 --- as "", because it is already counted.
-local told
+local error_codes
 
 --- The word by which INFO errorstats counts an error.
 local function code_of(text)
@@ -674,8 +674,8 @@ end
 local function encode_table(out, n, t, resp3, depth)
   local field = rawget(t, "err")
   if type(field) == "string" then
-    told = told or {}
-    told[#told + 1] = rawget(t, "ignore_error_stats_update") == true and "" or code_of(field)
+    error_codes = error_codes or {}
+    error_codes[#error_codes + 1] = rawget(t, "ignore_error_stats_update") == true and "" or code_of(field)
     out[n + 1] = "-" .. one_c_line(field) .. CRLF
     return n + 1
   end
@@ -765,9 +765,9 @@ end
 
 local function encoded(value, resp3)
   local out = {}
-  told = nil
+  error_codes = nil
   encode(out, 0, value, resp3, 2)
-  return concat(out), told and concat(told, " ")
+  return concat(out), error_codes and concat(error_codes, " ")
 end
 
 -- ---- running

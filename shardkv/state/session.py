@@ -28,7 +28,7 @@ class Blocked:
     """A blocked command. ``attempt`` runs when one of ``keys`` was touched, and returns the reply or None."""
 
     keys: tuple[bytes, ...]
-    deadline: int | None  #: Unix milliseconds, None: for ever
+    deadline: int | None  #: Unix milliseconds, None: no timeout
     attempt: Callable[[Any], Any]
     on_timeout: Any
     db: Database

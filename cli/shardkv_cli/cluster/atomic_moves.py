@@ -117,8 +117,8 @@ async def move_atomically(group: Sequence[Move], source: Client, target: Client)
     wanted -= await slots_at(target)
     if not wanted:
         return 0
-    if astray := wanted - await slots_at(source):
-        raise Failure(f"{source.address} does not serve {show_ranges(to_ranges(astray))} any more")
+    if missing := wanted - await slots_at(source):
+        raise Failure(f"{source.address} does not serve {show_ranges(to_ranges(missing))} any more")
     keys = sum((await keys_by_slot(source, sorted(wanted))).values())
     known = {job.name for job in await jobs_of(source)}
     ranges = [word for pair in to_ranges(wanted) for word in pair]

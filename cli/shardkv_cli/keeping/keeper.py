@@ -41,11 +41,11 @@ class Limits:
     patience: float = 60.0
 
 
-def default_goal(picture: ClusterModel, shards: int | None, replicas: int | None, tolerance: float) -> Goal:
+def default_goal(model: ClusterModel, shards: int | None, replicas: int | None, tolerance: float) -> Goal:
     """The default goal: the current shape, with as many replicas as most shards have."""
-    usual = Counter(len(picture.replicas_of(owner)) for owner in picture.owners)
+    usual = Counter(len(model.replicas_of(owner)) for owner in model.owners)
     return Goal(
-        len(picture.owners) if shards is None else shards,
+        len(model.owners) if shards is None else shards,
         max(usual, key=lambda count: (usual[count], count), default=0) if replicas is None else replicas,
         tolerance,
     )
@@ -85,17 +85,17 @@ class Keeper:
         self._meter = Meter()
         self._moved: deque[tuple[float, int]] = deque()
         self._begun = False
-        self._astray: set[Address] = set()  #: removed by this keeper and not yet re-added
+        self._removed: set[Address] = set()  #: removed by this keeper and not yet re-added
         self._refused: dict[Address, float] = {}  #: when each node failed to join
 
-    async def run(self, diary: KeeperLog) -> None:
+    async def run(self, log: KeeperLog) -> None:
         """Maintains the cluster until cancelled. Failures are logged and retried."""
-        async with KeeperElection(self._access) as turn:
+        async with KeeperElection(self._access) as election:
             while True:
                 try:
-                    await self._round(diary, turn)
+                    await self._round(log, election)
                 except Failure as failure:
-                    diary.idle(failure.message)
+                    log.idle(failure.message)
                 await trio.sleep(self._limits.pause)
 
     async def bring_in(self) -> None:
@@ -103,64 +103,64 @@ class Keeper:
         for place in await outside(await self.look(), self._own(), self._access):
             await admit(place, await self.look(), self._access)
 
-    async def _round(self, diary: KeeperLog, turn: KeeperElection) -> None:
+    async def _round(self, log: KeeperLog, election: KeeperElection) -> None:
         seen = await self.look()
-        self._astray.difference_update(node.address for node in seen.nodes)
-        is_ours = await turn.is_ours(seen)
+        self._removed.difference_update(node.address for node in seen.nodes)
+        is_ours = await election.is_ours(seen)
         lost = self._silence.lost(seen, trio.current_time())
         strangers = await outside(seen, self._expected(), self._access)
-        picture = model_of(seen, lost, strangers)
-        if self._wants is None and not picture.doubts:
-            self._wants = self._wants_of(picture)  # also on standby, so that the shape is known after a takeover
-        step = await self._next(seen, picture) if is_ours else self._stand_by(picture)
+        model = model_of(seen, lost, strangers)
+        if self._wants is None and not model.doubts:
+            self._wants = self._wants_of(model)  # also on standby, so that the shape is known after a takeover
+        step = await self._next(seen, model) if is_ours else self._stand_by(model)
         self._begun = isinstance(step, MoveSlots)
         if isinstance(step, Idle):
-            diary.idle(step.why)
+            log.idle(step.why)
         else:
-            await self._do(step, seen, diary)
+            await self._do(step, seen, log)
 
     @staticmethod
-    def _stand_by(picture: ClusterModel) -> Step | Idle:
+    def _stand_by(model: ClusterModel) -> Step | Idle:
         """A standby keeper's only work: joining its own nodes, which other keepers do not know."""
-        if picture.strangers and picture.is_sound:
-            return next_step(picture, Goal(0, 0))
+        if model.strangers and model.is_sound:
+            return next_step(model, Goal(0, 0))
         return Idle("another keeper is active for this cluster")
 
-    async def _next(self, seen: Survey, picture: ClusterModel) -> Step | Idle:
+    async def _next(self, seen: Survey, model: ClusterModel) -> Step | Idle:
         """The next step. Slot statistics cost the nodes time, so they are read only if there is no other work."""
-        wants = replace(self._wants or self._wants_of(picture), slots=self._slot_budget())
-        step = next_step(picture, wants)
-        if isinstance(step, Idle) and picture.is_sound:
-            picture = replace(picture, costs=await self._costs(seen))
+        wants = replace(self._wants or self._wants_of(model), slots=self._slot_budget())
+        step = next_step(model, wants)
+        if isinstance(step, Idle) and model.is_sound:
+            model = replace(model, costs=await self._costs(seen))
             if not self._meter.is_settled:
                 return Idle("load is being measured")
-            step = next_step(picture, tightened(wants) if self._begun else wants)
+            step = next_step(model, tightened(wants) if self._begun else wants)
         return step
 
-    async def _do(self, step: Step, seen: Survey, diary: KeeperLog) -> None:
-        diary.step("planned", step, seen.asked)
+    async def _do(self, step: Step, seen: Survey, log: KeeperLog) -> None:
+        log.step("planned", step, seen.asked)
         if isinstance(step, MoveSlots):
             self._moved.append((trio.current_time(), len(step.slots)))
         try:
             await carry_out(step, seen, self._access)
         except Failure as failure:
             if isinstance(step, Release):
-                self._astray.add(step.replica.address)
+                self._removed.add(step.replica.address)
             if isinstance(step, Join):
                 self._refused[step.node] = trio.current_time()
-            diary.step("failed", step, seen.asked, error=failure.message)
+            log.step("failed", step, seen.asked, error=failure.message)
         else:
-            diary.step("done", step, seen.asked)
+            log.step("done", step, seen.asked)
 
     async def plan(self, coming: Collection[Address]) -> tuple[Survey, tuple[Step, ...], Idle]:
         """The full plan, assuming that the ``coming`` nodes exist, failed nodes stay down and nothing else changes.
         Raises Failure."""
         seen = await self.look()
         lost = {node.line.id for node in seen.nodes if node.failure is not None and "fail" in node.line.flags}
-        picture = model_of(seen, lost, set(coming) - {node.address for node in seen.nodes})
-        if picture.is_sound:
-            picture = replace(picture, costs=await self._costs(seen))
-        steps, rest = plan(picture, replace(self._wants_of(picture), slots=SLOTS))
+        model = model_of(seen, lost, set(coming) - {node.address for node in seen.nodes})
+        if model.is_sound:
+            model = replace(model, costs=await self._costs(seen))
+        steps, rest = plan(model, replace(self._wants_of(model), slots=SLOTS))
         return seen, steps, rest
 
     async def look(self) -> Survey:
@@ -197,8 +197,8 @@ class Keeper:
     def _expected(self) -> set[Address]:
         """The nodes that should belong to the cluster, except those that have just been refused."""
         now = trio.current_time()
-        shy = {place for place, since in self._refused.items() if now - since < RETRY_SECONDS}
-        return {*self._own(), *self._astray} - shy
+        postponed = {place for place, since in self._refused.items() if now - since < RETRY_SECONDS}
+        return {*self._own(), *self._removed} - postponed
 
     def _slot_budget(self) -> int:
         """How many slots may move now."""

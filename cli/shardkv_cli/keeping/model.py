@@ -89,7 +89,7 @@ class _Change(Protocol):
     def back(self, friend: Address) -> str:
         """The command that undoes the step. ``friend`` is any node that remains in the cluster."""
 
-    def after(self, picture: ClusterModel) -> ClusterModel:
+    def after(self, model: ClusterModel) -> ClusterModel:
         """The model after this step."""
 
 
@@ -107,10 +107,10 @@ class Join(_Change):
     def back(self, friend: Address) -> str:
         return f"shardkv-admin remove-node {friend} {self.node}"
 
-    def after(self, picture: ClusterModel) -> ClusterModel:
+    def after(self, model: ClusterModel) -> ClusterModel:
         newcomer = Member(f"joined:{self.node}", self.node)
-        left = tuple(place for place in picture.strangers if place != self.node)
-        return replace(picture, members=(*picture.members, newcomer), strangers=left)
+        left = tuple(place for place in model.strangers if place != self.node)
+        return replace(model, members=(*model.members, newcomer), strangers=left)
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,8 +128,8 @@ class Attach(_Change):
     def back(self, friend: Address) -> str:
         return f"shardkv-admin remove-node {self.primary.address} {self.spare.address}"
 
-    def after(self, picture: ClusterModel) -> ClusterModel:
-        return picture.but(replace(self.spare, primary=self.primary.id))
+    def after(self, model: ClusterModel) -> ClusterModel:
+        return model.but(replace(self.spare, primary=self.primary.id))
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,8 +147,8 @@ class Release(_Change):
     def back(self, friend: Address) -> str:
         return f"shardkv-admin replicate {self.primary.address} {self.replica.address} {self.primary.address}"
 
-    def after(self, picture: ClusterModel) -> ClusterModel:
-        return picture.but(replace(self.replica, primary=None))
+    def after(self, model: ClusterModel) -> ClusterModel:
+        return model.but(replace(self.replica, primary=None))
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,8 +165,8 @@ class Forget(_Change):
     def back(self, friend: Address) -> str:
         return f"shardkv-admin add-node {self.node.address} {friend}"
 
-    def after(self, picture: ClusterModel) -> ClusterModel:
-        return replace(picture, members=tuple(member for member in picture.members if member.id != self.node.id))
+    def after(self, model: ClusterModel) -> ClusterModel:
+        return replace(model, members=tuple(member for member in model.members if member.id != self.node.id))
 
 
 @dataclass(frozen=True, slots=True)
@@ -184,10 +184,10 @@ class HandOver(_Change):
     def back(self, friend: Address) -> str:
         return f"shardkv-admin failover {self.replica.address} {self.primary.address}"
 
-    def after(self, picture: ClusterModel) -> ClusterModel:
-        followers = [replace(member, primary=self.replica.id) for member in picture.replicas_of(self.primary)]
+    def after(self, model: ClusterModel) -> ClusterModel:
+        followers = [replace(member, primary=self.replica.id) for member in model.replicas_of(self.primary)]
         head = replace(self.replica, primary=None, slots=self.primary.slots)
-        return picture.but(*followers, replace(self.primary, primary=self.replica.id, slots=frozenset()), head)
+        return model.but(*followers, replace(self.primary, primary=self.replica.id, slots=frozenset()), head)
 
 
 @dataclass(frozen=True, slots=True)
@@ -209,9 +209,9 @@ class MoveSlots(_Change):
         place = f"-h {self.target.address.host} -p {self.target.address.port}"
         return f"redis-cli {place} CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {self.source.id}"
 
-    def after(self, picture: ClusterModel) -> ClusterModel:
+    def after(self, model: ClusterModel) -> ClusterModel:
         gone = frozenset(self.slots)
-        return picture.but(
+        return model.but(
             replace(self.source, slots=self.source.slots - gone), replace(self.target, slots=self.target.slots | gone)
         )
 

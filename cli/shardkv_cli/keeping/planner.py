@@ -48,31 +48,31 @@ class Idle:
     why: str = ""
 
 
-def next_step(picture: ClusterModel, wants: Goal) -> Step | Idle:
+def next_step(model: ClusterModel, wants: Goal) -> Step | Idle:
     """The next step to take."""
-    if picture.doubts:
-        return Idle(picture.doubts[0])
-    for member in picture.members:
+    if model.doubts:
+        return Idle(model.doubts[0])
+    for member in model.members:
         if member.gone and member.slots:
             return Idle(f"{member.address} is down and has the only copy of its {len(member.slots)} slots")
-    for place in picture.strangers:
+    for place in model.strangers:
         return Join(place, "it was started for this cluster")
     for rule in (_repair, _forget, _spread_primaries, _release_surplus, _spread_replicas, _grow, _rebalance):
-        step = rule(picture, wants)
+        step = rule(model, wants)
         if step is not None:
             return step
-    return Idle(_missing_spares(picture, wants))
+    return Idle(_missing_spares(model, wants))
 
 
-def plan(picture: ClusterModel, wants: Goal) -> tuple[tuple[Step, ...], Idle]:
+def plan(model: ClusterModel, wants: Goal) -> tuple[tuple[Step, ...], Idle]:
     """All steps from this state, assuming no other changes, and the reason for stopping."""
     steps: list[Step] = []
     while len(steps) < LONGEST_PLAN:
-        step = next_step(picture, wants)
+        step = next_step(model, wants)
         if isinstance(step, Idle):
             return tuple(steps), step
         steps.append(step)
-        picture = step.after(picture)
+        model = step.after(model)
     return tuple(steps), Idle("more steps would follow")
 
 
@@ -81,31 +81,31 @@ def _nodes_on_host(host: str, shard: Sequence[Member], but: Member | None = None
     return sum(member.host == host for member in shard if member is not but)
 
 
-def _shard(picture: ClusterModel, owner: Member) -> list[Member]:
-    return [owner, *picture.replicas_of(owner)]
+def _shard(model: ClusterModel, owner: Member) -> list[Member]:
+    return [owner, *model.replicas_of(owner)]
 
 
-def _repair(picture: ClusterModel, wants: Goal) -> Step | None:
-    spares = picture.spares
-    if not spares or not picture.owners:
+def _repair(model: ClusterModel, wants: Goal) -> Step | None:
+    spares = model.spares
+    if not spares or not model.owners:
         return None
-    count, _, owner = min((len(picture.replicas_of(owner)), owner.id, owner) for owner in picture.owners)
+    count, _, owner = min((len(model.replicas_of(owner)), owner.id, owner) for owner in model.owners)
     if count >= wants.replicas:
         return None
-    return Attach(_best(picture, owner, spares), owner, f"it has {count} of {wants.replicas} replica(s)")
+    return Attach(_best(model, owner, spares), owner, f"it has {count} of {wants.replicas} replica(s)")
 
 
-def _best(picture: ClusterModel, owner: Member, spares: Sequence[Member]) -> Member:
+def _best(model: ClusterModel, owner: Member, spares: Sequence[Member]) -> Member:
     """The spare on the host least used by the shard, preferring hosts with more spares."""
-    shard = _shard(picture, owner)
+    shard = _shard(model, owner)
     hosts = Counter(spare.host for spare in spares)
     return min(spares, key=lambda spare: (_nodes_on_host(spare.host, shard), -hosts[spare.host], spare.id))
 
 
-def _forget(picture: ClusterModel, wants: Goal) -> Step | None:
+def _forget(model: ClusterModel, wants: Goal) -> Step | None:
     # While replicas are missing, keep failed nodes in case they return.
-    if all(len(picture.replicas_of(owner)) >= wants.replicas for owner in picture.owners):
-        gone = [member for member in picture.members if member.gone]
+    if all(len(model.replicas_of(owner)) >= wants.replicas for owner in model.owners):
+        gone = [member for member in model.members if member.gone]
         if gone:
             return Forget(
                 min(gone, key=lambda member: member.id), "it has been down for too long and has been replaced"
@@ -113,61 +113,61 @@ def _forget(picture: ClusterModel, wants: Goal) -> Step | None:
     return None
 
 
-def _spread_primaries(picture: ClusterModel, wants: Goal) -> Step | None:
-    counts = Counter({member.host: 0 for member in picture.members if not member.gone})
-    counts.update(owner.host for owner in picture.owners)
+def _spread_primaries(model: ClusterModel, wants: Goal) -> Step | None:
+    counts = Counter({member.host: 0 for member in model.members if not member.gone})
+    counts.update(owner.host for owner in model.owners)
     for host in sorted(counts, key=lambda host: (counts[host], host)):
-        crowded = [owner for owner in picture.owners if counts[owner.host] >= counts[host] + 2]
+        crowded = [owner for owner in model.owners if counts[owner.host] >= counts[host] + 2]
         crowded.sort(key=lambda owner: (-counts[owner.host], owner.id))
         for owner in crowded:
             why = f"{owner.host} has {counts[owner.host]} primaries and {host} has {counts[host]}"
-            for replica in picture.replicas_of(owner):
+            for replica in model.replicas_of(owner):
                 if replica.host == host:
                     return HandOver(replica, owner, why)
         if crowded and wants.replicas:
-            for spare in picture.spares:
+            for spare in model.spares:
                 if spare.host == host:
                     return Attach(spare, crowded[0], why)
     return None
 
 
-def _release_surplus(picture: ClusterModel, wants: Goal) -> Step | None:
-    for owner in picture.owners:
-        replicas = picture.replicas_of(owner)
+def _release_surplus(model: ClusterModel, wants: Goal) -> Step | None:
+    for owner in model.owners:
+        replicas = model.replicas_of(owner)
         # A goal of zero replicas does not remove the last one.
         if len(replicas) > max(wants.replicas, 1):
-            shard = _shard(picture, owner)
+            shard = _shard(model, owner)
             worst = max(replicas, key=lambda replica: (_nodes_on_host(replica.host, shard), replica.id))
             return Release(worst, owner, f"{owner.address} has {len(replicas)} replicas, and needs {wants.replicas}")
     return None
 
 
-def _spread_replicas(picture: ClusterModel, wants: Goal) -> Step | None:
-    if not picture.spares:
+def _spread_replicas(model: ClusterModel, wants: Goal) -> Step | None:
+    if not model.spares:
         return None
-    for owner in picture.owners:
-        shard = _shard(picture, owner)
+    for owner in model.owners:
+        shard = _shard(model, owner)
         if len(shard) - 1 != wants.replicas or not wants.replicas:
             continue
         worst = max(shard[1:], key=lambda replica: (_nodes_on_host(replica.host, shard), replica.id))
-        spare = _best(picture, owner, picture.spares)
+        spare = _best(model, owner, model.spares)
         if _nodes_on_host(spare.host, shard, worst) < _nodes_on_host(worst.host, shard, worst):
             return Attach(spare, owner, f"several nodes of its shard are on {worst.host}")
     return None
 
 
-def _grow(picture: ClusterModel, wants: Goal) -> Step | Idle | None:
-    owners, spares = picture.owners, picture.spares
+def _grow(model: ClusterModel, wants: Goal) -> Step | Idle | None:
+    owners, spares = model.owners, model.spares
     if not owners or len(owners) >= wants.shards or len(spares) < 1 + wants.replicas:
         return None
     counts = Counter(owner.host for owner in owners)
     newcomer = min(spares, key=lambda spare: (counts[spare.host], spare.id))
-    found = first_share(owners, newcomer, picture.costs or {})
+    found = first_share(owners, newcomer, model.costs or {})
     return None if found is None else _move(found, f"there are {len(owners)} of {wants.shards} shards", wants)
 
 
-def _rebalance(picture: ClusterModel, wants: Goal) -> Step | Idle | None:
-    found = None if picture.costs is None else shift(picture.owners, picture.costs, wants.tolerance)
+def _rebalance(model: ClusterModel, wants: Goal) -> Step | Idle | None:
+    found = None if model.costs is None else shift(model.owners, model.costs, wants.tolerance)
     return (
         None
         if found is None
@@ -181,13 +181,13 @@ def _move(found: Shift, why: str, wants: Goal) -> Step | Idle:
     return MoveSlots(found.slots[: wants.slots], found.source, found.target, why)
 
 
-def _missing_spares(picture: ClusterModel, wants: Goal) -> str:
+def _missing_spares(model: ClusterModel, wants: Goal) -> str:
     """What cannot be done because spares are missing."""
-    for owner in picture.owners:
-        count = len(picture.replicas_of(owner))
+    for owner in model.owners:
+        count = len(model.replicas_of(owner))
         if count < wants.replicas:
             return f"{owner.address} has {count} of {wants.replicas} replica(s), and there is no spare"
-    owners = len(picture.owners)
+    owners = len(model.owners)
     if owners < wants.shards:
         return f"there are {owners} of {wants.shards} shards, and too few spares for another one"
     return ""

@@ -33,7 +33,7 @@ class Primary:
         self._access = access
         self._clustered = clustered
         self._server: Servers | None = None
-        self._astray_since: float | None = None
+        self._redirected_since: float | None = None
 
     async def ask(self, step: Step) -> list[Reply]:
         """Its reply, the only one in the list. Raises as ``_sound`` does."""
@@ -90,7 +90,7 @@ class Primary:
         if error.startswith(("MOVED", "ASK")):
             await self._look_for_slots()
             raise SourceChanged
-        self._astray_since = None
+        self._redirected_since = None
         if isinstance(answer, Failure) or is_temporary(answer):
             await trio.sleep(PAUSE)
             raise SourceChanged
@@ -101,8 +101,8 @@ class Primary:
     async def _look_for_slots(self) -> None:
         """After a redirect, follow the primary's successor. Raises Failure if none appears in time."""
         now = trio.current_time()
-        self._astray_since = self._astray_since or now
-        if now - self._astray_since > PATIENCE:
+        self._redirected_since = self._redirected_since or now
+        if now - self._redirected_since > PATIENCE:
             raise Failure(
                 "slots of the source moved during the copy: run the import again when resharding has finished"
             )

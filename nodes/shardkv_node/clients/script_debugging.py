@@ -69,27 +69,29 @@ class Line:
 
 def debug_in_a_fork(line: Line, work: Callable[[Conversation], bytes], log: Callable[[str, str], None]) -> None:
     """Fork a child that runs ``work`` and sends its result to the client. Raises OSError."""
-    hearing, telling = os.pipe()
+    read_end, write_end = os.pipe()
     try:
         pid = fork()
     except OSError:
-        close(hearing)
-        close(telling)
+        close(read_end)
+        close(write_end)
         raise
     if pid == 0:
-        _be_child(line, work, telling, log)
-    close(telling)
+        _be_child(line, work, write_end, log)
+    close(write_end)
     log("notice", f"Redis forked for debugging eval: {pid}")
-    trio.lowlevel.spawn_system_task(_reap, pid, hearing)
+    trio.lowlevel.spawn_system_task(_reap, pid, read_end)
 
 
-def _be_child(line: Line, work: Callable[[Conversation], bytes], telling: int, log: Callable[[str, str], None]) -> None:
+def _be_child(
+    line: Line, work: Callable[[Conversation], bytes], write_end: int, log: Callable[[str, str], None]
+) -> None:
     """The child's main function. Does not return."""
     try:
         gc.disable()
         reset_signals()
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # it ends with its client, or with the node
-        close_all_but({line.descriptor, telling})
+        close_all_but({line.descriptor, write_end})
         line.send(work(line))
     except BaseException as error:  # whatever it is, this process must not run on as a second node
         log("warning", f"The debugging session has failed: {type(error).__name__}: {error}")
@@ -97,13 +99,13 @@ def _be_child(line: Line, work: Callable[[Conversation], bytes], telling: int, l
         os._exit(0)
 
 
-async def _reap(pid: int, hearing: int) -> None:
+async def _reap(pid: int, read_end: int) -> None:
     """Reap the child, killing it if the node stops first."""
     try:
-        await trio.lowlevel.wait_readable(hearing)
+        await trio.lowlevel.wait_readable(read_end)
     except BaseException:
         send_signal(pid, signal.SIGKILL)
         raise
     finally:
-        close(hearing)
+        close(read_end)
         exit_code(pid)  # its pipe is closed, or it was killed: this does not wait

@@ -103,13 +103,13 @@ class NodesFile:
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Write in the background until cancelled, leaving no partial write. If no thread can be started, each change
         is written synchronously."""
-        ends = tells = -1
+        read_end = write_end = -1
         try:
-            ends, tells = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC) if hasattr(os, "pipe2") else os.pipe()
-            thread = Thread(target=self._work, args=(tells,), name="nodes.conf", daemon=True)
+            read_end, write_end = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC) if hasattr(os, "pipe2") else os.pipe()
+            thread = Thread(target=self._work, args=(write_end,), name="nodes.conf", daemon=True)
             thread.start()
         except (OSError, RuntimeError) as error:  # RuntimeError: no more threads
-            for end in (ends, tells):
+            for end in (read_end, write_end):
                 if end >= 0:
                     close(end)
             reason = error.strerror if isinstance(error, OSError) else os.strerror(errno.EAGAIN)
@@ -117,7 +117,7 @@ class NodesFile:
             self.settle()
             task_status.started()
             return
-        self._reactor.attend(ends, lambda: self._ended(ends))
+        self._reactor.attend(read_end, lambda: self._ended(read_end))
         self._running = True
         if self.written < self._asked:
             self._changed.set()  # earlier writes failed
@@ -130,13 +130,13 @@ class NodesFile:
                 self.write_now()
         finally:
             self._running = False
-            self._reactor.dismiss(ends)  # the targets of the held effects are shut down
+            self._reactor.dismiss(read_end)  # the targets of the held effects are shut down
             self._jobs.put(None)
             thread.join()
             if self._journal.exists and self._asked:
                 self._store(self._asked, self._view)  # earlier releases read only nodes.conf
-            close(ends)
-            close(tells)
+            close(read_end)
+            close(write_end)
 
     def write_now(self) -> None:
         """See ``Records``: it is written as soon as the thread is free."""
@@ -148,13 +148,13 @@ class NodesFile:
         self._given = self._asked
         self._jobs.put((self._asked, self._view))
 
-    def _work(self, tells: int) -> None:
+    def _work(self, write_end: int) -> None:
         """The thread."""
         job, burst = self._jobs.get(), 0
         while job is not None:
             number, view = job
             self._store(number, view, journal=burst >= BURST_WRITES)
-            os.write(tells, b"\0")
+            os.write(write_end, b"\0")
             try:
                 job = self._jobs.get(timeout=BURST_PAUSE_SECONDS)
                 burst = burst + 1 if job is not None and _moves_slots(view, job[1]) else 0

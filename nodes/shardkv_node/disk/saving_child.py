@@ -176,8 +176,8 @@ class Children:
         return self.running
 
     def _begin(self, kind: str, work: Callable[[Report], None], report: Report) -> None:
-        for tell in self.born:
-            tell(kind)
+        for callback in self.born:
+            callback(kind)
         work(report)
 
     def kill(self) -> None:

@@ -22,7 +22,7 @@ cdef struct ScriptCall:
     PyObject *inside
     lua_State *state  #: the interpreter's main thread
     bint open  #: the running script's calls need no checks
-    bint astray  #: the lane's cached state may be stale
+    bint stale  #: the lane's cached state may be stale
     bint long_since  #: the script's time limit should be checked
     double ceiling  #: below this Lua memory usage, small values need no check
     const char *reply

@@ -46,7 +46,7 @@ cdef class Inside:
         self.call.inside = <PyObject *>self
         self.call.ceiling = 0
         self.only_slot = ANY_SLOT
-        self.call.astray = True
+        self.call.stale = True
 
     # ---- one request
 
@@ -80,8 +80,8 @@ cdef class Inside:
         # Near maxmemory ``Lane.enter`` would evict, and no key may disappear during a script or transaction.
         accounting = session.db.accounting
         cdef bint near_limit = accounting is not None and accounting.used > accounting.early_limit
-        self.call.astray = near_limit or not self.lane.enter(&turn)
-        return not self.call.astray
+        self.call.stale = near_limit or not self.lane.enter(&turn)
+        return not self.call.stale
 
     cdef int answer(self, Word *words, int count, bint resp3) except -1:
         """Try a path. The reply stays valid until the lane's next call. If the path declines, nothing has changed."""
@@ -95,7 +95,7 @@ cdef class Inside:
         cdef int done
         if spelling.known == NULL or count < 2 or (self.reads_only and not spelling.reads):
             return LEFT
-        if (self.call.astray or lane.stale) and not self.enter():
+        if (self.call.stale or lane.stale) and not self.enter():
             return LEFT
         known = <Known>spelling.known
         if lane.reads_only and not known.reads:
@@ -180,7 +180,7 @@ cdef class Inside:
         cdef list replies = []
         cdef int i, count
         cdef bint done
-        self.call.astray = True
+        self.call.stale = True
         self.reads_only = self.wrote = False
         try:
             for command, request in queue:
@@ -200,7 +200,7 @@ cdef class Inside:
                     replies.append(PyBytes_FromStringAndSize(self.call.reply, self.call.size))
                 else:
                     self.record_call()
-                    self.call.astray = True
+                    self.call.stale = True
                     replies.append(plain(session, command, request))
         finally:
             self.record_call()
@@ -214,7 +214,7 @@ cdef class Inside:
         self.run = run
         self.call.open = free
         self.reads_only = reads_only
-        self.call.astray = True
+        self.call.stale = True
         self.wrote = False
         self.work = 0
 
@@ -234,7 +234,7 @@ cdef class Inside:
 
     def stray(self):
         """Mark the cached state as stale, because other clients were served."""
-        self.call.astray = True
+        self.call.stale = True
 
     def set_ceiling(self, double ceiling):
         """Set the Lua memory usage below which small values need no check."""
@@ -279,7 +279,7 @@ cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
 
 cdef void leave(ScriptCall *call) noexcept with gil:
     """Prepare for the plain function, which may change any state or read the statistics."""
-    call.astray = True
+    call.stale = True
     (<Inside>call.inside).flush_count()
     (<Inside>call.inside).lane.close_run()
 

@@ -75,8 +75,8 @@ def load(body: bytes, version: int, config: Config) -> Any:
         raise RdbFault(0, f"a value of the unknown RDB type {body[0]}" if body else "an empty payload")
     try:
         value, end = decode(body, 1, config)
-    except Repairable as mended:
-        value, end = mended.value, mended.position
+    except Repairable as repaired:
+        value, end = repaired.value, repaired.position
     except Malformed as malformed:
         raise RdbFault(0, str(malformed)) from None
     except EmptyValue as empty:

@@ -144,13 +144,13 @@ class RdbReader:
                         expires = idle = freq = None
                         self.skipped_empty += 1
                         continue
-                    except Repairable as mended:
-                        value, at = mended.value, mended.position
+                    except Repairable as repaired:
+                        value, at = repaired.value, repaired.position
                         if at > size:
                             raise Short(at) from None
                         if not self.importing >> key_slot(key) & 1:
                             yield key, value, expires, idle, freq
-                            yield Repaired(key, mended.reason)
+                            yield Repaired(key, repaired.reason)
                         start = at
                         expires = idle = freq = None
                         continue

@@ -59,12 +59,12 @@ class Chart {
     });
     if (at) parts.push(drawing("path", { class: "cursor", d: `M${x(at.at).toFixed(1)} ${MARGIN.top}V${bottom}` }));
     this.picture.replaceChildren(...parts);
-    this.tell(at || shown.at(-1), Boolean(at), highest);
+    this.describe(at || shown.at(-1), Boolean(at), highest);
     this.time = (place) => from + ((place - MARGIN.left) / (right - MARGIN.left)) * (to - from);
   }
 
   /** The caption: the newest values, or those under the cursor. */
-  tell(sample, past, highest) {
+  describe(sample, past, highest) {
     const values = this.lines.map(([column, name], number) => {
       const value = sample?.[column] ?? null;
       return element("span", { class: `key c${number}` }, `${name} `, element("b", {}, value === null ? "–" : this.show(value)));

@@ -53,37 +53,37 @@ class ClusterView {
     this.shards = [];
     this.colours = new Map();
     this.picked = null;
-    this.picture.addEventListener("pointermove", (event) => this.tell(event));
+    this.picture.addEventListener("pointermove", (event) => this.describe(event));
     this.picture.addEventListener("pointerleave", () => this.pick(null));
   }
 
-  draw(told) {
-    for (const id of ["cluster", "migrations-section"]) byId(id).hidden = !told;
-    if (!told) return;
-    this.shards = shardsOf(told.nodes, this.colours);
-    const names = new Map(told.nodes.map((node) => [node.id, addressOf(node)]));
-    this.summary(told);
+  draw(report) {
+    for (const id of ["cluster", "migrations-section"]) byId(id).hidden = !report;
+    if (!report) return;
+    this.shards = shardsOf(report.nodes, this.colours);
+    const names = new Map(report.nodes.map((node) => [node.id, addressOf(node)]));
+    this.summary(report);
     this.picture.replaceChildren(
       ...this.shards.map((shard) => drawing("path", { class: shard.broken ? "broken" : shard.colour, d: outline(shard.primary.slots) })),
-      ...told.migrations.filter(isGoingOn).map((job) => drawing("path", { class: "moving", d: outline(job.slots) })),
+      ...report.migrations.filter(isGoingOn).map((job) => drawing("path", { class: "moving", d: outline(job.slots) })),
     );
     this.mark(); // what is under the pointer stays picked
     this.picture.setAttribute("aria-label", "Which shard serves which slots; the table below has the same data");
     fill(byId("shards"), [["Primary"], ["State"], ["Slots", "number"], ["Keys", "number"], ["Replicas", "breaks"], ["Ranges", "breaks minor"]],
-      this.shards.map((shard) => this.row(shard, told.myself)));
+      this.shards.map((shard) => this.row(shard, report.myself)));
     [...byId("shards").querySelectorAll("tbody tr")].forEach((row, place) => {
       row.addEventListener("pointerenter", () => this.pick(place));
       row.addEventListener("pointerleave", () => this.pick(null));
     });
-    migrations(told, names);
+    migrations(report, names);
   }
 
-  summary(told) {
+  summary(report) {
     const served = this.shards.reduce((sum, shard) => sum + (shard.primary.flags.includes("fail") ? 0 : slotsIn(shard.primary.slots)), 0);
-    const faults = told.nodes.filter(faultOf).map((node) => `${addressOf(node)} ${faultOf(node)}`);
+    const faults = report.nodes.filter(faultOf).map((node) => `${addressOf(node)} ${faultOf(node)}`);
     const missing = served < SLOTS ? element("span", { class: "bad" }, `${count(SLOTS - served, "slot")} not covered`) : "all slots served";
     byId("cluster-summary").replaceChildren(
-      `${count(this.shards.filter((shard) => shard.primary.slots.length).length, "shard")}, ${count(told.nodes.length, "node")}, `, missing,
+      `${count(this.shards.filter((shard) => shard.primary.slots.length).length, "shard")}, ${count(report.nodes.length, "node")}, `, missing,
       ...(faults.length ? [". ", element("span", { class: "bad" }, faults.join(", "))] : []),
     );
   }
@@ -122,7 +122,7 @@ class ClusterView {
   }
 
   /** Describe the slot under the pointer. */
-  tell(event) {
+  describe(event) {
     const box = this.picture.getBoundingClientRect();
     const within = (part, cells) => Math.min(cells - 1, Math.max(0, Math.floor(part * cells)));
     const slot = within((event.clientX - box.left) / box.width, COLUMNS) * ROWS + within((event.clientY - box.top) / box.height, ROWS);
@@ -135,9 +135,9 @@ class ClusterView {
 const isGoingOn = (job) => !["success", "failed", "cancelled"].includes(job.state);
 
 /** This node's running and recent migrations. */
-function migrations(told, names) {
-  const jobs = [...told.migrations].reverse(), going = jobs.filter(isGoingOn).length;
-  const open = Object.keys(told.open_slots.migrating).length + Object.keys(told.open_slots.importing).length;
+function migrations(report, names) {
+  const jobs = [...report.migrations].reverse(), going = jobs.filter(isGoingOn).length;
+  const open = Object.keys(report.open_slots.migrating).length + Object.keys(report.open_slots.importing).length;
   const texts = [jobs.length ? `${going || "None"} in progress from or to this node` : "No recent migrations on this node"];
   if (open) texts.push(`${count(open, "slot")} opened manually`);
   byId("migrations-summary").textContent = texts.join("; ");

@@ -4,8 +4,8 @@
 /** The window for command statistics, in seconds. */
 const COMMANDS_SECONDS = 30, COMMANDS_SHOWN = 12;
 
-function showFacts(told, cluster) {
-  const { info } = told;
+function showFacts(report, cluster) {
+  const { info } = report;
   const me = cluster?.nodes.find((node) => node.id === cluster.myself);
   const name = me?.ip ? addressOf(me) : `${location.hostname}:${info.tcp_port}`;
   byId("name").textContent = name;
@@ -19,10 +19,10 @@ function showFacts(told, cluster) {
   ].filter(Boolean));
 }
 
-function showNumbers(told, sample) {
+function showNumbers(report, sample) {
   if (!sample) return;
   const asked = sample.hits + sample.misses;
-  const limit = told.maxmemory ? ` of ${bytes(told.maxmemory)}` : "";
+  const limit = report.maxmemory ? ` of ${bytes(report.maxmemory)}` : "";
   const numbers = [
     ["Commands per second", short(sample.commands)],
     ["Memory", `${bytes(sample.memory)}${limit}`],
@@ -78,13 +78,13 @@ class Commands {
   constructor() { this.before = []; }
 
   /** Recent commands, by total time. */
-  draw(told) {
-    const now = told.info.server_time_usec / 1e6;
-    this.before.push({ now, commands: told.commands });
+  draw(report) {
+    const now = report.info.server_time_usec / 1e6;
+    this.before.push({ now, commands: report.commands });
     while (this.before.length > 2 && this.before[1].now <= now - COMMANDS_SECONDS) this.before.shift();
-    const first = this.before.length > 1 ? this.before[0] : { now: now - told.info.uptime_in_seconds, commands: {} };
+    const first = this.before.length > 1 ? this.before[0] : { now: now - report.info.uptime_in_seconds, commands: {} };
     const seconds = Math.max(1, now - first.now);
-    const rows = Object.entries(told.commands).map(([name, [calls, took]]) => {
+    const rows = Object.entries(report.commands).map(([name, [calls, took]]) => {
       const [callsBefore, tookBefore] = first.commands[name] || [0, 0];
       const anew = calls < callsBefore; // CONFIG RESETSTAT
       return { name: name.replace("|", " ").toUpperCase(), calls: anew ? calls : calls - callsBefore, took: anew ? took : took - tookBefore };
@@ -100,8 +100,8 @@ class Commands {
   }
 }
 
-function showSlow(told, entries) {
-  const limit = told.slower_than_us;
+function showSlow(report, entries) {
+  const limit = report.slower_than_us;
   byId("slow-summary").textContent = limit < 0 ? "Off (slowlog-log-slower-than -1)"
     : `Commands that took ${microseconds(limit)} or longer${entries.length ? ", the newest first" : ": none"}`;
   fill(byId("slow"), [["When"], ["Duration", "number"], ["Command", "breaks"], ["Client", "minor"]], entries.map((entry) => [

@@ -29,19 +29,19 @@ async function ask(path) {
 
 /** The samples that are new; all of them after a restart of the node. */
 async function news() {
-  let told = await ask(`/node.json?after=${known.next}`);
-  if (told && told.info.run_id !== known.run) {
-    if (known.next) told = await ask("/node.json");
-    Object.assign(known, { run: told.info.run_id, slow: -1, clusterAt: -Infinity });
+  let report = await ask(`/node.json?after=${known.next}`);
+  if (report && report.info.run_id !== known.run) {
+    if (known.next) report = await ask("/node.json");
+    Object.assign(known, { run: report.info.run_id, slow: -1, clusterAt: -Infinity });
     charts.samples = [];
     commands.before = [];
   }
-  if (!told) throw new Error("This user may not run INFO.");
-  const samples = told.samples.map((row) => Object.fromEntries(told.columns.map((column, place) => [column, row[place]])));
-  charts.samples = [...charts.samples, ...samples].slice(-told.kept);
-  charts.pause = 3 * told.step_seconds;
-  known.next = told.next;
-  return told;
+  if (!report) throw new Error("This user may not run INFO.");
+  const samples = report.samples.map((row) => Object.fromEntries(report.columns.map((column, place) => [column, row[place]])));
+  charts.samples = [...charts.samples, ...samples].slice(-report.kept);
+  charts.pause = 3 * report.step_seconds;
+  known.next = report.next;
+  return report;
 }
 
 async function poll() {
@@ -49,17 +49,17 @@ async function poll() {
   if (asking || paused || document.hidden) return;
   asking = true;
   try {
-    const told = await news();
+    const report = await news();
     if (performance.now() - known.clusterAt >= CLUSTER_MS) {
       known.cluster = await ask("/cluster.json");
       known.clusterAt = performance.now();
       clusterView.draw(known.cluster);
     }
-    if (told.slow_commands !== known.slow) {
+    if (report.slow_commands !== known.slow) {
       known.entries = (await ask("/slow.json")) || [];
-      known.slow = told.slow_commands;
+      known.slow = report.slow_commands;
     }
-    draw(told);
+    draw(report);
     trouble("");
   } catch (error) {
     trouble(`No answer since ${trouble.since || clock(Date.now() / 1000)}: ${error.message}`);
@@ -68,14 +68,14 @@ async function poll() {
   timer = setTimeout(poll, POLL_MS);
 }
 
-function draw(told) {
-  showFacts(told, known.cluster);
-  showNumbers(told, charts.samples.at(-1));
+function draw(report) {
+  showFacts(report, known.cluster);
+  showNumbers(report, charts.samples.at(-1));
   charts.draw();
-  showReplication(told);
-  showDisk(told);
-  commands.draw(told);
-  showSlow(told, known.entries);
+  showReplication(report);
+  showDisk(report);
+  commands.draw(report);
+  showSlow(report, known.entries);
   if (known.refused.has("/slow.json")) byId("slow-summary").textContent = "This user may not run SLOWLOG GET";
 }
 
