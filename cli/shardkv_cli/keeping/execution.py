@@ -8,7 +8,7 @@ import trio
 
 from ..access import Access
 from ..address import Address
-from ..client import connect
+from ..client import Client, connect
 from ..cluster.create import examine_one
 from ..cluster.members import attach, join, promote_replica, remove_from_cluster, reset, until
 from ..cluster.moves import Move
@@ -55,18 +55,19 @@ async def admit(place: Address, seen: Survey, access: Access) -> None:
 
     A node that was forgotten while it was down may still consider itself a member, and at first also the owner of its
     slots. Its stale data is discarded if the cluster is complete. A node that keeps its slots is never reset.
+    The reset is hard because the node needs a new id: a forgotten id is banned for a minute.
     """
     async with connect(place, access) as client:
-
-        async def has_no_slots() -> bool:
-            return not any(line.myself and line.slots for line in await read_view(client))
-
-        others = {line.id for line in await read_view(client) if not line.myself}
-        is_former_member = bool(others & {node.line.id for node in seen.nodes})
-        if is_former_member:
+        view = await read_view(client)
+        if {line.id for line in view if not line.myself} & {node.line.id for node in seen.nodes}:
             if sum(node.line.slot_count for node in seen.nodes if node.failure is None) < SLOTS:
                 raise Failure(f"{place} has old data and the cluster is not healthy, so the node is not reset")
-            await until(f"{place} no longer claims slots", has_no_slots, GOSSIP_SECONDS)
-        if is_former_member or (not others and await has_no_slots()):
-            await reset(client, "HARD")  # it needs a new id, because a forgotten id is banned for a minute
+            await until(f"{place} no longer claims slots", lambda: _has_no_slots(client), GOSSIP_SECONDS)
+            await reset(client, "HARD")
+        elif all(line.myself and not line.slots for line in view):
+            await reset(client, "HARD")
     await join(seen, await examine_one(place, access), None, access)
+
+
+async def _has_no_slots(client: Client) -> bool:
+    return not any(line.myself and line.slots for line in await read_view(client))
