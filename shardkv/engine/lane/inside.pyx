@@ -232,7 +232,7 @@ cdef class Inside:
         self.only_slot = ANY_SLOT
         self.lane.stale = True
 
-    def stray(self):
+    def mark_stale(self):
         """Mark the cached state as stale, because other clients were served."""
         self.call.stale = True
 

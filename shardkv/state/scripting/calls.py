@@ -76,10 +76,10 @@ class ScriptCalls:
         if self.interpreter is not None and self.interpreter.fast_path is not None:
             self.interpreter.fast_path.end()
 
-    def stray(self) -> None:
+    def mark_stale(self) -> None:
         """Other clients were served during the script, so the lane's cached state is invalid."""
         if self.interpreter is not None and self.interpreter.fast_path is not None:
-            self.interpreter.fast_path.stray()
+            self.interpreter.fast_path.mark_stale()
 
     def mind_the_time(self) -> None:
         """Check the time limit after a command, since Lua's instruction hook does not count those."""

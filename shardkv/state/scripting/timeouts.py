@@ -109,7 +109,7 @@ class Overtime:
             self._waiting.ready = ready | self._waiting.ready
             self._time.begin(now)
             self._call.client = running
-            self._calls.stray()
+            self._calls.mark_stale()
 
     def kill(self, *, function: bool) -> None:
         """SCRIPT KILL and FUNCTION KILL: stop the script at its next check. Raises ReplyError if it cannot be
