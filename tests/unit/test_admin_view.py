@@ -8,7 +8,7 @@ from dataclasses import replace
 import click
 import pytest
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.check import Finding, document, examine
+from shardkv_cli.cluster.check import Finding, document, examine, summary
 from shardkv_cli.cluster.survey import NodeReport, Survey, awaited_in, in_order
 from shardkv_cli.cluster.view import NodeLine, keys_in, parse_info, parse_nodes, show_ranges, signature, to_ranges
 from shardkv_cli.exits import Failure, run
@@ -98,6 +98,12 @@ def test_a_whole_cluster_has_nothing_but_a_warning_about_the_bare_primary() -> N
     findings = found(healthy())
     assert list(findings) == ["no-replica"]
     assert not findings["no-replica"].serious
+
+
+def test_a_spare_is_not_counted_among_the_primaries_that_serve_slots() -> None:
+    lines = (line("a", 0, 16383), replace(line("b", 0, 0), slots=()))
+    seen = Survey(Address("10.0.0.1", 7000), tuple(node(one, lines) for one in lines))
+    assert "served by 1 primaries with 0 replica(s) each, and all 2 nodes agree" in summary(seen, 0)
 
 
 def test_uncovered_slots_are_found() -> None:

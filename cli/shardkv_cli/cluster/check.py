@@ -204,9 +204,9 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> Non
 
 def summary(seen: Survey, problems: int) -> str:
     """The summary line."""
-    primaries = [node for node in seen.nodes if node.line.is_primary]
+    primaries = [node for node in seen.nodes if node.line.is_primary and node.line.slots]
     counts = replicas_of(seen)
-    spread = sorted({counts[node.line.id] for node in primaries if node.line.slots}) or [0]
+    spread = sorted({counts[node.line.id] for node in primaries}) or [0]
     replicas = str(spread[0]) if len(spread) == 1 else f"{spread[0]} to {spread[-1]}"
     if problems:
         return f"{problems} problem(s) found."
