@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
+from itertools import pairwise
 from math import isfinite
 from typing import Final
 
@@ -46,8 +48,8 @@ _FIELD_FLAGS: Final = {
 _MATCHERS: Final = (b"dm:en", b"dm:fr", b"dm:pt", b"dm:es")
 
 
-def parse_create(words: Sequence[bytes]) -> Schema:
-    """The schema that an FT.CREATE request defines."""
+def parse_create(words: Sequence[bytes], *, stored: bool = False) -> Schema:
+    """The schema that an FT.CREATE request defines. ``stored``: it may be the result of ``Schema.words``."""
     schema = Schema(words[1])
     args = Arguments(words, 2)
     while not args.accept(b"SCHEMA"):
@@ -56,8 +58,34 @@ def parse_create(words: Sequence[bytes]) -> Schema:
         raise ReplyError("Fields arguments are missing")
     if schema.filter is not None:
         compile_filter(schema.filter)
-    schema.fields = parse_fields(args, schema)
+    schema.fields = (stored and _stored_fields(list(words[args.at :]), schema)) or parse_fields(args, schema)
     return schema
+
+
+def _stored_fields(words: list[bytes], schema: Schema) -> dict[bytes, Field]:
+    """The fields, if each begins with ``path AS name TYPE`` as in ``Field.words``. That marks where it begins, so a
+    path that is spelled like an option is not taken for one."""
+    starts: list[int] = []
+    for at in range(len(words) - 3):
+        if words[at + 1] == b"AS" and shown(words[at + 3]) in _FIELD_FLAGS and (not starts or at >= starts[-1] + 4):
+            starts.append(at)
+    if starts[:1] == [0] and len(starts) <= MAX_FIELDS:
+        parts = [Arguments(words[start:end]) for start, end in pairwise([*starts, len(words)])]
+        with suppress(ReplyError):
+            fields = {field.name: field for field in (_field(part, schema) for part in parts)}
+            if len(fields) == len(parts) and not any(parts) and _count_texts(fields) <= MAX_TEXT_FIELDS:
+                return fields
+    return {}
+
+
+def may_follow(before: Field, field: Field) -> bool:
+    """Whether one request can define these fields in this order: the path must not read as an option of ``before``."""
+    args = Arguments([*before.words(), field.path])
+    try:
+        _field(args, Schema(b""))
+    except ReplyError:
+        return False
+    return bool(args)
 
 
 def _index_option(args: Arguments, schema: Schema) -> None:
@@ -159,8 +187,8 @@ def _type_option(args: Arguments, field: Field) -> bool:
             raise bad_argument("weight", NOT_CONVERTIBLE)
         field.weight = weight
     elif field.kind == "TEXT" and args.accept(b"PHONETIC"):
-        field.phonetic = args.required("PHONETIC requires an argument")
-        if field.phonetic not in _MATCHERS:
+        field.phonetic = _MATCHERS[0]  # all work alike, and snapshots do not tell them apart
+        if args.required("PHONETIC requires an argument") not in _MATCHERS:
             raise ReplyError(
                 "Matcher Format: <2 chars algorithm>:<2 chars language>. Support algorithms: double metaphone (dm). "
                 "Supported languages: English (en), French (fr), Portuguese (pt) and Spanish (es)"

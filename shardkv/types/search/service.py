@@ -129,13 +129,10 @@ class Indexes(Service, name="ft_index0", version=23):
             self.aliases |= dict.fromkeys(aliases, schema.name)
 
     def rewrite(self) -> Iterator[list[bytes]]:
-        for name, index in self.indexes.items():
-            yield index.schema.words()
-            members: dict[bytes, list[bytes]] = {}
-            for term, groups in index.schema.synonyms.items():
-                for group in groups:
-                    members.setdefault(group, []).append(term)
-            yield from ([b"FT.SYNUPDATE", name, group, *terms] for group, terms in members.items())
+        for index in self.indexes.values():
+            from .definition_requests import requests_of
+
+            yield from requests_of(index.schema)
         yield from ([b"FT.ALIASUPDATE", alias, name] for alias, name in self.aliases.items())
 
     def memory(self) -> int:

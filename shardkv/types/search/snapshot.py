@@ -2,16 +2,21 @@
 
 Version 23 has no place for INDEXALL, EPSILON or SVS-VAMANA. An index with one of them gets a flag of ours and is
 followed by its FT.CREATE request; Redis cannot load such a file.
+
+Earlier releases read the fields back through FT.CREATE, so they are written in an order that it can express. If that is
+not their own, their positions are in bits of their flags that other readers ignore.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import replace
 from typing import Any, Final, TypeAlias
 
 from shardkv.module import Malformed, Reader, ReplyError, Writer
 
 from .arguments import shown
+from .definition_requests import unambiguous_order
 from .schema import Field, Schema
 from .schema_parser import parse_create
 from .vectors.elements import ELEMENTS, METRICS
@@ -31,6 +36,7 @@ _FIELD_FLAGS: Final = {
     "index_missing": 0x200,
 }
 _PHONETIC: Final = 8
+_POSITION_SHIFT: Final = 32
 _TAG_DEFAULTS: Final = 6
 _INDEX_FLAGS: Final = {"offsets": 1, "field_flags": 2, "frequencies": 0x10, "highlights": 0x40, "max_text_fields": 0x80}
 _STOPWORDS, _SYNONYMS, _TEMPORARY, _REQUEST_FOLLOWS = 8, 0x100, 0x200, 1 << 40
@@ -55,7 +61,8 @@ def save_definitions(out: Writer, definitions: Sequence[Definition]) -> None:
         flags = _index_flags(schema)
         out.text(schema.name + b"\0")
         out.number(flags)
-        _save_fields(out, schema)
+        fields = unambiguous_order(schema)
+        _save_fields(out, schema, fields)
         _save_rule(out, schema)
         if schema.stopwords is not None:
             _save_texts(out, schema.stopwords, end=b"")
@@ -67,7 +74,7 @@ def save_definitions(out: Writer, definitions: Sequence[Definition]) -> None:
         out.number(_NO_TIMEOUT if schema.temporary is None else min(schema.temporary * 1000, _NO_TIMEOUT // 2))
         _save_texts(out, aliases)
         if flags & _REQUEST_FOLLOWS:
-            _save_texts(out, schema.words())
+            _save_texts(out, replace(schema, fields={field.name: field for field in fields}).words())
 
 
 def _save_texts(out: Writer, texts: Collection[bytes], end: bytes = b"\0") -> None:
@@ -101,14 +108,16 @@ def _index_flags(schema: Schema) -> int:
     return _bits(schema, _INDEX_FLAGS) | sum(bit for bit, is_set in derived.items() if is_set)
 
 
-def _save_fields(out: Writer, schema: Schema) -> None:
-    out.number(len(schema.fields))
+def _save_fields(out: Writer, schema: Schema, fields: list[Field]) -> None:
+    out.number(len(fields))
+    reordered = [field.name for field in fields] != list(schema.fields)
+    positions = {name: at << _POSITION_SHIFT if reordered else 0 for at, name in enumerate(schema.fields)}
     sortables = texts = 0
-    for field in schema.fields.values():
+    for field in fields:
         out.text(field.name + b"\0")
         _save_texts(out, [] if field.path == field.name else [field.path])
         out.number(_KINDS[field.kind])
-        out.number(_bits(field, _FIELD_FLAGS) | (_PHONETIC if field.phonetic else 0))
+        out.number(_bits(field, _FIELD_FLAGS) | (_PHONETIC if field.phonetic else 0) | positions[field.name])
         out.signed(sortables if field.sortable else -1)
         sortables += field.sortable
         if field.kind == "TEXT":
@@ -175,7 +184,8 @@ def _set_flags(owner: Schema | Field, flags: dict[str, int], bits: int) -> None:
 def _load_index(source: Reader, version: int) -> Definition:
     schema, flags = Schema(source.text()[:-1]), source.number()
     _set_flags(schema, _INDEX_FLAGS, flags)
-    schema.fields = {field.name: field for field in (_load_field(source, version) for _ in range(source.number()))}
+    placed = [_load_field(source, version) for _ in range(source.number())]
+    schema.fields = {field.name: field for _, field in placed}
     _load_rule(source, version, schema)
     if flags & _STOPWORDS:
         schema.stopwords = [source.text() for _ in range(source.number())]
@@ -184,14 +194,17 @@ def _load_index(source: Reader, version: int) -> Definition:
     schema.temporary = timeout // 1000 if flags & _TEMPORARY else None
     request = [b"FT.CREATE", schema.name, *_load_texts(source)[2:]] if flags & _REQUEST_FOLLOWS else schema.words()
     try:
-        schema = parse_create(request)
+        schema = parse_create(request, stored=True)
     except ReplyError as error:
         raise Malformed(f"the search index '{shown(schema.name)}' is invalid: {error}") from None
+    positions = {field.name: position for position, field in placed}
+    schema.fields = dict(sorted(schema.fields.items(), key=lambda item: positions.get(item[0], 0)))
     schema.synonyms = synonyms
     return schema, aliases
 
 
-def _load_field(source: Reader, version: int) -> Field:
+def _load_field(source: Reader, version: int) -> tuple[int, Field]:
+    """A field after its position, which is 0 for all if they were written in their order."""
     name, paths, kinds, bits = source.text()[:-1], _load_texts(source), source.number(), source.number()
     kind = next((kind for kind, bit in _KINDS.items() if bit == kinds), None)
     if kind is None:
@@ -207,7 +220,7 @@ def _load_field(source: Reader, version: int) -> Field:
         field.flat = not source.number()
     elif kind == "VECTOR":
         field.vector = _load_vector(source, version)
-    return field
+    return bits >> _POSITION_SHIFT, field
 
 
 def _load_vector(source: Reader, version: int) -> VectorSpec:

@@ -79,6 +79,7 @@ def _done(ctx: Context, *words: bytes) -> Reply:
 @on_all_nodes
 def create(ctx: Context, words: list[bytes]) -> Reply:
     """Creates an index over the hashes or JSON documents whose keys have one of the prefixes."""
+    from ..definition_requests import requests_of
     from ..schema_parser import parse_create
 
     if ctx.db.index != 0:
@@ -88,10 +89,14 @@ def create(ctx: Context, words: list[bytes]) -> Reply:
         if _is_lenient(ctx):
             return OK
         raise ReplyError("Index already exists")
-    schema = parse_create(words)
+    schema = parse_create(words, stored=ctx.obeying or _is_lenient(ctx))
     check_rights(ctx, schema, write=schema.temporary is not None)  # a temporary index takes its documents with it
     indexes.create(schema)
-    return _done(ctx, b"FT._CREATEIFNX", *words[1:])
+    first, *additions = requests_of(schema)
+    _done(ctx, b"FT._CREATEIFNX", *(first if additions else words)[1:])
+    for request in additions:
+        ctx.replicate(*request)
+    return OK
 
 
 @command("FT._ALTERIFNX", WRITES, *_ALTER, arity=-5, internal=True)

@@ -77,9 +77,9 @@ class VectorSpec:
         return self["M"], self["EF_CONSTRUCTION"], self["EF_RUNTIME"]
 
     def words(self) -> list[bytes]:
-        """The arguments that ``parse_vector`` reads back."""
+        """The arguments that ``parse_vector`` reads back, without those that have no effect."""
         changed = (name for name, parameter in _PARAMETERS[self.algorithm].items() if self[name] != parameter.default)
-        pairs = [word for name in changed for word in (name, self[name])]
+        pairs = [word for name in changed if name not in _SIZING for word in (name, self[name])]
         return [str(word).encode() for word in (self.algorithm, len(pairs), *pairs)]
 
     def info(self) -> dict[str, Reply]:
