@@ -8,7 +8,9 @@ header that every message carries.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import reduce
 from heapq import heappush
+from operator import or_
 from typing import TYPE_CHECKING
 
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
@@ -72,6 +74,10 @@ class Core:
         self.parted = False
         """Another node of this shard has also become a primary."""
         self.offered_before = bool(view.offered)
+        self.primary_strays = 0
+        """The slots that this replica's primary has named in ``Header.strays``."""
+        self.inherited = view.strays if view.me.is_replica else 0
+        """Stray slots whose keys were copied from a primary (``strays.py``)."""
         self.voted = view.me.votes
         self.granted_until = float("-inf")
         self.leadership = Leadership()
@@ -240,6 +246,7 @@ class Core:
             self.view = self.view.promote(self.view.myself)
         else:
             self.view = self.view.follow(self.view.myself, primary)
+        self.primary_strays = 0
         self.replica_staleness.forget()
         self.replica_lag.forget()
         self.out.append(Follow(primary))
@@ -257,6 +264,8 @@ class Core:
             view.state,
             view.migrating,
             view.importing,
+            view.strays,
+            view.offered,
             self.offset,
             self.keys,
             self.mflags,
@@ -266,6 +275,7 @@ class Core:
             if self._packed[0] != speaks_for.slots:
                 self._packed = (speaks_for.slots, pack_bitmap(speaks_for.slots))
             self._header_of = key
+            strays = reduce(or_, view.offered.values(), view.strays) if me.is_primary else 0
             self._header = Header(
                 sender=me.id,
                 current_epoch=view.current_epoch,
@@ -287,6 +297,7 @@ class Core:
                 migrating=_told(view.migrating) if me.is_primary else (),
                 importing=_told(view.importing) if me.is_primary else (),
                 zone=me.zone,
+                strays=pack_bitmap(strays) if strays else b"",
             )
         return self._header
 

@@ -76,6 +76,8 @@ class Progress:
     copies: tuple[CopyState, ...] = ()
     awaited: int = 0
     """The serial of the last ``AwaitCopies``."""
+    transferring: bool = False
+    """A MIGRATE or the handover of slots is under way. It ends with writes, even during a pause."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,6 +91,13 @@ class Reconfigured:
 class Strayed:
     """These slots (a bitmap) hold keys that this node does not own: they are being imported by atomic migration or
     await deletion. They must not be claimed after a restart."""
+
+    slots: int
+
+
+@dataclass(frozen=True, slots=True)
+class Emptied:
+    """These inherited stray slots (a bitmap) hold no keys any more."""
 
     slots: int
 
@@ -108,5 +117,5 @@ class Resolved:
 
 
 Event: TypeAlias = (
-    Tick | Received | LinkUp | LinkLost | Ordered | Progress | Reconfigured | Strayed | KeysLeft | Resolved
+    Tick | Received | LinkUp | LinkLost | Ordered | Progress | Reconfigured | Strayed | Emptied | KeysLeft | Resolved
 )

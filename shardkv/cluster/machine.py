@@ -29,6 +29,7 @@ These modules share one ``Core`` and do not import this one:
 - ``failure_detection``: PFAIL, FAIL and the cluster state
 - ``write_lease``: until when a primary may accept writes
 - ``slot_claims``, ``losses``: slots and epochs, and the keys of lost slots
+- ``strays``: keys of slots in atomic migration, across a failover
 - ``primary_watch``, ``replica_staleness``, ``election``: automatic failover
 - ``manual_failover``: CLUSTER FAILOVER, and restarted primaries that step aside
 - ``replica_reads``: the staleness bound for replica reads
@@ -54,6 +55,7 @@ from .core import Core
 from .effects import Answer, Effect, Follow, Persist, Route
 from .election import campaign
 from .events import (
+    Emptied,
     Event,
     KeysLeft,
     LinkLost,
@@ -72,7 +74,7 @@ from .links import deadline, link_lost, link_up, tend
 from .losses import follow_successor, keep, prepare_to_serve
 from .manual_failover import compare_with_replicas, send_paused_offset, tend_manual, time_out
 from .message_handling import handle_message
-from .messages import COUNTER_NAMES
+from .messages import COUNTER_NAMES, PAUSED
 from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
 from .primary_watch import watch
@@ -81,6 +83,7 @@ from .replica_reads import ask_offset, lag_deadline, readable_until
 from .search import ask, greet, lose, search
 from .settings import Settings
 from .slot_claims import announce
+from .strays import tend_strays
 from .view import ClusterView
 from .write_lease import leased_until
 
@@ -172,6 +175,16 @@ class ClusterMachine:
         core = self._core
         return leased_until(core) if core.view.me.votes else readable_until(core)
 
+    @property
+    def inherited_strays(self) -> int:
+        """The stray slots whose keys were copied from a primary. They are hidden, and stay until ``DropSlots``."""
+        return self._core.inherited
+
+    @property
+    def leftover_strays(self) -> int:
+        """Those of them that the primary no longer names. Report the empty ones with ``Emptied``."""
+        return self._core.inherited & ~self._core.primary_strays
+
     def handle(self, event: Event, now: float) -> list[Effect]:
         """Process an event that happened at ``now`` and return its effects, in order."""
         core = self._core
@@ -201,6 +214,8 @@ class ClusterMachine:
             self._progress(event)
         elif isinstance(event, Strayed):
             core.view = core.view.but(strays=event.slots)
+        elif isinstance(event, Emptied):
+            core.inherited &= ~event.slots
         elif isinstance(event, KeysLeft):
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
@@ -224,6 +239,7 @@ class ClusterMachine:
         if core.now >= core.news_due:
             announce(core)
         lead_shard(core)
+        tend_strays(core, before)
         return self._effects(before, starting)
 
     def _progress(self, event: Progress) -> None:
@@ -233,7 +249,8 @@ class ClusterMachine:
         if core.view.me.is_replica:
             core.replica_staleness.progressed(core.now, event.offset, event.silence, event.linked)
             core.replica_lag.reached(event.offset, linked=event.linked)
-        elif core.pausing_for is not None:
+        elif core.pausing_for is not None and not event.transferring:
+            core.mflags |= PAUSED
             send_paused_offset(core)
         if core.heir is not None:
             follow_successor(core)

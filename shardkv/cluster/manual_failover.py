@@ -126,16 +126,15 @@ def receive_mfstart(core: Core, replica: Peer) -> None:
     reset_manual_failover(core)
     core.manual_until = core.now + core.settings.manual_failover_timeout + _LAST_MOMENT
     core.pausing_for = replica.id
-    core.mflags |= PAUSED
     core.log("warning", f"Manual failover requested by replica {replica.id}.")
-    # The Progress that follows this pause has the final offset (``send_paused_offset``).
+    # The first Progress without a transfer under way has the final offset, and sets PAUSED.
     core.out.append(PauseWrites(_PAUSE_LIFE * core.settings.manual_failover_timeout))
 
 
 def send_paused_offset(core: Core) -> None:
     """Send the final offset to the waiting replica."""
     peer = core.peers.get(core.pausing_for or "")
-    if peer is not None and peer.link is not None and peer.link_up:
+    if core.mflags & PAUSED and peer is not None and peer.link is not None and peer.link_up:
         core.send(peer.link, Ping(core.header))
 
 

@@ -47,6 +47,7 @@ from .publishing import receive_publish, receive_publish_part
 from .replica_reads import receive_offset_reply, receive_offset_request
 from .search import found
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
+from .strays import receive_strays
 from .validation import valid_address, valid_header
 
 _NUDGE_EVERY = 1.0
@@ -173,6 +174,7 @@ def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
     _learn_names(core, core.view.nodes[peer.id], header)
     settled = receive_slot_claims(core, peer.id, header, link)
     _learn_moves(core, peer, header)
+    receive_strays(core, core.view.nodes[peer.id], header)
     settle_collision(core, peer.id, header.config_epoch)
     if settled and core.view is view and core.view.nodes[peer.id].primary == header.primary:
         peer.heard, peer.heard_in = header, view.token

@@ -52,6 +52,8 @@ class Header:
     importing: tuple[tuple[int, str], ...] = ()
     zone: str = ""
     """Its ``availability-zone``."""
+    strays: bytes = b""
+    """A primary's stray and offered slots, as in ``slots``; empty if it has none (``strays.py``)."""
 
 
 @dataclass(slots=True)

@@ -42,6 +42,7 @@ def valid_header(header: Header) -> bool:
         valid_id(header.sender)
         and valid_address(header.ip, header.port, header.tls_port, header.bus_port)
         and len(header.slots) == BITMAP_BYTES
+        and len(header.strays) in (0, BITMAP_BYTES)
         and 0 <= header.current_epoch < _EPOCH_MAX
         and 0 <= header.config_epoch < _EPOCH_MAX
         and 0 <= header.offset < 1 << 63

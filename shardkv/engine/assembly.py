@@ -89,10 +89,12 @@ def assemble(
 
     monitors = Monitors(call, readiness, time, messages)
     watches = Watches(interests, observed)
-    waiting = Waiting(world, call, time, sharding, propagation, interests, observed, messages, statistics, access)
+    waiting = Waiting(
+        world, call, readiness, time, sharding, propagation, interests, observed, messages, statistics, access
+    )
     ctx.observers = observers = Observers(call, interests, observed, messages, monitors, watches, waiting)
 
-    routes = Routes(call, sharding, store)
+    routes = Routes(call, sharding, store, modules)
     ctx.commands = commands = Commands(
         config, call, readiness, time, names, stats, propagation, messages, monitors, instruments, waiting, routes
     )

@@ -167,6 +167,16 @@ def not_paused(ctx: Context, session: Session, command: Command, words: list[byt
     return POSTPONED
 
 
+def not_migrating(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
+    """Postpone a write that could change a migrating key without naming it."""
+    if session.is_primary or (session.queue is not None and command.name != "exec"):
+        return None
+    if not ctx.commands.routes.may_reach_migrating(session, command, words):
+        return None
+    ctx.sharding.migrating_keys.hold(session, words)
+    return POSTPONED
+
+
 def queued(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """Queue commands between MULTI and EXEC."""
     if session.queue is None or command.name in NOT_QUEUED:

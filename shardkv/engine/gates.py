@@ -42,6 +42,7 @@ GATES: Final[tuple[Gate, ...]] = (
     checks.not_from_replicas,  # key access from a replica's connection
     checks.not_monitoring,  # key access from a MONITOR client
     checks.not_paused,  # CLIENT PAUSE
+    checks.not_migrating,  # writes to unnamed keys while keys leave
     checks.queued,  # QUEUED
 )
 
@@ -82,7 +83,7 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
     if not may_write and command.name != "ping":
         without.add(checks.durable)
     if not may_write:
-        without |= {checks.enough_replicas, checks.writable_here}
+        without |= {checks.enough_replicas, checks.writable_here, checks.not_migrating}
     if not may_write and not command.flags & Flags.READONLY:
         without.add(checks.has_quorum)
     if command.flags & Flags.STALE and command.name != "exec":

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from itertools import islice
 from sys import getsizeof
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
@@ -72,6 +72,13 @@ class Value(Accounted):
     def digest_items(self) -> Iterable[bytes | tuple[bytes, ...]]:
         """The content for DEBUG DIGEST. The order of the items does not matter; the order within a tuple does."""
         return [_fields(self)]
+
+    def linked_keys(self) -> Collection[bytes]:
+        """The other keys that the value refers to. In a cluster they are in its slot."""
+        return ()
+
+    def migrated(self, ctx: Context, key: bytes) -> None:
+        """Called after MIGRATE has brought the value from another node of the cluster."""
 
     def renamed(self, ctx: Context, old: bytes, new: bytes) -> None:
         """Called after RENAME has moved the value."""

@@ -21,6 +21,7 @@ class Reason(Enum):
     CLIENT = 1  #: CLIENT PAUSE
     FAILOVER = 2  #: a replica is about to take over
     SHUTDOWN = 3  #: the node is shutting down
+    DEMOTION = 4  #: the node becomes a replica as soon as nodes.conf says so
 
 
 class Pause:

@@ -198,6 +198,8 @@ class Context(Call):
         if value is not None:
             if self.opened is not None:
                 self._open(self.opened, key, changed=False)
+            if self.observers.migration is not None:
+                self.observers.migration(self.db, key)
         elif make is not None:
             self.store(key, value := make())
         return value

@@ -113,6 +113,10 @@ class ForwarderPort(Protocol):
 class ModulesPort(Protocol):
     """The loaded modules. They import ``Context``, so the engine loads them from a higher layer."""
 
+    @property
+    def added(self) -> list[str]:
+        """The names of the modules that are not built in."""
+
     def listing(self) -> list[dict[bytes, Any]]:
         """The modules as MODULE LIST and HELLO show them."""
 

@@ -39,6 +39,7 @@ class Objection(IntEnum):
     STALE = auto()  #: the link to the primary is down and ``replica-serve-stale-data`` is off
     MIN_REPLICAS = auto()
     NO_QUORUM = auto()
+    KEYS_IN_TRANSIT = auto()  #: keys are leaving that a write could change without naming them
 
 
 #: Objections that do not affect reads on a replica.

@@ -69,6 +69,15 @@ def push(
     return len(pile.items)
 
 
+@module.command("SAMPLE.MIRROR")
+def mirror(ctx: Context, key: Changes, unnamed: bytes, item: bytes) -> Simple:
+    """Appends an item to two piles, and reports only the first."""
+    for name in (key, unnamed):
+        ctx.edit(name, Pile, Pile).items.append(item)
+    ctx.touch(key, "sample.push")
+    return OK
+
+
 @module.command("SAMPLE.ITEMS", complexity="O(N)")
 def items(ctx: Context, *keys: Reads) -> list[bytes]:
     """Returns the items of piles."""

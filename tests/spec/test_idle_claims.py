@@ -105,3 +105,15 @@ def test_times_that_are_none(filled: EngineClient, word: str, refusal: str) -> N
         filled(*READ, "CLAIM", word, "STREAMS", "x", ">")
     with pytest.raises(ReplyError, match="ERR The CLAIM option is only supported by XREADGROUP"):
         filled("XREAD", "CLAIM", word, "STREAMS", "x", "0")
+
+
+def test_a_blocked_reader_claims_nothing_while_writes_are_paused(kv, other):
+    kv.pipeline(("XADD", "jobs", "1-1", "f", "v"), ("XGROUP", "CREATE", "jobs", "g", 0))
+    kv("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "jobs", ">")
+    assert other.raw("XREADGROUP", "GROUP", "g", "bob", "BLOCK", 0, "CLAIM", 100, "STREAMS", "jobs", ">") == b""
+    kv("CLIENT", "PAUSE", 1000, "WRITE")
+    kv.wait(500)
+    assert other.taken() == b""
+    kv.wait(600)
+    kv.wait(100)
+    assert b"1-1" in other.taken()

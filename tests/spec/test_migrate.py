@@ -186,3 +186,35 @@ def test_strings_of_any_size_arrive_unchanged(kv: EngineClient, other: EngineCli
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
     other("RESTORE", "b", *shipment(kv).requests[0][2:])
     assert other("GET", "b") == "x" * size
+
+
+@pytest.mark.parametrize(
+    "write",
+    [
+        ("TS.ADD", "source", 11, 1),
+        ("RENAME", "source", "renamed"),
+        ("EVAL", "return redis.call('TS.ADD', 'source', 11, 1)", 0),
+    ],
+)
+def test_writes_that_reach_a_key_through_a_rule_wait_for_it(kv, other, write):
+    kv.pipeline(("TS.ADD", "source", 1, 1), ("TS.CREATE", "sums"))
+    kv.pipeline(("TS.CREATERULE", "source", "sums", "AGGREGATION", "sum", 10), ("TS.ADD", "source", 2, 1))
+    assert kv.raw("MIGRATE", *TARGET, "sums", 0, 500) == b""
+    assert other.raw(*write) == b""
+    assert kv.other()("SET", "unrelated", 1) == "OK"
+    land(kv, Outcome(errors=(None,)))
+    assert other.taken() in (b":11\r\n", b"+OK\r\n")
+
+
+def test_a_blocked_move_waits_for_its_destination(kv, other):
+    kv("RPUSH", "done", "old")
+    assert other.raw("BLMOVE", "todo", "done", "LEFT", "RIGHT", 0) == b""
+    assert kv.raw("MIGRATE", *TARGET, "done", 0, 500) == b""
+    kv.other()("RPUSH", "todo", "new")
+    kv.wait(100)
+    assert other.taken() == b""
+    land(kv, Outcome(errors=(None,)))
+    kv.wait(100)
+    assert other.taken() == b"$3\r\nnew\r\n"
+    kv.taken()
+    assert kv("LRANGE", "done", 0, -1) == ["new"]

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import replace
+from itertools import filterfalse
 from pathlib import Path
 from random import Random
 from socket import socket
@@ -13,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import trio
 
 from shardkv.cluster.effects import AwaitCopies
-from shardkv.cluster.events import KeysLeft, Progress, Received, Reconfigured, Resolved, Strayed, Tick
+from shardkv.cluster.events import Emptied, KeysLeft, Progress, Received, Reconfigured, Resolved, Strayed, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.messages import OffsetReply, OffsetRequest
 from shardkv.cluster.migration_tasks import MigrationTask
@@ -24,7 +25,7 @@ from shardkv.cluster.routing import exported_slots, imported_slots, readable_bit
 from shardkv.cluster.view import ClusterView
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
-from shardkv.state.client_pause import Reason
+from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.session import Session
 
 from ..clients.listeners import listen_tcp
@@ -78,6 +79,8 @@ class ClusterNode:
         self._awaiting: list[Callable[[], None]] = []
         self._loading = True
         self._strays = 0  #: slots to empty once loading has finished
+        self._inherited = 0  #: the machine's ``inherited_strays`` that are hidden
+        self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
         self._progress_needed = trio.Event()
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
         self._unreachable: frozenset[NodeId] = frozenset()
@@ -89,7 +92,7 @@ class ClusterNode:
         ListenFault."""
         self._lock = lock_nodes_file(self._path)
         view = first_view(self._file, self._path, self._config, self._log)
-        self._strays = view.strays
+        self._strays = view.strays if view.me.is_primary else 0
         self.machine = ClusterMachine(view, settings_of(self._config), Random(secrets.randbits(128)), self._clock())
         self._listening = listen_tcp(self._config.bind, view.me.bus_port, self._config.tcp_backlog)
         secret = self._config.cluster_auth_secret
@@ -115,7 +118,7 @@ class ClusterNode:
             route=self._route,
             follow=self._follow,
             pause_writes=self._pause_writes,
-            drop_slots=self._drop_slots,
+            drop_slots=self.drop_slots,
             count_keys=self._count_keys,
             resolve=self._names.ask,
             await_copies=self._await_copies,
@@ -181,10 +184,19 @@ class ClusterNode:
         self.driver.submit(self._progress())
         self._renew_lease_while_ok()
         self._jobs.look()
+        self._forget_empty_strays()
         still_idle()
         self._reactor.flush_woken()
         if self.machine.hurried:
             self._progress_needed.set()
+
+    def _forget_empty_strays(self) -> None:
+        """Report the inherited stray slots that the primary has finished deleting."""
+        if self.machine.leftover_strays and not (self._loading or self._engine.readiness.loading):
+            empty = filterfalse(self._engine.keys.databases.holds, slots_of(self.machine.leftover_strays))
+            if slots := bitmap_of(empty):
+                self.driver.submit(Emptied(slots))
+                self.hide()
 
     async def _report_progress_often(self) -> None:
         """Report it more often while a manual failover waits for this replica to catch up."""
@@ -225,11 +237,18 @@ class ClusterNode:
                 callback()
         bus_effects = self.driver.bus_effects
         self.driver.on_written()
+        if self._demoting and (self.driver.persisted or self._engine.readiness.following):
+            self._demoting = False
+            self._engine.readiness.unpause(Reason.DEMOTION)
         if self.driver.bus_effects != bus_effects:
             self._reactor.yield_soon()  # let the bus send its messages
         self._reactor.flush_woken()
 
     def _route(self, view: ClusterView) -> None:
+        if view.me.is_replica and not self._engine.readiness.following:
+            self._begin_demotion()
+        if self.machine.inherited_strays != self._inherited:
+            self.hide()
         if self._dropping.slots and view.me.is_primary:
             back = view.me.slots
             self._dropping.finish([s for s in self._dropping.slots if back >> s & 1 or s in view.importing])
@@ -242,6 +261,13 @@ class ClusterNode:
         self._engine.end_shard_channels(lambda slot: view.owners[slot] == shard or slot in view.importing)
         self._search.view_changed(view)
 
+    def _begin_demotion(self) -> None:
+        """Stop the writes that routing does not redirect. ``Follow`` waits for nodes.conf, and would discard them."""
+        self._jobs.fail_imports("This node has become a replica")
+        if not self.driver.persisted:
+            self._demoting = True
+            self._engine.readiness.pause(FOREVER, True, Reason.DEMOTION)
+
     def _follow(self, primary: NodeId | None) -> None:
         """Replicate this node at its current address, or stop replicating."""
         replication = self._engine.replication
@@ -251,7 +277,7 @@ class ClusterNode:
         node = self.machine.view.nodes.get(primary)
         if node is None:
             return  # forgotten while nodes.conf was being written; another Follow comes next
-        self._dropping.cancel_all()  # the primary's data will replace all keys anyway
+        self._dropping.cancel_all()  # it is up to the primary now
         address = (node.ip, node.port or node.tls_port)
         if node.ip and replication.address != address:
             replication.follow(*address)
@@ -297,7 +323,9 @@ class ClusterNode:
         loading = self._loading or not replication.restored
         copies, serial = replication.downstream.copies(), replication.answers.order.serial
         offset, life = replication.history.offset, "" if loading else replication.life
-        return Progress(offset, keys, replication.silence, replication.linked, loading, life, copies, serial)
+        transferring = bool(self._engine.sharding.migrating_keys)
+        silence, linked = replication.silence, replication.linked
+        return Progress(offset, keys, silence, linked, loading, life, copies, serial, transferring)
 
     def _await_copies(self, order: AwaitCopies) -> None:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
@@ -308,10 +336,11 @@ class ClusterNode:
         waits = answers.waits and not order.refusal
         self._reactor.hold_until_safe(answers if waits else None, abandon=order.abandon or bool(order.refusal))
 
-    def _drop_slots(self, slots: tuple[int, ...]) -> None:
+    def drop_slots(self, slots: tuple[int, ...]) -> None:
+        """Delete the keys of these slots in the background. A replica leaves that to its primary."""
         if self._loading:
             self._strays |= bitmap_of(slots)  # their keys may not be loaded yet
-        else:
+        elif self.machine.view.me.is_primary:
             self._dropping.begin(slots)
         self.hide()
 
@@ -330,15 +359,19 @@ class ClusterNode:
         """The TLS setup for connecting to other nodes' client ports, if the cluster uses TLS."""
         return self._tls if self._config.tls_cluster or self._config.tls_replication else None
 
-    def finish_dropping(self, slots: Iterable[int]) -> None:
+    def finish_dropping(self, slots: tuple[int, ...]) -> None:
         """Finish deleting the old keys of slots that are about to be reused."""
+        if inherited := self.machine.inherited_strays & bitmap_of(slots):
+            self._dropping.begin(slots_of(inherited))
+            self.driver.submit(Emptied(inherited))
         self._dropping.finish(slots)
 
     def hide(self) -> None:
         """Hide keys that this node no longer owns, or does not own yet, from scans, and record their slots as stray."""
         hidden = self._engine.sharding.hidden
         hidden.clear()
-        hidden.update(dict.fromkeys(self._jobs.arriving, False))
+        self._inherited = self.machine.inherited_strays
+        hidden.update(dict.fromkeys((*self._jobs.arriving, *slots_of(self._inherited)), False))
         hidden.update(dict.fromkeys(self._dropping.slots, True))
         strays = bitmap_of(hidden) | self._strays & ~self.machine.view.me.slots
         if strays != self.machine.view.strays:

@@ -17,6 +17,8 @@ from shardkv.engine.engine import Engine
 PORTION = 200
 #: Slots emptied before ``changed`` is called, whose cost grows with the number of slots that are left.
 SLOTS_TOGETHER = 256
+#: The polling interval while the node may not write: during a pause, or until its promotion is on disk.
+PAUSED_SECONDS = 0.01
 
 
 class SlotDeleter:
@@ -63,9 +65,12 @@ class SlotDeleter:
                 await self._empty(list(islice(self.slots, SLOTS_TOGETHER)))
 
     async def _empty(self, slots: list[int]) -> None:
-        databases = self._engine.keys.databases
+        databases, readiness = self._engine.keys.databases, self._engine.readiness
         for slot in slots:
             while slot in self.slots and databases.holds(slot):
+                if readiness.pausing.until is not None or readiness.following:
+                    await trio.sleep(PAUSED_SECONDS)
+                    continue
                 drop_slots(self._engine.context, (slot,), PORTION)
                 await trio.lowlevel.checkpoint()
         self._forget([slot for slot in slots if not databases.holds(slot)])  # one may have been filled and lost again

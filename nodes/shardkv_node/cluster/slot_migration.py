@@ -3,7 +3,8 @@
 The source keeps serving its slots while it sends their keys to the target. Keys that change are recorded and resent in
 rounds until few are left. Then writes to the slots are paused, the last changes are sent, the target takes all slots
 under one new epoch, and the source releases them. The source is the sole owner until the target takes them. A failure
-before that loses only the work done, and the target deletes what it received.
+before that loses only the work done, and the target deletes what it received. Before the target takes the slots, its
+replicas have all their keys: the source deletes its own, so a failover of the target must not lose them.
 """
 
 from __future__ import annotations
@@ -21,7 +22,6 @@ from hiredis import ReplyError as TargetError
 
 from shardkv.cluster.nodes import ranges_of, slots_of
 from shardkv.cluster.orders import GiveSlots, OfferSlots, TakeSlots
-from shardkv.engine.cluster.slot_deletion import drop_slots
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
@@ -53,6 +53,9 @@ ROUNDS_MAX: Final = 100
 #: Timeouts in seconds for a reply from the target, and for its reply to TAKE.
 ANSWER_SECONDS: Final = 30.0
 PAUSE_SECONDS: Final = 5.0
+#: Milliseconds of one WAIT for the target's replicas, after which those that have failed no longer count.
+WAIT_MS: Final = 200
+_POLL_SECONDS: Final = 0.01
 
 _LOAD: Final = (b"CLUSTER", b"SYNCSLOTS", b"LOAD")
 _EMPTIED: Final = frozenset({b"FLUSHALL", b"FLUSHDB"})
@@ -204,7 +207,8 @@ class SlotJobs:
     # ---- changes during a migration
 
     def _listen(self) -> None:
-        """Subscribe to the engine's propagated writes while a migration is running."""
+        """Follow the engine's writes while a migration is running. The lane only propagates its writes, and changes to
+        keys that a request does not name are only reported, so both are needed."""
         sinks = self._engine.replication.propagation.sinks
         wanted = any(not job.over for job in self.jobs)
         self._exports = [job for job in self.jobs if not job.over and job.operation == "EXPORT"]
@@ -212,6 +216,7 @@ class SlotJobs:
             sinks.append(self._propagated)
         elif not wanted and self._propagated in sinks:
             sinks.remove(self._propagated)
+        self._engine.observers.report_to_migration(self._record if self._exports else None)
         self._node.hide()
         self._node.set_migrating(wanted)
 
@@ -240,10 +245,18 @@ class SlotJobs:
             return
         command = self._engine.commands.look_up(words) if self._exports else None
         for position in () if command is None else command.key_positions(words):
-            key = words[position]
-            for job in self._exports:
-                if job.slots >> key_slot(key) & 1:
-                    job.changed[database.index, key] = None
+            self._record(database, words[position])
+
+    def _record(self, database: Database, key: bytes) -> None:
+        for job in self._exports:
+            if job.slots >> key_slot(key) & 1:
+                job.changed[database.index, key] = None
+
+    def fail_imports(self, message: str) -> None:
+        """End the running imports."""
+        for job in self.jobs:
+            if job.operation == "IMPORT":
+                self._fail(job, message)
 
     def _fail(self, job: SlotJob, message: str) -> None:
         if not job.over:
@@ -299,6 +312,7 @@ class SlotJobs:
         await self._send_snapshot(job, target)
         job.enter("streaming")
         await self._may_pause.wait()
+        await self._await_replicas(job, target)
         for _ in range(ROUNDS_MAX):
             if len(job.changed) <= FEW:
                 break
@@ -332,6 +346,19 @@ class SlotJobs:
                     payloads, count = [], 0
             if payloads:
                 await self._tell(job, target, [*_LOAD, b"%d" % index, *payloads])
+
+    async def _await_replicas(self, job: SlotJob, target: _Peer) -> None:
+        """Wait until the target's working replicas have all that was sent, if ``masteruser`` may ask for that."""
+        with trio.move_on_after(ANSWER_SECONDS):
+            while working := sum(not node.failing for node in self._node.machine.view.replicas_of(job.target)):
+                await target.settled()
+                if not await target.accepts([b"ROLE"]) or target.last_reply[0] != b"master":
+                    return
+                wanted = min(working, len(target.last_reply[2]))
+                if not await target.accepts([b"WAIT", b"%d" % wanted, b"%d" % WAIT_MS]) or target.last_reply >= wanted:
+                    return
+            return
+        raise JobFault("The target's replicas do not acknowledge the keys")
 
     async def _offer(self, job: SlotJob) -> None:
         """Persist that the target has the keys if it ever claims the slots. This node may crash before it sees the
@@ -377,17 +404,22 @@ class SlotJobs:
 
     async def _hand_over(self, job: SlotJob, target: _Peer) -> None:
         """Pause writes, send the last changes and transfer ownership."""
-        engine, slots, began = self._engine, slots_of(job.slots), trio.current_time()
+        engine, slots = self._engine, slots_of(job.slots)
+        while engine.readiness.pausing.until is not None:  # noqa: ASYNC110  # a replica may be taking these slots over
+            await trio.sleep(_POLL_SECONDS)
+        self._still_mine(job)
+        began = trio.current_time()
         job.enter("failover-paused")
         engine.sharding.migrating_keys.shut(slots)
         try:
             with trio.fail_after(engine.config.cluster_slot_migration_write_pause_timeout / 1000):
                 # The target must confirm all data before it is asked to take the slots.
-                await self._send_changes(job, target)
-                await target.settled()
-                while job.changed:
+                while True:
                     await self._send_changes(job, target)
                     await target.settled()
+                    await self._await_replicas(job, target)
+                    if not job.changed:
+                        break
                 job.enter("failover-granted")
                 with trio.CancelScope(shield=True):  # from here on the target decides the outcome
                     await self._take(job, target)
@@ -406,7 +438,7 @@ class SlotJobs:
             # The target may have taken the slots. Keep writes paused until the bus would have reported that.
             with trio.move_on_after(self._node.machine.settings.node_timeout):
                 while self._node.machine.view.me.slots & job.slots:  # noqa: ASYNC110  # no event reports a new view
-                    await trio.sleep(0.01)
+                    await trio.sleep(_POLL_SECONDS)
                 job.enter("success")
                 return
             raise
@@ -468,9 +500,9 @@ class SlotJobs:
         """End an import, failing it with this reason if it is still running. Deletes the keys of slots that were not
         taken."""
         self._fail(job, reason)
-        if job.state != "success":
-            drop_slots(self._engine.context, slots_of(job.slots & ~self._node.machine.view.me.slots))
         job.session = None
+        if job.state != "success":
+            self._node.drop_slots(slots_of(job.slots & ~self._node.machine.view.me.slots))
 
 
 class _Peer:
@@ -481,12 +513,12 @@ class _Peer:
         self._stream = stream
         self._reader = Reader(replyError=TargetError)
         self.unanswered: deque[int] = deque()  #: the size of each request
-        self._last_reply: Any = None
+        self.last_reply: Any = None
 
     async def require_modules(self, names: list[str]) -> None:
         """Raise JobFault unless the target has loaded these modules. HELLO lists them and needs no permission."""
         await self.ask([b"HELLO"])
-        hello = self._last_reply
+        hello = self.last_reply
         loaded = {module[1] for module in hello[hello.index(b"modules") + 1]}
         if missing := [name for name in names if name.encode() not in loaded]:
             raise JobFault(f"The target has not loaded the module(s) {', '.join(missing)} (see --loadmodule)")
@@ -526,6 +558,6 @@ class _Peer:
                 raise OSError(f"closed by the {self._role}")
             self._reader.feed(bytes(data))
         self.unanswered.popleft()
-        self._last_reply = reply
+        self.last_reply = reply
         if isinstance(reply, TargetError):
             raise JobFault(f"The {self._role} answered: {reply}")

@@ -67,6 +67,7 @@ _REFUSALS: Final = (
     (b"-LOADING Redis is loading the dataset", Verdict.LATER),
     (b"-MASTERDOWN Link with MASTER is down", Verdict.LATER),
     (b"-UNBLOCKED force unblock from blocking operation", Verdict.LATER),  # blocked on the former owner
+    (b"-READONLY You can't write against a read only replica.\r\n", Verdict.LATER),  # keyless, at the former owner
 )
 _ERROR: Final = ord("-")
 

@@ -139,7 +139,7 @@ def cluster_cancelslotmigrations(ctx: Context) -> Reply:
     "CLUSTER SYNCSLOTS",
     value("subcommand"),
     maybe(value("argument", many=True)),
-    flags=_ADMIN | Flags.NOSCRIPT | Flags.NO_MULTI,
+    flags=_ADMIN | Flags.NOSCRIPT | Flags.NO_MULTI | Flags.MAY_REPLICATE,
     group="cluster",
     since="9.0.0",
     complexity="O(N) for N keys",

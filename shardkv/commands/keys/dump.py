@@ -83,7 +83,10 @@ def restore(ctx: Context, words: list[bytes]) -> Simple:
 )
 def restore_asking(ctx: Context, words: list[bytes]) -> Simple:
     """Restores a key into a slot that is being imported. Used by MIGRATE."""
-    return _restore(ctx, words)
+    reply = _restore(ctx, words)
+    if (migrated := getattr(ctx.db.view(words[1]), "migrated", None)) is not None:
+        migrated(ctx, words[1])
+    return reply
 
 
 def _restore(ctx: Context, words: list[bytes]) -> Simple:

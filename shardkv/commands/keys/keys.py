@@ -16,6 +16,7 @@ from ...resp.replies import OK, Simple
 from ...state.context import Context
 from ...values.stored import copied, type_name
 from ..clients.connection import database_index, has_one_database
+from .links import linked_keys, require_linked_keys
 
 if TYPE_CHECKING:
     from ...keyspace.database import Database
@@ -186,9 +187,10 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
         raise ReplyError("ERR no such key")
     if name == new:
         return False
-    if (old := ctx.peek(new)) is not None:
-        if not replace:
-            return False
+    if (old := ctx.peek(new)) is not None and not replace:
+        return False
+    require_linked_keys(ctx, name, held)
+    if old is not None:
         ctx.db.discard(new)
     _settle(ctx, new, held, _detach(ctx.db, name))
     ctx.touch(name, "rename_from")
@@ -288,6 +290,10 @@ def move(ctx: Context, words: list[bytes]) -> int:
     with Elsewhere(ctx, target):
         if ctx.peek(name) is not None:
             return 0
+        if not ctx.obeying and linked_keys(held):  # they stay behind, and a copy has no links
+            held = copied(held)
+            ctx.replicate(b"COPY", name, name, b"DB", b"%d" % target.index, db=here)
+            ctx.replicate(b"DEL", name, db=here)
         _settle(ctx, name, held, _detach(here, name))
     ctx.touch(name, "move_from")
     with Elsewhere(ctx, target):

@@ -20,6 +20,7 @@ from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, Simple
 from ...state.context import Context
 from ...state.session import Blocked
+from .links import linked_keys
 
 _USE: Final = KeyUse.RW | KeyUse.ACCESS | KeyUse.DELETE
 _DEFAULT_TIMEOUT: Final = 1000  # ms, for 0 and less
@@ -151,6 +152,7 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
     requests: list[tuple[bytes, ...]] = []
     packing = Packing.of(ctx.config)
     db = ctx.db
+    guarded = bool(ctx.modules.added)
     for name in parsed.keys:
         held = ctx.peek(name) if db.expiring else db.get(name)
         if held is not None:
@@ -158,6 +160,7 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
             ttl = b"0" if expires_at is None else b"%d" % max(1, expires_at - ctx.now)
             keys.append(name)
             short = type(held) is bytes and len(held) < SHORT_STRING
+            guarded = guarded or (not short and bool(linked_keys(held)))
             payload = dump_short_string(held) if short else dump_packed(held, packing, name, whole=True)
             requests.append((verb, name, ttl, payload, *tail))
     if not keys:
@@ -174,7 +177,9 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
         tuple(requests),
     )
     ctx.sharding.migrating_keys.transfers += 1
-    return _transfer_synchronously(ctx, shipment, parsed) if ctx.inside else _start_transfer(ctx, shipment, parsed)
+    if ctx.inside:
+        return _transfer_synchronously(ctx, shipment, parsed)
+    return _start_transfer(ctx, shipment, parsed, guarded=guarded)
 
 
 def _transfer_synchronously(ctx: Context, shipment: Shipment, parsed: _Options) -> Reply:
@@ -189,11 +194,12 @@ def _transfer_synchronously(ctx: Context, shipment: Shipment, parsed: _Options) 
     return reply
 
 
-def _start_transfer(ctx: Context, shipment: Shipment, parsed: _Options) -> Reply:
-    """Start the transfer and block the client until it ends."""
+def _start_transfer(ctx: Context, shipment: Shipment, parsed: _Options, *, guarded: bool) -> Reply:
+    """Start the transfer and block the client until it ends. ``guarded``: see ``MigratingKeys``."""
     db, session, words = ctx.db, ctx.session, ctx.words
     reply = ctx.block((), None, lambda ctx: None, ReplyError("IOERR error or timeout reading from target instance"))
     blocked: Blocked | None = session.blocked
+    was_replica = ctx.readiness.following
 
     def landed(outcome: Outcome) -> None:
         port = ctx.sharding.cluster
@@ -201,14 +207,16 @@ def _start_transfer(ctx: Context, shipment: Shipment, parsed: _Options) -> Reply
             # The migrating state must be on disk first. Without it the moved keys would appear lost after a restart.
             port.when_persisted(lambda: landed(outcome))
             return
-        ctx.sharding.migrating_keys.end(db, shipment.keys)
+        ctx.sharding.migrating_keys.end(db, shipment.keys, guarded=guarded)
+        if ctx.readiness.following and not was_replica:
+            return  # the keys are the new primary's, and the client has been told
         answer = ctx.commands.apart(db, words, lambda: _finish_transfer(ctx, shipment, parsed, outcome))
         if session.blocked is blocked and blocked is not None:
             ctx.observers.waiting.end(session, answer)
 
     if ctx.sharding.cluster is not None:
         ctx.sharding.cluster.depart()
-    ctx.sharding.migrating_keys.begin(db, shipment.keys)
+    ctx.sharding.migrating_keys.begin(db, shipment.keys, guarded=guarded)
     ctx.world.ship(shipment, landed)
     return reply
 

@@ -159,10 +159,17 @@ class Keyspace:
 
     def call(self, words: list[bytes], db: int = 0) -> Any:
         """Run a request as the node itself, from ``Service.tick``; writes are propagated. Returns the reply. On a
-        replica, or while writes are paused, nothing is run and None is returned."""
-        if not self.may_write:
+        replica, or while writes are paused or its keys are migrating, nothing is run and None is returned."""
+        if not self.may_write or (self._sharding.migrating_keys and self._would_be_lost(words, db)):
             return None
         return self._commands.apart(self._databases.open(db), words, lambda: self._commands.run_inside(words))
+
+    def _would_be_lost(self, words: list[bytes], db: int) -> bool:
+        command, routes = self._commands.look_up(words), self._commands.routes
+        if command is None or not command.fewest <= len(words) <= command.most:
+            return False
+        session = Session(id=0, db=self._databases.open(db), created=self._time.now)
+        return routes.writes_migrating(session, command, words) or routes.may_reach_migrating(session, command, words)
 
     def ask_shards(self, words: list[bytes], then: Callable[[list[Any] | ReplyError], None]) -> None:
         """``call`` on the primary of every shard. ``then`` gets the replies or the first error, at once or later."""

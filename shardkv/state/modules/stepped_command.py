@@ -10,6 +10,7 @@ from math import inf
 from typing import Any, Final
 
 from ...errors import ReplyError
+from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded
 from ..batch_time import BatchTime
@@ -140,9 +141,11 @@ class SteppedCommand:
             return POSTPONED
         if not command.is_write:
             return None
-        refusal = (
-            self._commands.routes.refusal(session, command, words) if self._sharding.routing and command.keys else None
-        )
+        if self._commands.routes.may_reach_migrating(session, command, words):
+            return POSTPONED
+        refusal = None
+        if self._sharding.routing and (positions := command.key_positions(words)):
+            refusal = self._commands.routes.refusal(session, command, words, key_slot(words[positions[0]]))
         return refusal or self._readiness.write_refusal() or self._downstream.quorum_refusal()
 
     # ---- other shards

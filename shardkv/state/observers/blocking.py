@@ -18,6 +18,7 @@ from ...resp.replies import NO_REPLY
 from ..batch_time import BatchTime
 from ..call import Call, restore_call, switch_call
 from ..clients.access_control import Access
+from ..readiness import Readiness
 from ..replication.propagation import Propagation
 from ..replication.redirection import belongs_to_primary
 from ..session import Blocked, Session
@@ -34,6 +35,8 @@ if TYPE_CHECKING:
 
 #: How many obsolete entries the deadline heap may always keep.
 _ENDED_KEPT: Final = 64
+#: The polling interval of a client that could be served, but has to wait for a pause or a migration.
+_RETRY_MS: Final = 10
 
 
 class Waiting:
@@ -50,6 +53,7 @@ class Waiting:
         "_messages",
         "_observed",
         "_propagation",
+        "_readiness",
         "_sharding",
         "_statistics",
         "_time",
@@ -61,6 +65,7 @@ class Waiting:
         self,
         world: World,
         call: Call,
+        readiness: Readiness,
         time: BatchTime,
         sharding: Sharding,
         propagation: Propagation,
@@ -72,6 +77,7 @@ class Waiting:
     ) -> None:
         self._world = world
         self._call = call
+        self._readiness = readiness
         self._time = time
         self._sharding = sharding
         self._propagation = propagation
@@ -207,7 +213,18 @@ class Waiting:
                 blocked = self._blocked.get(session)
                 if blocked is not None:
                     blocked.woken_by = place[1]
-                    self._try(session, blocked)
+                    if self._must_wait(session, blocked):
+                        self._remember(session, blocked, self._time.now + _RETRY_MS)
+                    else:
+                        self._try(session, blocked)
+
+    def _must_wait(self, session: Session, blocked: Blocked) -> bool:
+        """Whether serving a client would write during a pause, or to a migrating key."""
+        migrating, paused = self._sharding.migrating_keys, self._readiness.pausing.until is not None
+        if not (paused or migrating) or not blocked.keys or not blocked.command.is_write:
+            return False
+        words = blocked.words
+        return paused or migrating.touched_by(session, [words[at] for at in blocked.command.key_positions(words)])
 
     def _try(self, session: Session, blocked: Blocked) -> None:
         ctx = self._call
@@ -236,10 +253,12 @@ class Waiting:
         """Handle the timeouts and retries that are due."""
         while (deadline := self.deadline) is not None and deadline <= now:
             _, _, session, blocked = heappop(self._deadlines)
-            if blocked.again is None or (blocked.deadline is not None and blocked.deadline <= now):
+            if blocked.deadline is not None and blocked.deadline <= now:
                 self.end(session, blocked.on_timeout)
-                continue
-            self.retry(session, blocked)
+            elif self._must_wait(session, blocked):
+                self._remember(session, blocked, now + _RETRY_MS)
+            else:
+                self.retry(session, blocked)
 
     def retry(self, session: Session, blocked: Blocked) -> None:
         """Try a blocked client although none of its keys was touched."""

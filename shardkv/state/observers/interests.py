@@ -16,6 +16,7 @@ class Interest(IntEnum):
     MESSAGES = auto()  #: client-side caching or keyspace events
     SERVICES = auto()
     ACCOUNTING = auto()
+    MIGRATION = auto()  #: slots are being sent to another node
 
 
 class Interests:

@@ -8,7 +8,7 @@ from ...keyspace.database import Database
 from ...keyspace.slots import key_slot
 from ..call import Call
 from .blocking import Waiting
-from .interests import Interests
+from .interests import Interest, Interests
 from .monitors import Monitors
 from .observed_slots import ObservedSlots
 from .push_messages import Messages
@@ -35,6 +35,12 @@ class Observers:
         self.monitors = monitors
         self.watches = watches
         self.waiting = waiting
+        self.migration: Callable[[Database, bytes], None] | None = None  #: see ``report_to_migration``
+
+    def report_to_migration(self, record: Callable[[Database, bytes], None] | None) -> None:
+        """Pass ``record`` the keys that commands change or edit, named in the request or not. None ends that."""
+        self.migration = record
+        self.interests.declare(Interest.MIGRATION, record is not None)
 
     def attend(self, database: Database, key: bytes, event: str | None, *, wakes: bool = True) -> None:
         """Report a changed key. Blocked clients are retried only if ``wakes``."""
@@ -44,6 +50,8 @@ class Observers:
             database.feed.changed(database.index, key)
         if database.usage is not None and not database.usage.counts_reads and database.get(key) is not None:
             database.usage.used(key_slot(key), key)
+        if self.migration is not None:
+            self.migration(database, key)
         self.watches.touched(database, key)
         if self.waiting and wakes:
             self.waiting.touched(database, key)

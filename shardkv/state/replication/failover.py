@@ -14,6 +14,7 @@ from ...replication.primary import Phase, Replica
 from ..batch_time import BatchTime
 from ..client_pause import FOREVER, Reason
 from ..readiness import Readiness
+from ..sharding.migrating_keys import MigratingKeys
 from ..world import World
 from .downstream import Downstream
 
@@ -30,6 +31,7 @@ class Failover:
         readiness: Readiness,
         time: BatchTime,
         downstream: Downstream,
+        migrating_keys: MigratingKeys,
         follow: Callable[[str, int], None],
         lead: Callable[[], None],
     ) -> None:
@@ -37,6 +39,7 @@ class Failover:
         self._readiness = readiness
         self._time = time
         self._downstream = downstream
+        self._migrating_keys = migrating_keys
         self._follow = follow
         self._lead = lead
         self.waiting = False  #: for a replica to catch up
@@ -99,6 +102,8 @@ class Failover:
             else:
                 self.abort("Replica never caught up before timeout")
             return
+        if self._migrating_keys.in_transit:
+            return  # MIGRATE has yet to delete its keys
         offset = self._downstream.history.offset
         for replica in self._downstream.primary.replicas.values():
             wanted = self._target is None or self._matches(replica, self._target)

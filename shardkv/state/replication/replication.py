@@ -90,7 +90,7 @@ class Replication:
         self.feed_in: Upstream | None = None
         self.restored = True  #: False until the data on disk are loaded
         self.life = downstream.new_id()  #: identifies this node's copy of the data (``cluster.in_sync``)
-        self.failover = Failover(world, readiness, time, downstream, self.follow, self.lead)
+        self.failover = Failover(world, readiness, time, downstream, sharding.migrating_keys, self.follow, self.lead)
         self.syncs = Synchronizing(config, world, readiness, time, sessions, sharding, downstream, lambda: self.stale)
         self.acks = Acknowledgements(time, stats, waiting, downstream, self.syncs, self.failover)
         self.stopping = Stopping(config, world, readiness, time, sessions, waiting, downstream)
@@ -253,7 +253,8 @@ class Replication:
             self.flush()
 
     def replacing(self) -> None:
-        """Disconnect the sub-replicas before all data are replaced."""
+        """Disconnect the sub-replicas before all data are replaced. A FAILOVER has succeeded by then."""
+        self.failover.succeeded()
         self.life = self.downstream.new_id()
         self.history.known = False
         self.downstream.disconnect_replicas()

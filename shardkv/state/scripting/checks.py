@@ -109,7 +109,7 @@ class ScriptChecks:
         migrating key, because it cannot wait for the migration."""
         if not self._sharding.routing or run.session.is_primary or not command.keys:
             return None
-        refusal = self._routes.refusal(run.session, command, words)
+        refusal = self._routes.refusal(run.session, command, words, run.slot)
         if refusal is POSTPONED:
             return _MIGRATING
         if refusal is not None:

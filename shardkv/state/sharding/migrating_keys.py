@@ -2,6 +2,10 @@
 
 Redis blocks during MIGRATE, but shardkv serves other clients. Migrating keys can be read; writes to them would be lost,
 and are postponed until the transfer ends. Their slots are marked as not served, so other slots skip this check.
+The same holds for the slots of an atomic migration during their handover.
+
+Some writes change keys that they do not name. While such a key may be leaving, the transfer is *guarded*, and a gate
+postpones those writes too (``Routes.may_reach_migrating``).
 """
 
 from __future__ import annotations
@@ -22,6 +26,7 @@ class MigratingKeys:
 
     __slots__ = (
         "_changed",
+        "_guards",
         "_held",
         "_migrate_waits",
         "_moving",
@@ -39,6 +44,7 @@ class MigratingKeys:
         self._served = served
         self._changed = changed
         self._moving: list[tuple[Database, frozenset[bytes]]] = []  #: the database and the keys of each MIGRATE
+        self._guards = 0  #: how many of them are guarded
         self._slots: dict[int, int] = {}
         self._shut: dict[int, None] = {}
         self._held: dict[Session, None] = {}
@@ -59,16 +65,18 @@ class MigratingKeys:
         for slot in (*self._slots, *self._shut):
             self._served[slot] = 0
 
-    def begin(self, database: Database, keys: Sequence[bytes]) -> None:
+    def begin(self, database: Database, keys: Sequence[bytes], *, guarded: bool = False) -> None:
         """Postpone writes to these keys."""
+        self._guards += guarded
         self._moving.append((database, frozenset(keys)))
         for slot in set(map(key_slot, keys)):
             self._slots[slot] = self._slots.get(slot, 0) + 1
             self._served[slot] = 0
         self._changed()
 
-    def end(self, database: Database, keys: Sequence[bytes]) -> None:
+    def end(self, database: Database, keys: Sequence[bytes], *, guarded: bool = False) -> None:
         """Resume writes to these keys after the transfer has succeeded or failed."""
+        self._guards -= guarded
         self._moving.remove((database, frozenset(keys)))
         for slot in set(map(key_slot, keys)):
             self._slots[slot] -= 1
@@ -83,6 +91,7 @@ class MigratingKeys:
         self._shut.update(dict.fromkeys(slots))
         for slot in slots:
             self._served[slot] = 0
+        self._changed()
 
     def open(self, slots: Sequence[int]) -> None:
         """Resume writes to these slots."""
@@ -90,7 +99,17 @@ class MigratingKeys:
             self._shut.pop(slot, None)
             if slot not in self._slots:
                 self._served[slot] = self._routed[slot]
+        self._changed()
         self._release()
+
+    @property
+    def guarded(self) -> bool:
+        """Whether writes to keys that a request does not name must wait."""
+        return bool(self._guards or self._shut)
+
+    def in_slot(self, slot: int) -> bool:
+        """Whether keys of this slot are leaving."""
+        return slot in self._slots or slot in self._shut
 
     @property
     def in_transit(self) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import Enum
-from typing import Any
+from typing import Any, Final
 
 from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...cluster.routing import RequestTraits, refuse_waiting, route
@@ -12,9 +12,13 @@ from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ..call import Call
 from ..client_pause import POSTPONED
+from ..ports import ModulesPort
 from ..scripting.store import ScriptStore
 from ..session import Blocked, Session
 from .sharding import Sharding
+
+#: Core commands that may update the keys which a module's value refers to.
+_RENAMES: Final = frozenset({"rename", "renamenx"})
 
 
 class Elsewhere(Enum):
@@ -26,10 +30,11 @@ class Elsewhere(Enum):
 class Routes:
     """Whether a request is served here."""
 
-    __slots__ = ("_call", "_sharding", "_store")
+    __slots__ = ("_call", "_modules", "_sharding", "_store")
 
-    def __init__(self, call: Call, sharding: Sharding, store: ScriptStore) -> None:
+    def __init__(self, call: Call, sharding: Sharding, store: ScriptStore, modules: ModulesPort) -> None:
         self._call = call
+        self._modules = modules
         self._sharding = sharding
         self._store = store
 
@@ -40,9 +45,10 @@ class Routes:
             self._sharding.migrating_keys.hold(session, words, migrate=command.name == "migrate")
         return refusal
 
-    def refusal(self, session: Session, command: Command, words: list[bytes]) -> Any:
+    def refusal(self, session: Session, command: Command, words: list[bytes], admitted: int | None = None) -> Any:
         """None if the request is served here; otherwise a redirection, POSTPONED for a write to migrating keys, or
-        ``Elsewhere.TOO`` if the proxy sends it to all shards. EXEC is routed by its queued commands."""
+        ``Elsewhere.TOO`` if the proxy sends it to all shards. EXEC is routed by its queued commands.
+        ``admitted``: the slot of the running request, for which its ASKING still holds."""
         keys = _keys_of(session, command, words)
         if not keys:
             spread = self._sharding.proxying and command.name in OF_ALL_SHARDS
@@ -62,19 +68,44 @@ class Routes:
         exports = slot in self._sharding.exported and command.name == "migrate" and not self._sharding.migrating_keys
         if exports and slots.count(slot) == len(slots):
             return None
-        refusal = None if self._sharding.cluster is None else self._redirect(session, command, keys, slots, words)
+        asking = session.asking or command.asks or slot == admitted
+        refusal = (
+            None if self._sharding.cluster is None else self._redirect(session, command, keys, slots, words, asking)
+        )
         if (
             refusal is not None
             or not self._sharding.migrating_keys
             or (session.queue is not None and command.name != "exec")
         ):
             return refusal
-        return (
-            POSTPONED
-            if self._store.may_write(session, command, words)
-            and self._sharding.migrating_keys.touched_by(session, keys)
-            else None
-        )
+        return POSTPONED if self.writes_migrating(session, command, words) else None
+
+    def writes_migrating(self, session: Session, command: Command, words: list[bytes]) -> bool:
+        """Whether a request may write a migrating key that it names. In a cluster a script names its whole slot."""
+        if command.name == "exec":
+            return any(self.writes_migrating(session, *queued) for queued in session.queue or ())
+        migrating, keys = self._sharding.migrating_keys, _keys_of(session, command, words)
+        if not keys or not self._store.may_write(session, command, words):
+            return False
+        if command.runs_script and self._sharding.cluster is not None:
+            return migrating.in_slot(key_slot(keys[0]))
+        return migrating.touched_by(session, keys)
+
+    def may_reach_migrating(self, session: Session, command: Command, words: list[bytes]) -> bool:
+        """Whether a request may write a key of a guarded transfer without naming it."""
+        migrating = self._sharding.migrating_keys
+        if not migrating.guarded:
+            return False
+        if command.name == "exec":
+            return any(self.may_reach_migrating(session, *queued) for queued in session.queue or ())
+        if not (command.is_write or (command.runs_script and self._store.may_write(session, command, words))):
+            return False
+        keys, added = _keys_of(session, command, words), self._modules.added
+        if not keys or command.module in added or (command.runs_script and added):
+            return True
+        if not (command.module or command.runs_script or command.name in _RENAMES):
+            return False
+        return self._sharding.cluster is None or migrating.in_slot(key_slot(keys[0]))
 
     def waiting_refusal(self, session: Session, blocked: Blocked) -> ReplyError | None:
         """The error for a client blocked on a slot that is no longer served here, or None."""
@@ -84,7 +115,7 @@ class Routes:
         return refuse_waiting(cluster.view, cluster.machine.settings, key_slot(next(iter(blocked.keys))), asker)
 
     def _redirect(
-        self, session: Session, command: Command, keys: list[bytes], slots: list[int], words: list[bytes]
+        self, session: Session, command: Command, keys: list[bytes], slots: list[int], words: list[bytes], asking: bool
     ) -> ReplyError | None:
         """The full routing decision, for slots that are not marked as served."""
         assert self._sharding.cluster is not None
@@ -98,7 +129,7 @@ class Routes:
         asker = RequestTraits(
             write=self._store.writes(session, command, words),
             readonly=session.readonly,
-            asking=session.asking or command.asks,
+            asking=asking,
             migrate=command.name == "migrate",
             across=command.name == "move"
             or (command.name == "copy" and any(word.upper() == b"DB" for word in words[3:])),

@@ -8,7 +8,7 @@ from ...declaration.spec import Command
 from ...keyspace.slots import SLOT_COUNT
 from ..batch_time import BatchTime
 from ..ports import ClusterPort, ForwarderPort
-from ..readiness import Readiness
+from ..readiness import Objection, Readiness
 from ..session import Session
 from ..world import World
 from .migrating_keys import MigratingKeys
@@ -38,6 +38,7 @@ class Sharding:
     def configure(self) -> None:
         """Call after the node has joined a cluster, or a migration has started or ended."""
         self.replica_reads.clustered = self.cluster is not None
+        self._readiness.object_if(Objection.KEYS_IN_TRANSIT, self.migrating_keys.guarded)
         routing = self.cluster is not None or bool(self.migrating_keys)
         if routing != self.routing:
             self.routing = routing

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...commands.keys.links import require_linked_keys
 from ...declaration.flags import CHANGE, Flags
 from ...declaration.grammar import integer, key, maybe
 from ...module import Context
@@ -56,6 +57,8 @@ def ts_del(ctx: Context, words: list[bytes]) -> int:
     """Deletes the samples between two timestamps, both included, and updates the compactions. Returns their number."""
     name, (start, end) = words[1], parse_interval(words[2], words[3])
     series = existing(ctx, name, writing=True)
+    if series.rules:
+        require_linked_keys(ctx, name, series)
     timeline = series.timeline
     if not all(compaction.can_recompute(timeline, rule, start) for rule in rules_in_force(ctx, name, series).values()):
         raise refusal(
@@ -90,9 +93,11 @@ def ts_createrule(ctx: Context, words: list[bytes]) -> Reply:
     if source_key == name:
         raise refusal("the source key and destination key should be different")
     source = existing(ctx, source_key, writing=True)
+    require_linked_keys(ctx, source_key, source)
     if source_of(ctx, source_key, source) is not None:
         raise refusal("the source key already has a source rule")
     destination = existing(ctx, name, writing=True)
+    require_linked_keys(ctx, name, destination)
     if rules_in_force(ctx, name, destination):
         raise refusal("the destination key already has a dst rule")
     if source_of(ctx, name, destination) is not None:

@@ -10,6 +10,7 @@ from ...module import Context, Malformed, Reader, ReplyError, Value, Writer
 from . import payload
 from .aggregation import Aggregator
 from .arguments import refusal
+from .buckets import catch_up, lags, store
 from .options import POLICIES
 from .timeline import Timeline
 
@@ -26,7 +27,7 @@ class Series(Value, name="TSDB-TYPE", version=8):
     """Samples, labels and compaction rules.
 
     A rule is in force while both ends agree: the source has it in ``rules`` and the destination names the ``source``.
-    Deleting or overwriting a key therefore ends its rules without touching the other key.
+    Deleting or overwriting a key therefore ends its rules without touching the other key, whose half stays behind.
     """
 
     __slots__ = ("ignore_time", "ignore_value", "labels", "policy", "rules", "source", "timeline")
@@ -62,13 +63,36 @@ class Series(Value, name="TSDB-TYPE", version=8):
             del chunks[-500:]
             yield
 
+    def linked_keys(self) -> list[bytes]:
+        """The other end of each rule."""
+        return [*self.rules] if self.source is None else [*self.rules, self.source]
+
+    def migrated(self, ctx: Context, key: bytes) -> None:
+        """Resumes the rules whose ends are on one node again."""
+        if (source := source_of(ctx, key, self)) is not None and self.source is not None:
+            source._resume(ctx, self.source)
+        self._resume(ctx, key)
+
+    def _resume(self, ctx: Context, key: bytes) -> None:
+        for name, rule in self.rules.items():
+            if lags(self.timeline, rule) and (destination := destination_of(ctx, key, name)) is not None:
+                store(destination.timeline, catch_up(self.timeline, rule))
+                ctx.touch(name, "ts.add:dest")
+                ctx.touch(key, None)
+
     def renamed(self, ctx: Context, old: bytes, new: bytes) -> None:
-        """Updates the other end of each rule."""
-        for name in self.rules:
-            if (destination := destination_of(ctx, old, name)) is not None:
+        """Updates the other end of each rule. Ended rules are dropped: under the new name their halves could match."""
+        for name in list(self.rules):
+            if (destination := destination_of(ctx, old, name)) is None or destination is self:
+                del self.rules[name]
+            else:
                 destination.source = new
-        if (source := source_of(ctx, old, self)) is not None:
+                ctx.touch(name, None, changes=0)
+        if (source := source_of(ctx, old, self)) is None or self.source is None:
+            self.source = None
+        else:
             source.rules = {new if name == old else name: rule for name, rule in source.rules.items() if name != new}
+            ctx.touch(self.source, None, changes=0)
 
     def save(self, out: Writer) -> None:
         """Writes the layout of RedisTimeSeries. DUMP leaves out the rules."""

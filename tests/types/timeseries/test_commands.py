@@ -174,3 +174,29 @@ def test_a_script_gets_samples_in_its_own_protocol(resp3: bool) -> None:
     assert client("EVAL", f"return {call}[1][3][2].ok", 0) == "5E-1"
     assert client("EVAL", f"redis.setresp(3) return {call}.map.t[2][2].double * 4", 0) == 2
     assert client("TS.GET", "t") == before
+
+
+@pytest.mark.parametrize(
+    "requests",
+    [
+        "TS.CREATE x; TS.CREATE y; TS.CREATERULE x y AGGREGATION max 10; DEL x d; RENAME s x; RENAME y d; RENAME x s",
+        "TS.CREATE x; TS.CREATE y; TS.CREATERULE x y AGGREGATION max 10; DEL x d; RENAME y d; RENAME s x; COPY x s",
+        "RENAME d away; DEL s; TS.CREATE s; TS.CREATE d; TS.CREATERULE s d AGGREGATION max 10; RENAME away d",
+        "MOVE d 1; SELECT 1; MOVE d 0; SELECT 0",
+        f"DEL d; SELECT 1; {RULE}; DEL s; MOVE d 0; SELECT 0",
+    ],
+)
+def test_an_ended_rule_stays_ended(client, requests):
+    sent, replica = client.propagated(), EngineClient()
+    ask(client, f"{RULE}; {requests}")
+    assert info(client, "d")["sourceKey"] is None
+    assert samples(client, "TS.MADD s 1 1 s 11 1; TS.RANGE d - +") == {}
+    if "SELECT" not in requests:
+        replica.pipeline(*sent)
+        assert info(replica, "d") == info(client, "d")
+
+
+def test_rename_reports_the_other_end_of_a_rule_as_changed(client):
+    ask(client, f"{RULE}; WATCH d")
+    ask(client.other(), "RENAME s renamed")
+    assert ask(client, "MULTI; EXEC") is None

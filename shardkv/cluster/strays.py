@@ -1,0 +1,71 @@
+"""Stray slots across a failover.
+
+A primary holds keys of slots that it does not own while it imports them, and until it has deleted those of slots that
+have left. Its replicas hold these keys too, so it names the slots in its header. A replica *inherits* the mark, and
+keeps it until the slot is empty or belongs to its shard.
+
+A replica that is promoted deletes such keys, but only once a primary of another shard claims their slot in a message.
+Until then they may be the only copy: the former primary may have taken the slot just before it failed.
+"""
+
+from __future__ import annotations
+
+from .core import Core
+from .effects import DropSlots
+from .gossip import ping_without_gossip
+from .losses import keep
+from .messages import Header, Pong
+from .nodes import Node, bitmap_of, slots_of, unpack_bitmap
+from .view import ClusterView
+
+
+def tend_strays(core: Core, before: ClusterView) -> None:
+    """Pass on and inherit the marks. Called after every event, with the view before it."""
+    view = core.view
+    if view is not before:
+        if view.me.is_replica and before.me.is_primary:
+            core.inherited |= before.strays
+        elif view.me.is_primary and before.me.is_replica:
+            core.primary_strays = 0
+            _ask_owners(core)
+        elif view.me.is_primary and _moves_changed(view, before):
+            _tell_replicas(core)
+    if marked := core.inherited | core.primary_strays:
+        core.inherited = marked & ~(view.my_shard_primary.slots | bitmap_of(view.importing))
+        if core.inherited & ~view.strays:
+            core.view = view.but(strays=view.strays | core.inherited)
+
+
+def _moves_changed(view: ClusterView, before: ClusterView) -> bool:
+    opened = view.migrating != before.migrating or view.importing != before.importing
+    return opened or bool(view.strays & ~before.strays) or view.offered != before.offered
+
+
+def _tell_replicas(core: Core) -> None:
+    """Send the header at once: the next ping may come too late for a failover."""
+    for replica in core.view.replicas_of(core.view.myself):
+        peer = core.peers.get(replica.id)
+        if peer is not None and peer.link is not None and peer.link_up:
+            core.send(peer.link, Pong(core.header))
+
+
+def _ask_owners(core: Core) -> None:
+    for node in core.view.nodes.values() if core.inherited else ():
+        peer = core.peers.get(node.id)
+        if node.slots & core.inherited and peer is not None and peer.link_up:
+            ping_without_gossip(core, peer)
+
+
+def receive_strays(core: Core, sender: Node, header: Header) -> None:
+    """Copy the marks of this node's primary, or delete the inherited keys of slots that the sender claims."""
+    me = core.view.me
+    if sender.id == me.primary:
+        core.primary_strays = unpack_bitmap(header.strays)
+    elif core.inherited and me.is_primary and sender.shard_id != me.shard_id:
+        claimed = core.inherited & sender.slots & unpack_bitmap(header.slots)
+        core.inherited &= ~claimed
+        shard = {node.id for node in core.view.nodes.values() if node.shard_id == me.shard_id}
+        arriving = claimed & bitmap_of(slot for slot, target in header.migrating if target in shard)
+        keep(core, arriving)  # MIGRATE has begun to move these here, so the sender lacks their keys
+        if claimed & ~arriving:
+            core.out.append(DropSlots(slots_of(claimed & ~arriving)))

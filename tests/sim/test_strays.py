@@ -1,0 +1,86 @@
+"""A promoted replica deletes the stray keys of its former primary, once their slots' owner is known to serve them."""
+
+from __future__ import annotations
+
+import pytest
+from shardkv_testing.simulation.network import Cluster
+
+from shardkv.cluster.events import Strayed
+from shardkv.cluster.orders import Failover, GiveSlots, OfferSlots, SetSlotImporting, SetSlotMigrating, TakeSlots
+
+SLOT = 1
+SOURCE, TARGET, SOURCES_HEIR, TARGETS_HEIR = "n0", "n1", "n3", "n4"
+
+
+@pytest.fixture
+def world(seed):
+    formed = Cluster(6, seed, node_timeout=2.0)
+    formed.form_shards(3, 1)
+    return formed
+
+
+def begin_import(world):
+    world._handle(world.hosts[TARGET], Strayed(1 << SLOT))
+    world.wait(0.05)
+
+
+def replace(world, primary, heir):
+    world.crash(primary)
+    world.until(lambda: world.view(heir).me.is_primary, 30, "the replica takes over")
+    world.wait(1)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_half_an_import_is_deleted(world, restarts):
+    begin_import(world)
+    if restarts:
+        world.crash(TARGETS_HEIR)
+        world.restart(TARGETS_HEIR)
+        assert world.machine(TARGETS_HEIR).inherited_strays == 1 << SLOT
+        world.wait(3)
+    replace(world, TARGET, TARGETS_HEIR)
+    assert world.hosts[TARGETS_HEIR].dropped == [(SLOT,)]
+
+
+def test_a_finished_import_is_kept(world):
+    begin_import(world)
+    world.order(TARGET, TakeSlots(1 << SLOT, world.id(SOURCE)))
+    world.wait(0.05)
+    replace(world, TARGET, TARGETS_HEIR)
+    assert world.view(TARGETS_HEIR).me.slots >> SLOT & 1
+    assert not world.hosts[TARGETS_HEIR].dropped
+
+
+def test_an_import_is_kept_if_the_source_has_released_the_slot(world):
+    begin_import(world)
+    world.crash(TARGET)
+    world.order(SOURCE, GiveSlots(1 << SLOT, world.id(TARGET)))
+    world.wait(0.05)
+    world.order(TARGETS_HEIR, Failover(force=False, takeover=True))
+    world.wait(5)
+    assert world.machine(TARGETS_HEIR).inherited_strays == 1 << SLOT
+    assert not world.hosts[TARGETS_HEIR].dropped
+
+
+def test_keys_that_migrate_has_brought_meanwhile_are_kept(world):
+    begin_import(world)
+    world.order(SOURCE, SetSlotMigrating(SLOT, world.id(TARGET)))
+    replace(world, TARGET, TARGETS_HEIR)
+    assert SLOT in world.view(TARGETS_HEIR).importing
+    assert not world.hosts[TARGETS_HEIR].dropped
+
+
+def test_the_keys_that_a_source_had_yet_to_delete_are_deleted(world):
+    world.order(SOURCE, OfferSlots(1 << SLOT, world.id(TARGET)))
+    world.wait(0.05)
+    world.crash(SOURCE)
+    world.order(TARGET, TakeSlots(1 << SLOT, world.id(SOURCE)))
+    world.until(lambda: world.hosts[SOURCES_HEIR].dropped == [(SLOT,)], 30, "the source's replica deletes the keys")
+
+
+def test_replicas_learn_of_open_slots_at_once(world):
+    world.order(TARGET, SetSlotImporting(SLOT, world.id(SOURCE)))
+    world.order(SOURCE, SetSlotMigrating(SLOT, world.id(TARGET)))
+    world.wait(0.05)
+    assert SLOT in world.view(TARGETS_HEIR).importing
+    assert SLOT in world.view(SOURCES_HEIR).migrating
