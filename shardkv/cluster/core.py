@@ -53,6 +53,8 @@ class Core:
         self.election_due = float("inf")
         self.last_vote: tuple[int, NodeId] = (0, "")
         self.complained_at = float("-inf")
+        self.refused_at = float("-inf")
+        """When it was last logged that a node cannot join."""
         self.takeover_ordered = False
         self.manual_until: float | None = None
         self.manual_target: int | None = None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from enum import Enum, auto
 from typing import TYPE_CHECKING, TypeAlias
 
 from .in_sync import CopyState as CopyState
@@ -15,6 +16,15 @@ if TYPE_CHECKING:
 LinkId: TypeAlias = int
 """A bus connection. Positive: outbound, numbered by the machine (``Connect``). Negative: inbound, numbered by the bus
 with -1, -2, ... Numbers are never reused."""
+
+
+class Credential(Enum):
+    """Whether the other end of a link has proven a password in the handshake."""
+
+    NOT_NEEDED = auto()  #: this node has no password, or a secret without which there is no link
+    PROVEN = auto()
+    MISSING = auto()  #: it has no password, or another one
+    UNSUPPORTED = auto()  #: it runs a release that cannot prove a password
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +40,7 @@ class Received:
     message: Message
     peer_ip: str
     local_ip: str
+    credential: Credential = Credential.NOT_NEEDED
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +48,7 @@ class LinkUp:
     """An outbound link is connected and, if required, authenticated."""
 
     link: LinkId
+    credential: Credential = Credential.NOT_NEEDED
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,11 +12,15 @@ An unauthenticated dialer therefore receives only a Hello. Proofs and keys are d
 Hellos, so version, capabilities and nonces cannot be altered in transit. A proof includes its role, which prevents
 reflection. If only one side has a secret, the link is refused and both sides can log why.
 
+Without a secret, two nodes that both have passwords prove one in the same way. The dialer sends ``Proofs``, one for
+each of its passwords, and the acceptor answers for the first that it shares, or with an empty ``Proof``. The link is
+set up in either case: ``admission`` decides what a peer without a proof may do.
+
 After the proofs, every frame carries a sequence number and a *seal*: a truncated HMAC-SHA256 with a key per link and
 direction. An on-path attacker cannot inject, change, replay, reorder or omit frames within the stream.
 
 **This is not encryption.** An eavesdropper can read gossip and published messages, and can test guesses against a
-recorded proof, so the secret must be long and random. For confidentiality use ``tls-cluster yes``.
+recorded proof, so a secret or password must be long and random. For confidentiality use ``tls-cluster yes``.
 """
 
 from __future__ import annotations
@@ -24,10 +28,11 @@ from __future__ import annotations
 import enum
 import hashlib
 import hmac
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from .codec import Malformed
+from .events import Credential
 from .wire import VERSION, Codec, FrameCutter, frame
 
 OLDEST = 1  # the oldest version of a peer that this build still understands
@@ -37,6 +42,8 @@ NUMBER_SIZE = 8
 SEAL_OVERHEAD = NUMBER_SIZE + SEAL_SIZE
 SETUP_LIMIT = 4096  # bytes per handshake frame: the most that is buffered for an unauthenticated peer
 CAPABILITIES_MAX = 64
+PASSWORDS_MAX = 16  # that a node proves or checks
+PASSWORD_VERSION = 6  # the first version that can prove a password
 
 
 class Role(enum.StrEnum):
@@ -60,6 +67,7 @@ class Hello:
     nonce: bytes
     secret: bool
     capabilities: tuple[tuple[str, int], ...] = ()
+    password: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,13 +78,20 @@ class Proof:
 
 
 @dataclass(frozen=True, slots=True)
+class Proofs:
+    """A proof for each of the dialer's passwords."""
+
+    proofs: tuple[bytes, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class Refusal:
     """Why the sender closes the link. Unauthenticated, so only used for logging."""
 
     reason: str
 
 
-SETUP = Codec({1: Hello, 2: Proof, 3: Refusal}, limit=SETUP_LIMIT)
+SETUP = Codec({1: Hello, 2: Proof, 3: Refusal, 4: Proofs}, limit=SETUP_LIMIT)
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,8 +158,9 @@ class Handshake:
         secret: bytes = b"",
         capabilities: Mapping[str, int] | None = None,
         version: int = VERSION,
+        passwords: Sequence[bytes] = (),
     ) -> None:
-        """``nonce``: 32 fresh random bytes. ``secret``: empty for an unauthenticated link."""
+        """``nonce``: 32 fresh random bytes. ``secret``: empty for none; then any of ``passwords`` is proven."""
         assert len(nonce) == NONCE_SIZE, "wrong nonce size"
         self.agreed: Agreed | None = None
         self.fault: str | None = None
@@ -153,7 +169,9 @@ class Handshake:
         self.unsealer: Unsealer | None = None
         self._role = role
         self._secret = secret
-        self._mine = Hello(version, OLDEST, nonce, bool(secret), tuple(sorted((capabilities or {}).items())))
+        self._passwords = () if secret else passwords[:PASSWORDS_MAX]
+        offered = tuple(sorted((capabilities or {}).items()))
+        self._mine = Hello(version, OLDEST, nonce, bool(secret), offered, bool(self._passwords))
         self._mine_packed = SETUP.pack(self._mine)
         self._theirs: Hello | None = None
         self._transcript = b""
@@ -163,6 +181,16 @@ class Handshake:
     def rest(self) -> bytes:
         """The bytes received after the handshake."""
         return self._cutter.held
+
+    @property
+    def credential(self) -> Credential:
+        """What the peer has shown, once ``agreed`` is set."""
+        assert self._theirs is not None
+        if not self._passwords:
+            return Credential.NOT_NEEDED
+        if self.sealer is not None:
+            return Credential.PROVEN
+        return Credential.MISSING if self._theirs.version >= PASSWORD_VERSION else Credential.UNSUPPORTED
 
     def start(self) -> bytes:
         """The first bytes to send: a Hello for the dialer, nothing for the acceptor."""
@@ -196,6 +224,10 @@ class Handshake:
                 return self._greeted(message, payload)
             case Proof() if self._theirs is not None and self._secret:
                 return self._proven(message)
+            case Proofs() if self._theirs is not None and self._passwords and self._role is Role.ACCEPTOR:
+                return self._password_proven(message.proofs[:PASSWORDS_MAX])
+            case Proof() if self._theirs is not None and self._passwords and self._role is Role.DIALER:
+                return self._password_proven((message.proof,))
         raise Malformed("unexpected handshake frame")
 
     def _greeted(self, theirs: Hello, packed: bytes) -> bytes:
@@ -208,10 +240,12 @@ class Handshake:
             return reply + _refusal(why[1])
         dialed, accepted = (packed, mine) if acceptor else (mine, packed)
         self._transcript = hashlib.sha256(dialed).digest() + hashlib.sha256(accepted).digest()
-        if not self._secret:
+        if not self._secret and not (self._passwords and theirs.password):
             self._agree()
+        elif not acceptor and self._secret:
+            reply += self._prove(self._secret)
         elif not acceptor:
-            reply += self._prove()
+            reply += frame(SETUP.pack(Proofs(tuple(self._derive(key, "proof", self._role) for key in self._passwords))))
         return reply
 
     def _objection(self, theirs: Hello) -> tuple[str, str] | None:
@@ -229,29 +263,42 @@ class Handshake:
         return None
 
     def _proven(self, message: Proof) -> bytes:
-        if not hmac.compare_digest(self._derive("proof", self._role.other), message.proof):
+        if not self._is_proof(self._secret, message.proof):
             self.fault = "the peer has a different cluster-auth-secret"
             return _refusal("wrong cluster-auth-secret")
-        reply = self._prove() if self._role is Role.ACCEPTOR else b""
-        self.sealer = Sealer(self._derive("key", self._role))
-        self.unsealer = Unsealer(self._derive("key", self._role.other))
+        return self._seal(self._secret)
+
+    def _password_proven(self, proofs: tuple[bytes, ...]) -> bytes:
+        for key in self._passwords:
+            if any(self._is_proof(key, proof) for proof in proofs):
+                return self._seal(key)
         self._agree()
-        return reply
+        return frame(SETUP.pack(Proof(b""))) if self._role is Role.ACCEPTOR else b""
 
-    def _prove(self) -> bytes:
-        return frame(SETUP.pack(Proof(self._derive("proof", self._role))))
+    def _seal(self, key: bytes) -> bytes:
+        """Agree on a link that is sealed with a key which the peer has proven. Returns the acceptor's proof."""
+        self.sealer = Sealer(self._derive(key, "key", self._role))
+        self.unsealer = Unsealer(self._derive(key, "key", self._role.other))
+        self._agree()
+        return self._prove(key) if self._role is Role.ACCEPTOR else b""
 
-    def _derive(self, purpose: str, sender: Role) -> bytes:
-        """Derive a value from the secret that is specific to one purpose, role and link."""
+    def _prove(self, key: bytes) -> bytes:
+        return frame(SETUP.pack(Proof(self._derive(key, "proof", self._role))))
+
+    def _is_proof(self, key: bytes, proof: bytes) -> bool:
+        return hmac.compare_digest(self._derive(key, "proof", self._role.other), proof)
+
+    def _derive(self, key: bytes, purpose: str, sender: Role) -> bytes:
+        """Derive a value from a secret or password that is specific to one purpose, role and link."""
         label = f"shardkv bus {purpose} {sender}\0".encode()
-        return hmac.digest(self._secret, label + self._transcript, "sha256")
+        return hmac.digest(key, label + self._transcript, "sha256")
 
     def _agree(self) -> None:
         assert self._theirs is not None
         theirs, ours = self._theirs, dict(self._mine.capabilities)
         shared = {name: min(level, ours[name]) for name, level in theirs.capabilities if name in ours}
         version = min(self._mine.version, theirs.version)
-        self.agreed = Agreed(version, shared, bool(self._secret))
+        self.agreed = Agreed(version, shared, self.sealer is not None)
 
 
 def _refusal(reason: str) -> bytes:

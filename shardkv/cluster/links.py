@@ -74,9 +74,10 @@ def link_up(core: Core, peer: Peer) -> None:
 def link_lost(core: Core, link: int) -> None:
     """Handle a broken link. For an outbound link, the peer's timeout starts now."""
     peer = core.peers.get(core.links.get(link, ""))
-    if peer is not None and not peer.ping_sent:
+    if peer is not None:
         # Failure detection counts from an unanswered ping; a ping that cannot be sent counts as one.
-        peer.ping_sent = core.now
+        peer.ping_sent = peer.ping_sent or core.now
+        peer.proven_until = 0.0
     core.lose(link)
 
 

@@ -24,6 +24,7 @@ its real id.
 These modules share one ``Core`` and do not import this one:
 
 - ``links``: when to connect and ping
+- ``admission``: who may join a cluster that has a password
 - ``addresses``, ``search``: address changes, and rediscovery after all addresses have changed
 - ``gossip``: building and processing gossip sections
 - ``failure_detection``: PFAIL, FAIL and the cluster state
@@ -51,6 +52,7 @@ from shardkv.errors import ReplyError
 from shardkv.resp.replies import Reply
 
 from .administration import known, perform
+from .admission import admit_link, admit_message
 from .core import Core
 from .effects import Answer, Effect, Follow, Persist, Route
 from .election import campaign
@@ -194,15 +196,16 @@ class ClusterMachine:
         self._started = True
         time_out(core)
         if isinstance(event, Received):
-            handle_message(core, event)
+            if admit_message(core, event):
+                handle_message(core, event)
         elif isinstance(event, Tick):
             tend(core)
             search(core)
         elif isinstance(event, LinkUp):
-            if event.link in core.links:
-                link_up(core, core.peers[core.links[event.link]])
-            else:
+            if event.link not in core.links:
                 greet(core, event.link)
+            elif admit_link(core, peer := core.peers[core.links[event.link]], event):
+                link_up(core, peer)
         elif isinstance(event, LinkLost):
             link_lost(core, event.link)
             lose(core, event.link)

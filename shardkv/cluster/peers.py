@@ -27,6 +27,8 @@ class Peer:
     link_since: float = 0.0
     answered_on: int | None = None
     """The last outbound link on which it answered."""
+    proven_until: float = 0.0
+    """Until when links in its name need a proof of the password (``admission.py``)."""
     inbound: int | None = None
     """Its latest inbound link."""
     redial_at: float = 0.0

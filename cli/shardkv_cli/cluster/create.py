@@ -25,6 +25,8 @@ from .survey import read_view
 from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
 
 POLL_SECONDS = 0.1
+#: Seconds after which a node whose MEET has had no effect is met from the other side.
+INVITE_AFTER = 2.0
 T = TypeVar("T")
 
 
@@ -94,6 +96,8 @@ async def apply(design: Plan, access: Access, wait: float, progress: Progress) -
     try:
         await send("Slots and epochs", design.claims(), access, progress)
         await send("Introductions", design.meetings(), access, progress)
+        if access.password:
+            await invite(members[0].address, members[1:], access)
         await until("Nodes that have joined", members, access, wait, progress, knows_all(design))
         await send("Replicas attached", design.attachments(), access, progress)
         await until("Nodes that agree", members, access, wait, progress, agrees(design))
@@ -103,6 +107,20 @@ async def apply(design: Plan, access: Access, wait: float, progress: Progress) -
         raise Failure(
             f"{failure.message} (the cluster is only partly created; CLUSTER RESET on every node undoes that)"
         ) from None
+
+
+async def invite(first: Address, members: Sequence[Member], access: Access) -> None:
+    """Has the first node meet those whose own MEET it does not accept: earlier releases cannot prove a password."""
+    deadline = trio.current_time() + INVITE_AFTER
+    async with connect(first, access) as client:
+        while True:
+            known = {line.id for line in await read_view(client)}
+            members = [member for member in members if member.id not in known]
+            if not members or trio.current_time() > deadline:
+                break
+            await trio.sleep(POLL_SECONDS)
+        for member in members:
+            await client.ask("CLUSTER", "MEET", member.address.host, member.address.port, member.bus_port)
 
 
 async def send(phase: str, steps: Sequence[Step], access: Access, progress: Progress) -> None:

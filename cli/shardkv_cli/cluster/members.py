@@ -16,7 +16,7 @@ from ..client import Client, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json
 from .change_options import changing_options, confirmed, find, look, primaries_of, print_lines
-from .create import POLL_SECONDS, examine_one
+from .create import POLL_SECONDS, examine_one, invite
 from .moves import MoveError, drain
 from .moving import Mover
 from .plan import Member
@@ -72,6 +72,8 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
         if first.line.bus_port != first.address.port + BUS_OFFSET:
             words.append(str(first.line.bus_port))
         await client.ask(*words)
+        if access.password:
+            await invite(first.address, [member], access)
         await until(f"all nodes know {member.address}", lambda: all_nodes_see(seen, access, member.id))
         if primary is not None:
 

@@ -44,20 +44,22 @@ class Bus:
         log: Callable[[Level, str], None],
         clock: Callable[[], float],
         secret: bytes = b"",
+        passwords: Callable[[], Sequence[bytes]] = tuple,
         limits: BusLimits | None = None,
         source: Callable[[], str | None] = lambda: None,
         nonce: Callable[[int], bytes] = os.urandom,
         tls: Callable[[], Tls | None] = lambda: None,
     ) -> None:
         """``deliver`` receives link events (``ClusterDriver.submit``). ``clock``: seconds since the epoch. ``secret``:
-        empty for an unauthenticated bus. ``source``: an optional local address to connect from. ``nonce(n)`` returns n
-        random bytes. ``tls``: the current TLS setup for new links, if any (``tls-cluster``).
+        empty for none; then new links prove one of the current ``passwords``. ``source``: an optional local address to
+        connect from. ``nonce(n)`` returns n random bytes. ``tls``: the current TLS setup for new links, if any.
         """
         self.limits = limits or BusLimits()
         self._deliver = deliver
         self._log = log
         self._clock = clock
         self._secret = secret
+        self._passwords = passwords
         self._source = source
         self._nonce = nonce
         self._tls = tls
@@ -177,7 +179,7 @@ class Bus:
                 async with stream:
                     if await self._set_up(link, stream, Role.DIALER, deadline):
                         link.ready = True
-                        self._deliver(LinkUp(link.number))
+                        self._deliver(LinkUp(link.number, link.credential))
                         await self._serve(link, stream)
         self._ended(link)
 
@@ -259,7 +261,7 @@ class Bus:
 
     async def _set_up(self, link: Link, stream: Stream, role: Role, deadline: float) -> bool:
         """Run the handshake and return whether it succeeded. Failures are counted and logged."""
-        handshake = Handshake(role, self._nonce(NONCE_SIZE), self._secret)
+        handshake = Handshake(role, self._nonce(NONCE_SIZE), self._secret, passwords=self._passwords())
         with trio.move_on_at(deadline) as timer:
             try:
                 connection = plain(stream)
@@ -275,7 +277,7 @@ class Bus:
             except (OSError, trio.BrokenResourceError):
                 return False
         if handshake.agreed is not None and not timer.cancelled_caught:
-            link.sealer = handshake.sealer
+            link.sealer, link.credential = handshake.sealer, handshake.credential
             if handshake.unsealer is None:
                 link.reader = FrameReader()
             else:
@@ -307,7 +309,7 @@ class Bus:
                     return  # the machine closed it because of the message before
                 link.node = message.header.sender
                 self._received[COUNTER_NAMES[type(message)]] += 1
-                self._deliver(Received(link.number, message, link.peer_ip, link.local_ip))
+                self._deliver(Received(link.number, message, link.peer_ip, link.local_ip, link.credential))
             self._skipped += reader.skipped - skipped
             if reader.fault is not None:
                 self._garbage += 1

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import trio
 
-from shardkv.cluster.events import LinkId
+from shardkv.cluster.events import Credential, LinkId
 from shardkv.cluster.handshake import Sealer
 from shardkv.cluster.wire import FrameReader
 
@@ -89,6 +89,7 @@ class Link:
     written_at: float = 0.0  # when that was last done
     dropped: bool = False  # closed by the machine, so no LinkLost is reported
     sealer: Sealer | None = None
+    credential: Credential = Credential.NOT_NEEDED
     queue: deque[bytes] = field(default_factory=deque)
     queued: int = 0  # bytes in the queue and in the send under way
     wake: trio.Event = field(default_factory=trio.Event)

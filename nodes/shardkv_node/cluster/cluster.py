@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import trio
 
+from shardkv.acl.user import hashed
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import Emptied, KeysLeft, Progress, Received, Reconfigured, Resolved, Strayed, Tick
 from shardkv.cluster.machine import ClusterMachine
@@ -96,17 +97,18 @@ class ClusterNode:
         self.machine = ClusterMachine(view, settings_of(self._config), Random(secrets.randbits(128)), self._clock())
         self._listening = listen_tcp(self._config.bind, view.me.bus_port, self._config.tcp_backlog)
         secret = self._config.cluster_auth_secret
-        if not secret:
+        if not secret and not self._passwords():
             self._log(
                 "warning",
-                "The cluster bus is open: any host that reaches its port can join. Set cluster-auth-secret to require "
-                "authentication.",
+                "The cluster bus is open: any host that reaches its port can join. Set cluster-auth-secret or a "
+                "password to require authentication.",
             )
         self.bus = Bus(
             deliver=self._deliver,
             log=self._log,
             clock=self._clock,
             secret=secret,
+            passwords=self._passwords,
             limits=BusLimits(sendbuf=self._config.cluster_link_sendbuf_limit),
             source=lambda: self._config.bind_source_addr or None,
             tls=lambda: self._tls if self._config.tls_cluster else None,
@@ -143,6 +145,12 @@ class ClusterNode:
         self._engine.sharding.proxying = self._config.cluster_proxy
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
         self._engine.world.on_options_changed.append(self._options_changed)  # type: ignore[attr-defined]  # a node's world, which has more than engines need
+
+    def _passwords(self) -> list[bytes]:
+        """The hashes of ``masterauth`` and of the default user's passwords, which include ``requirepass``."""
+        masterauth = [hashed(self._config.masterauth)] if self._config.masterauth else []
+        hashes = dict.fromkeys((*masterauth, *self._engine.clients.access.users.default.passwords))
+        return [digest.encode() for digest in hashes]
 
     def claim_loaded(self) -> None:
         """After loading, claim or set to importing the foreign slots that hold keys. Skips slots that are left from

@@ -187,7 +187,7 @@ class Cluster(Table, title="cluster"):
     cluster_auth_secret = Option(
         Secret(),
         b"",
-        "The shared secret that authenticates nodes on the cluster bus. Empty: the bus accepts any connection.",
+        "The shared secret that authenticates nodes on the cluster bus. Empty: joining takes a password, if one is set.",
         mutable=IMMUTABLE,
         sensitive=True,
     )

@@ -1,0 +1,56 @@
+"""Who may join a cluster that has a password but no ``cluster-auth-secret``.
+
+The handshake tells whether a peer shares a password with this node (``Credential``). An unknown node is heard only if
+it does. Otherwise it gets no answer, and so learns no node id. An earlier release cannot prove a password; it can join
+if CLUSTER MEET names its address on this side, which takes an authenticated client.
+
+Members need no proof, because passwords differ while they are changed node by node, and earlier releases have none to
+give. A member is known by its id, which only the cluster and its clients can read. While it answers with a proof at
+its own address, a link without one cannot speak in its name.
+"""
+
+from __future__ import annotations
+
+from .core import Core
+from .events import Credential, LinkUp, Received
+from .nodes import HANDSHAKE
+from .peers import Peer
+
+_COMPLAIN_EVERY = 10.0
+_TIME_TO_PROVE = 1.0
+"""Seconds in which a member must renew its proof, after a link without one has used its id."""
+_REASONS = {
+    Credential.MISSING: "it shares no password with this node (requirepass, masterauth)",
+    Credential.UNSUPPORTED: "its release cannot prove a password; to admit it, send this node CLUSTER MEET with its "
+    "address",
+}
+
+
+def admit_link(core: Core, peer: Peer, event: LinkUp) -> bool:
+    """Whether a new outbound link may be used. A handshake with a node that lacks the password is given up."""
+    node = core.view.nodes[peer.id]
+    peer.proven_until = float("inf") if event.credential is Credential.PROVEN else 0.0
+    if node.flags & HANDSHAKE and event.credential is Credential.MISSING:
+        core.log("warning", f"The node at {node.ip}:{node.port} cannot join: {_REASONS[event.credential]}")
+        core.remove_nodes([peer.id])
+        return False
+    return True
+
+
+def admit_message(core: Core, event: Received) -> bool:
+    """Whether a message may be processed. If not, its link is closed."""
+    if event.link > 0 or event.credential not in _REASONS:
+        return True
+    peer = core.peers.get(event.message.header.sender)
+    if peer is None:
+        if core.now >= core.refused_at + _COMPLAIN_EVERY:
+            core.refused_at = core.now
+            core.log("warning", f"A node at {event.peer_ip} cannot join: {_REASONS[event.credential]}")
+    elif core.now >= peer.proven_until:
+        return True
+    elif peer.proven_until == float("inf"):  # an impostor, or its password has changed: a new link will tell
+        peer.proven_until = core.now + _TIME_TO_PROVE
+        if peer.link is not None:
+            core.cut(peer.link)
+    core.cut(event.link)
+    return False
