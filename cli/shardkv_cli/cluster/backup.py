@@ -2,6 +2,10 @@
 
 It is what ``redis-cli --cluster backup`` writes: an RDB file for each primary, and ``nodes.json`` with the layout. A
 backup replaces an earlier one in its folder only once it is complete.
+
+The primaries are saved one after the other. If keys move meanwhile, or a replica takes over, the nodes concerned are
+saved again. A snapshot may also hold copies of keys that an atomic migration was bringing or had taken away, so the
+layout lists the slots that count.
 """
 
 from __future__ import annotations
@@ -10,10 +14,12 @@ import json
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import IO, Final
 
 import click
+import trio
 
 from ..access import Access
 from ..address import Address, address_word
@@ -22,9 +28,15 @@ from ..exits import Failure, run
 from ..render import Progress, errors_as_json
 from .change_options import changing_options, confirmed, look
 from .members import finish
+from .moves import slots_of
 from .survey import NodeReport, Survey
+from .view import SLOTS, parse_info
 
 LAYOUT: Final = "nodes.json"
+#: How often a primary is saved at most.
+ROUNDS: Final = 5
+#: How long the nodes get to agree on the owners of slots, in each round.
+SETTLE_SECONDS: Final = 1.0
 
 
 def name_of(host: object, port: object, node: object) -> str:
@@ -56,13 +68,12 @@ class Draft:
     def _part(self, name: str) -> Path:
         return self._folder / f"{name}.part"
 
-    def settle(self, former: Sequence[str]) -> None:
-        """Rename all files into place and delete the rest of an earlier backup. Raises OSError."""
-        for name in self._names:
+    def settle(self, names: Sequence[str], former: Sequence[str]) -> None:
+        """Rename these files into place and delete the rest of an earlier backup. Raises OSError."""
+        for name in names:
             self._part(name).replace(self._folder / name)
-        for name in set(former) - set(self._names):
+        for name in set(former) - set(names):
             (self._folder / name).unlink(missing_ok=True)
-        self._names = []
 
     def discard(self) -> None:
         """Delete the remaining temporary files."""
@@ -113,16 +124,11 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
     """Save a snapshot of every primary of the cluster of HOST:PORT to FOLDER.
 
     Includes all databases and functions; load it with restore. An earlier backup in FOLDER is replaced once the new one
-    is complete.
+    is complete. Primaries whose slots change meanwhile are saved again; if that does not end, the command fails.
     """
     with errors_as_json(as_json, command="backup", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
-        heads = [node for node in seen.nodes if node.line.is_primary]
-        lost = [str(node.address) for node in heads if node.failure is not None and node.line.slots]
-        if lost:
-            raise Failure(f"unreachable primaries: {', '.join(lost)}; the backup would be incomplete")
-        heads = [node for node in heads if node.failure is None]
-        names = [file_of(node) for node in heads]
+        names = [file_of(node) for node in heads_of(seen)]
         former = former_files(folder)
         if dry_run:
             finish("backup", "planned", as_json, "Would write:\n  " + "\n  ".join(names), files=names)
@@ -130,37 +136,97 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
         if former or any((folder / name).exists() for name in names):
             confirmed(f"There is a backup in {folder} already: replace it?", yes=yes)
         with drafted(folder) as draft:
-            total = run(lambda: fetch(heads, draft, access, quiet=as_json))
+            seen, sizes = run(lambda: fetch(address, draft, access, quiet=as_json))
+            names, total = list(sizes), sum(sizes.values())
             with draft.opened(LAYOUT) as target:
                 target.write(json.dumps(layout(seen), indent=2).encode() + b"\n")
-            draft.settle(former)
+            draft.settle([*names, LAYOUT], former)
     finish("backup", "done", as_json, f"{len(names)} snapshot(s), {total} bytes, in {folder}.", files=names)
 
 
-async def fetch(heads: Sequence[NodeReport], draft: Draft, access: Access, *, quiet: bool) -> int:
-    """Download each primary's snapshot and return the total bytes. Raises Failure and OSError."""
-    total = 0
+def heads_of(seen: Survey) -> list[NodeReport]:
+    """The primaries, each with its own line. Raises Failure if one that has keys is unreachable."""
+    heads = [replace(node, line=node.own) for node in seen.nodes if node.own is not None and node.own.is_primary]
+    targets = {target for node in heads for _, target in node.line.migrating}
+    lost = [str(n.address) for n in seen.nodes if n.failure is not None and (n.line.slots or n.line.id in targets)]
+    if lost:
+        raise Failure(f"unreachable primaries: {', '.join(lost)}; the backup would be incomplete")
+    return heads
+
+
+def has_one_owner_each(seen: Survey, heads: Sequence[NodeReport]) -> bool:
+    """Whether each slot that any node knows as assigned is claimed by exactly one primary."""
+    claimed = [slot for node in heads for slot in slots_of(node)]
+    ranges = {ends for node in seen.nodes for line in node.view or () for ends in line.slots}
+    return sorted(claimed) == sorted({slot for first, last in ranges for slot in range(first, last + 1)})
+
+
+async def state_of(node: NodeReport, access: Access) -> tuple[object, ...]:
+    """What changes when keys move from or to a primary, or it restarts. A slot that leaves and returns changes its
+    epoch."""
+    async with connect(node.address, access) as client:
+        server, commands = [parse_info(await client.text("INFO", name)) for name in ("server", "commandstats")]
+    moves = [commands.get(f"cmdstat_{name}", "").partition(",")[0] for name in ("migrate", "restore-asking")]
+    line = node.line
+    return line.slots, line.migrating, line.importing, line.epoch, server.get("run_id"), *moves
+
+
+async def fetch(address: Address, draft: Draft, access: Access, *, quiet: bool) -> tuple[Survey, dict[str, int]]:
+    """Download each primary's snapshot, and again for those that have changed since. Returns the layout that they
+    match, and the size of each file. Raises Failure and OSError."""
+    saved: dict[str, tuple[tuple[object, ...], int]] = {}
     with Progress(quiet=quiet) as progress:
-        for done, node in enumerate(heads, 1):
-            async with connect(node.address, access) as client:
-                with draft.opened(file_of(node)) as target:
-                    total += await client.snapshot(target.write)
-            progress.update("Snapshots saved", done, len(heads))
-    return total
+        for rounds_left in reversed(range(ROUNDS + 1)):
+            seen = await look(address, access, sound=False)
+            heads = heads_of(seen)
+            if not has_one_owner_each(seen, heads):
+                await trio.sleep(SETTLE_SECONDS)
+                continue
+            states = {file_of(node): await state_of(node, access) for node in heads}
+            saved = {name: snapshot for name, snapshot in saved.items() if snapshot[0] == states.get(name)}
+            if len(saved) == len(heads):
+                return seen, {name: size for name, (_, size) in saved.items()}
+            for node in heads if rounds_left else ():
+                if (name := file_of(node)) not in saved:
+                    async with connect(node.address, access) as client:
+                        with draft.opened(name) as target:
+                            saved[name] = states[name], await client.snapshot(target.write)
+                    progress.update("Snapshots saved", len(saved), len(heads))
+    raise Failure("slots kept moving, or nodes disagree about their owners (no backup was made); see check")
 
 
 def layout(seen: Survey) -> list[dict[str, object]]:
     """The cluster's layout at the time of the backup."""
     return [
         {
-            "name": node.line.id,
+            "name": line.id,
             "host": node.address.host,
             "port": node.address.port,
-            "replicate": node.line.primary,
-            "slots": [[first, last] for first, last in node.line.slots],
-            "slots_count": node.line.slot_count,
-            "flags": ",".join(node.line.flags),
-            "current_epoch": node.line.epoch,
+            "replicate": line.primary,
+            "slots": [[first, last] for first, last in line.slots],
+            "slots_count": line.slot_count,
+            "flags": ",".join(flag for flag in line.flags if flag != "myself"),
+            "current_epoch": line.epoch,
+            "saved_slots": [*line.slots, *((slot, slot) for slot, _ in line.importing)],
         }
-        for node in seen.nodes
+        for node, line in ((node, node.own or node.line) for node in seen.nodes)
     ]
+
+
+def saved_slots(folder: Path) -> dict[str, frozenset[int]]:
+    """The slots whose keys count, by the name of the snapshot. Backups by redis-cli or earlier releases list none.
+    Raises Failure."""
+    try:
+        return {
+            name_of(node["host"], node["port"], node["name"]): frozenset(
+                slot for first, last in node["saved_slots"] for slot in range(first, min(last + 1, SLOTS))
+            )
+            for node in json.loads((folder / LAYOUT).read_bytes())
+            if "saved_slots" in node
+        }
+    except FileNotFoundError:
+        return {}
+    except OSError as error:
+        raise Failure(f"{folder / LAYOUT}: {error.strerror}") from error
+    except (ValueError, TypeError, KeyError):
+        raise Failure(f"{folder / LAYOUT} is damaged; without it, all keys of the snapshots are restored") from None

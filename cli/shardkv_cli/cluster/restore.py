@@ -29,6 +29,7 @@ from ..files.rdb_walk import readable
 from ..module_data import requests_for
 from ..render import Progress, errors_as_json
 from ..restoring import events_of, restore_request
+from .backup import saved_slots
 from .change_options import changing_options, confirmed, look, primaries_of, print_lines
 from .members import finish
 from .moves import slots_of
@@ -56,14 +57,17 @@ def restores_of(path: Path, contents: Contents | None = None) -> Iterator[tuple[
     """The keys of a snapshot as (database, slot, RESTORE without REPLACE); all else goes to ``contents``. Raises
     Failure for a file that is not a complete snapshot."""
     packing, found = Packing.of(Config()), contents or Contents()
-    database = 0
+    database, slots = 0, saved_slots(path.parent).get(path.name)
     try:
         with path.open("rb") as source:
             for event in events_of(source):
                 if isinstance(event, tuple):
+                    slot = key_slot(event[0])
+                    if slots is not None and slot not in slots:
+                        continue  # a copy of a key that another primary owned
                     found.keys += 1
                     found.database = max(found.database, database)
-                    yield database, key_slot(event[0]), tuple(restore_request(event, packing))
+                    yield database, slot, tuple(restore_request(event, packing))
                 elif isinstance(event, Select):
                     database = event.index
                 elif isinstance(event, Library):

@@ -187,7 +187,7 @@ class Cluster(Table, title="cluster"):
     cluster_auth_secret = Option(
         Secret(),
         b"",
-        "The shared secret that authenticates nodes on the cluster bus. Empty: joining takes a password, if one is set.",
+        "The shared secret that authenticates nodes on the cluster bus. Empty: joining takes the password, if any.",
         mutable=IMMUTABLE,
         sensitive=True,
     )
