@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
 def evict_keys(database: Database, accounting: MemoryAccounting, keys: Iterable[bytes]) -> Sequence[bytes]:
     """Delete keys and return those that existed. The accounting must be complete."""
-    database.make_dense()
     deleted, others, emptied, size, expiring = delete_embedded(database.values, list(keys))
     database.size -= len(deleted)
     database.expiring -= expiring

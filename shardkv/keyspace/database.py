@@ -15,7 +15,7 @@ from .feed import ChangeFeed
 from .key_usage import LFU_START, Frequency, Recency
 from .lazy_free import LONG, Freeing
 from .size_estimate import STRINGS
-from .slot_tables import SlotTables
+from .slot_tables import NO_SLOTS, SlotTables
 from .slots import SLOT_COUNT, key_slot
 from .table import KeyTable
 from .table import Value as Value
@@ -46,18 +46,16 @@ class Database(SlotTables):
         "index",
         "now",
         "served",
-        "volatile",
     )
 
     def __init__(
         self, index: int, served: bytearray, hidden: dict[int, bool] | None = None, *, sparse: bool = False
     ) -> None:
-        """``sparse``: see ``sparse_slots``; not for the compiled data plane."""
+        """``sparse``: see ``sparse_slots``."""
         super().__init__({} if hidden is None else hidden, sparse=sparse)
         self.index = index
         self.served = served  #: by slot: 1 if a plain request is answered here; shared by all databases
         self.expiring = 0  #: the number of keys with an expiry
-        self.volatile = bytearray(SLOT_COUNT)  #: by slot: 1 if it may have such keys; the expire cycle resets it
         self.now = 0  #: keys expire before this: the batch's time, or 0 if another node decides
         self.clock = 0  #: the batch's time in seconds
         self.dirty = 0
@@ -206,18 +204,17 @@ class Database(SlotTables):
 
     def clear(self) -> None:
         """Remove all keys. They are freed in the background."""
-        if len(self.live) <= FEW_SLOTS:
+        if len(self.live) <= FEW_SLOTS or not self.is_dense:
             tables = self.values
             self.freeing.give_all([tables[slot] for slot in self.live], self.size)
             for slot in self.live:
                 tables[slot] = KeyTable(self.to_pack)
         else:
-            self.make_dense()
             self.freeing.give_all(self.values, self.size)
             self._set_tables(self._new_tables())
         self.size = self.expiring = self.filled = 0
         self.live = []
-        self.occupied = bytearray(SLOT_COUNT)
+        self._release_maps()
         self.hash_times = Deadlines()
         self.extended = Deadlines()
         self.track_usage(self.usage)
@@ -249,12 +246,14 @@ class Database(SlotTables):
                 self.note_fields(key, first)
         for key in other.extended:
             self.note_extended(key)
-        self.access = list(map(max, self.access, other.access))
+        for slot in other.live:
+            self.access[slot] = max(self.access[slot], other.access[slot])
 
     def check(self) -> None:
         """Assert the invariants."""
         assert sorted(self.live) == [slot for slot, table in enumerate(self.values) if table]
         assert self.occupied.count(1) == len(self.live)
+        assert 1 not in NO_SLOTS
         assert self.size == sum(len(self.values[slot]) for slot in self.live)
         assert self.expiring == sum(self.values[slot].expiring for slot in self.live)
         for place, slot in enumerate(self.live):

@@ -17,7 +17,7 @@ cdef enum:
     WINDOW = 32  #: buckets whose entries are fetched into the cache together
 
 
-def gather(list tables, bytearray occupied, uint64_t cursor, Py_ssize_t count):
+def gather(tables, bytearray occupied, uint64_t cursor, Py_ssize_t count):
     """See ``lru_walk``."""
     cdef list keys = [], stamps = []
     cdef char *flags = occupied
@@ -53,7 +53,7 @@ def worth_least(list keys, list worths, long long least, Py_ssize_t count):
     return [keys[i] for i in range(min(len(keys), len(worths))) if <long long>worths[i] <= least][:count]
 
 
-def delete_embedded(list tables, list keys):
+def delete_embedded(tables, list keys):
     """See ``bulk_delete``."""
     cdef list deleted = [], others = [], emptied = []
     cdef Py_ssize_t size = 0, expiring = 0

@@ -46,7 +46,6 @@ class Walk:
         for database in databases:
             if database.size and database.usage is not None:
                 share = int(samples * SAMPLE_SHARE * count * database.size / total) + 1
-                database.make_dense()
                 self._cursors[database], keys, stamps = gather(
                     database.values,
                     database.occupied,

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from bisect import bisect
 from collections.abc import Callable, Iterator, Sequence
-from itertools import accumulate, chain
+from itertools import accumulate, chain, compress
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, TypeAlias
 
@@ -102,7 +102,6 @@ class Drawing:
         The sample and its pool are added to ``keys``, and their current scores to ``worths`` (except for the random
         policies).
         """
-        database.make_dense()
         mean = self._eligible(database) / max(1, len(database.live))
         if mean <= PORTION and database.filled <= LARGE_SLOT and not self._volatile:
             # Take all keys of some runs of slots; hashing makes them random enough.
@@ -110,8 +109,8 @@ class Drawing:
             for _ in range(WINDOWS):
                 start = database.live[int(self._random() * len(database.live))] - int(self._random() * width)
                 start = max(0, min(start, SLOT_COUNT - width))
-                for table in database.values[start : start + width]:
-                    table.scan(0, keys)
+                for slot in compress(range(start, SLOT_COUNT), database.occupied[start : start + width]):
+                    database.values[slot].scan(0, keys)
             return
         drawn = self._draw(database, count)
         for key in self._pool.get(database, ()):

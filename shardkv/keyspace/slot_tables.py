@@ -6,6 +6,7 @@ from array import array
 from collections import deque
 from collections.abc import Iterable, Iterator
 from itertools import islice, repeat
+from sys import getsizeof
 from typing import TYPE_CHECKING, Final
 
 from .slots import SLOT_BITS, SLOT_COUNT, SLOT_MASK
@@ -19,12 +20,31 @@ if TYPE_CHECKING:
 
 #: The length of the packing queue: more collections than are created between two steps of packing.
 TO_PACK_MAX: Final = 1 << 16
+#: The maps by slot of all databases that have had no key yet. Nothing may write to them.
+NO_SLOTS: Final = bytearray(SLOT_COUNT)
+_NO_PLACES: Final = array("H")
+#: The bytes of a dense database without keys, of the maps by slot, and of one slot of a sparse database.
+DENSE_BYTES: Final = getsizeof(KeyTable(deque())) * SLOT_COUNT
+_MAPS_BYTES: Final = 4 * SLOT_COUNT
+_SPARSE_SLOT_BYTES: Final = DENSE_BYTES // SLOT_COUNT + 130
 
 
 class SlotTables:
     """The base of ``Database``. Code that changes a table directly must report it by ``grown`` or ``emptied``."""
 
-    __slots__ = ("access", "filled", "hidden", "live", "occupied", "place", "size", "to_pack", "usage", "values")
+    __slots__ = (
+        "access",
+        "filled",
+        "hidden",
+        "live",
+        "occupied",
+        "place",
+        "size",
+        "to_pack",
+        "usage",
+        "values",
+        "volatile",
+    )
 
     values: list[KeyTable]  #: by slot
     access: list[int]  #: by slot: its last use, in Unix seconds
@@ -38,8 +58,9 @@ class SlotTables:
         self.size = 0
         self.filled = 0  #: the most keys that a slot has had, for weighting random picks
         self.live: list[int] = []  #: the slots that hold keys, in no order
-        self.place = array("H", bytes(2 * SLOT_COUNT))  #: by slot: its index in ``live``
-        self.occupied = bytearray(SLOT_COUNT)  #: by slot: 1 if it holds keys
+        self.place = _NO_PLACES  #: by slot: its index in ``live``
+        self.occupied = NO_SLOTS  #: by slot: 1 if it holds keys
+        self.volatile = NO_SLOTS  #: by slot: 1 if it may have keys with an expiry; the expire cycle resets it
         self.usage: Usage | None = None  #: under the LRU, LRM and LFU policies; otherwise there is only ``access``
 
     def _new_tables(self) -> list[KeyTable]:
@@ -50,14 +71,50 @@ class SlotTables:
         if self.usage is not None:
             self.usage.tables = tables
 
+    # ---- layout
+
+    @property
+    def is_dense(self) -> bool:
+        """Whether every slot has its table. See ``sparse_slots`` for the other layout."""
+        return type(self.values) is list
+
+    @property
+    def layout_bytes(self) -> int:
+        """The memory that the layout takes while there are keys, without the unused tables of a sparse one."""
+        return DENSE_BYTES if self.is_dense else _MAPS_BYTES + _SPARSE_SLOT_BYTES * len(self.live)
+
+    @property
+    def has_unused_maps(self) -> bool:
+        """Whether it has lost its last key since ``allocate_maps``."""
+        return not self.live and self.occupied is not NO_SLOTS
+
     def make_dense(self) -> None:
-        """Turn the tables of a sparse database into lists."""
-        if type(self.values) is not list:
-            tables = self._new_tables()
-            for slot in self.live:
-                tables[slot] = self.values[slot]
-            self._set_tables(tables)
-            self.access = list(self.access)
+        """Give every slot its table."""
+        if not self.is_dense:
+            self._move_to(self._new_tables(), [0] * SLOT_COUNT)
+
+    def make_sparse(self) -> None:
+        """Free the tables of empty slots. No other code may hold one at this time."""
+        self._move_to(*sparse_tables(self.to_pack))
+        if not self.live:
+            self._release_maps()
+
+    def _move_to(self, tables: list[KeyTable], access: list[int]) -> None:
+        for slot in self.live:
+            tables[slot], access[slot] = self.values[slot], self.access[slot]
+        self._set_tables(tables)
+        self.access = access
+
+    def allocate_maps(self) -> None:
+        """Call before writing to ``place``, ``occupied`` or ``volatile``. ``grown`` does."""
+        if self.occupied is NO_SLOTS:
+            self.place = array("H", bytes(2 * SLOT_COUNT))
+            self.occupied, self.volatile = bytearray(SLOT_COUNT), bytearray(SLOT_COUNT)
+
+    def _release_maps(self) -> None:
+        self.place, self.occupied, self.volatile = _NO_PLACES, NO_SLOTS, NO_SLOTS
+
+    # ---- changes
 
     def track_usage(self, usage: Usage | None) -> None:
         """Start or stop stamping keys. Existing stamps were made for another policy and are discarded."""
@@ -71,6 +128,7 @@ class SlotTables:
         if count > self.filled:
             self.filled = count
         if count == 1:
+            self.allocate_maps()
             self.place[slot] = len(self.live)
             self.live.append(slot)
             self.occupied[slot] = 1

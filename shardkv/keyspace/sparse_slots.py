@@ -1,6 +1,6 @@
-"""The tables of a database that is cheap to create: a slot's entries are made when it is first used.
+"""The tables of a sparse database, which takes memory only for the slots in use: their entries are made on access.
 
-They are indexed and iterated like the lists of all slots. Slices and compiled code need ``Database.make_dense`` first.
+They are indexed and iterated like a dense database's lists of all slots, which are faster. They cannot be sliced.
 """
 
 from __future__ import annotations

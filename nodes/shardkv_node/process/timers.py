@@ -49,6 +49,8 @@ TIDY_STEP_SECONDS: Final = 0.001
 #: Seconds between checks for large values to free (while keys change), and for collections to pack.
 FREE_SECONDS: Final = 0.02
 REST_SECONDS: Final = 0.5
+#: Seconds between checks of the databases' layouts.
+LAYOUT_SECONDS: Final = 1.0
 
 
 def _spent_in(seconds: float) -> Callable[[], bool]:
@@ -95,6 +97,20 @@ async def pack_values(engine: Engine) -> None:
         if not step():
             await poll(REST_SECONDS, step)
         await trio.sleep(4 * TIDY_STEP_SECONDS)
+
+
+async def adapt_databases(engine: Engine) -> None:
+    """Give each database the layout that fits its use, one at a time."""
+
+    def step() -> bool:
+        return not engine.readiness.loading and engine.keys.databases.adapt_layouts(engine.config.maxmemory)
+
+    while True:
+        await poll(LAYOUT_SECONDS, step)
+        for _ in range(len(engine.keys.databases.opened)):
+            await trio.sleep(4 * TIDY_STEP_SECONDS)
+            if not step():
+                break
 
 
 async def sweep_clients(reactor: Reactor) -> None:

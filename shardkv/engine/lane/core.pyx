@@ -23,7 +23,7 @@ from .borrowed cimport (
     PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, Py_None, Py_SIZE, Py_True, Py_XDECREF,
     slot_add, slot_get, slot_offset, slot_set,
 )
-from .keyspace cimport DIRTY, VALUES, Keyspace
+from .keyspace cimport DIRTY, VALUES, Keyspace, table_at
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport KEPT_MOST, Names, Request, Turn, Word, cut
 from ...keyspace.hash_slots cimport slot_of
@@ -273,7 +273,7 @@ cdef class Lane(Keyspace):
                         before = request.key = keys[objects] = <PyObject *>text
                         objects += 1
                         request.slot = slot_of(request.word[1].text, request.word[1].size)
-                        held = PyList_GET_ITEM(slot_get(slot_get(turn.session, SESSION.db), VALUES), request.slot)
+                        held = table_at(slot_get(slot_get(turn.session, SESSION.db), VALUES), request.slot)
                         request.table = held
                         lookups[seen].table = held
                         lookups[seen].key = Key(request.word[1].text, request.word[1].size)

@@ -14,9 +14,9 @@ from ...keyspace.table.compact cimport (
 from ...persist.rdb.payload import SHORT_STRING, dump_short_string
 from ...values.stored import type_name
 from ..cluster.restore_asking import ordinary_value
-from .borrowed cimport PyByteArray_AS_STRING, PyDict_GET_SIZE, PyList_GET_ITEM, slot_get, slot_offset
+from .borrowed cimport PyByteArray_AS_STRING, PyDict_GET_SIZE, slot_get, slot_offset
 from .core cimport Lane
-from .keyspace cimport used
+from .keyspace cimport table_at, used
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .packing cimport add_collection
 from .requests cimport Request, Word, integer, is_word, word
@@ -196,7 +196,7 @@ cdef int scan(Lane lane, Request *request) except -1:
             slot = 0
             break
         slot = next_one - occupied
-        table = <KeyTable>PyList_GET_ITEM(lane.values, slot)
+        table = <KeyTable>table_at(lane.values, slot)
         if table.bucket_count > 1 or not none_due(lane, table.buckets):
             return LEFT
         met += table.count
@@ -230,7 +230,7 @@ cdef int randomkey(Lane lane, Request *request) except -1:
     random = rng.random
     for attempt in range(64):
         drawn.slot = live[<Py_ssize_t>(<double>random() * len(live))]
-        table = <KeyTable>PyList_GET_ITEM(lane.values, drawn.slot)
+        table = <KeyTable>table_at(lane.values, drawn.slot)
         if <double>random() * lane.filled < table.count:
             break
     cdef bytes key = table.sample(rng, 1, False)[0]

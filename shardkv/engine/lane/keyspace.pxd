@@ -3,7 +3,7 @@
 from cpython.object cimport PyObject
 
 from ...keyspace.table.compact cimport Key
-from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, list_set
+from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_CheckExact, PyList_GET_ITEM, list_set
 from .output cimport DONE, LEFT, Output
 from .requests cimport Request, Word
 
@@ -20,7 +20,6 @@ cdef class Keyspace(Output):
     cdef object engine
     cdef bint stale  #: the cached fields below may be out of date
     cdef PyObject *values
-    cdef char *volatile_slots
     cdef PyObject *access
     cdef PyObject *clock
     cdef char *served
@@ -40,7 +39,7 @@ cdef class Keyspace(Output):
 
     cdef bint open(self, PyObject *db) except -1
     cdef bint make_room(self) except -1
-    cdef bint locate(self, Request *request) noexcept
+    cdef bint locate(self, Request *request) except -1
     cdef PyObject *keep_alive(self, object value) except NULL
     cdef int load(self, Request *request) except -1
     cdef bint find(self, Request *request) except -1
@@ -67,9 +66,20 @@ cdef inline Key first_key(Request *request) noexcept:
     return Key(PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key))
 
 
+cdef inline PyObject *table_at(PyObject *tables, int slot) except NULL:
+    """A slot's table in a dense or a sparse database, which keeps it alive."""
+    if PyList_CheckExact(tables):
+        return PyList_GET_ITEM(tables, slot)
+    table = (<object>tables)[slot]
+    return <PyObject *>table
+
+
 cdef inline int used(Keyspace keys, Request *request) except -1:
     """Record an access."""
-    list_set(keys.access, request.slot, keys.clock)
+    if PyList_CheckExact(keys.access):
+        list_set(keys.access, request.slot, keys.clock)
+    else:
+        (<object>keys.access)[request.slot] = <object>keys.clock
     if keys.usage != NULL:
         keys.use(request)
 

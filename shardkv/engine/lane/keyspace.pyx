@@ -12,7 +12,7 @@ from ...keyspace.table.compact cimport (
     set_expiry, store_bytes, store_value, value_of,
 )
 from .borrowed cimport (
-    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, PyDict_GET_SIZE, PyList_GET_ITEM, PyLong_CheckExact, slot_add,
+    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, PyDict_GET_SIZE, PyLong_CheckExact, slot_add,
     slot_get, slot_int, slot_offset, slot_set,
 )
 
@@ -20,6 +20,7 @@ from ...keyspace.database import Database
 from ...keyspace.key_usage import Recency
 from ...keyspace.memory_accounting import MemoryAccounting
 from ...keyspace.size_estimate import ENTRY, EXPIRY, TEXT
+from ...keyspace.slot_tables import NO_SLOTS
 from ...keyspace.table.plain import STAMP_MAX
 
 VALUES = slot_offset(Database, b"values")
@@ -42,6 +43,7 @@ cdef Py_ssize_t LIMIT = slot_offset(MemoryAccounting, b"limit")
 cdef Py_ssize_t EARLY_LIMIT = slot_offset(MemoryAccounting, b"early_limit")
 cdef Py_ssize_t UNCOUNTED = slot_offset(MemoryAccounting, b"_uncounted")
 
+cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
 cdef long long ENTRY_WEIGHT = ENTRY, EXPIRY_WEIGHT = EXPIRY, TEXT_WEIGHT = TEXT
 
 
@@ -96,7 +98,6 @@ cdef class Keyspace(Output):
         else:
             self.limit = <object>slot_get(self.accounting, LIMIT)
         self.values = slot_get(db, VALUES)
-        self.volatile_slots = PyByteArray_AS_STRING(slot_get(db, VOLATILE))
         self.access = slot_get(db, ACCESS)
         self.clock = slot_get(db, CLOCK)
         self.served = PyByteArray_AS_STRING(slot_get(db, SERVED))
@@ -118,9 +119,9 @@ cdef class Keyspace(Output):
 
     # ---- finding keys
 
-    cdef bint locate(self, Request *request) noexcept:
+    cdef bint locate(self, Request *request) except -1:
         """Find the entry of a request's first key, without making an object of its value. False if it has expired."""
-        request.table = PyList_GET_ITEM(self.values, request.slot)
+        request.table = table_at(self.values, request.slot)
         cdef Entry *entry = current_entry(request)
         request.entry = entry
         request.timed = entry != NULL and entry.expires
@@ -157,7 +158,7 @@ cdef class Keyspace(Output):
         cdef int i
         for i in range(1, count):
             set_key(&others[i], &keys[i * step])
-            lookups[i - 1].table = PyList_GET_ITEM(self.values, others[i].slot)
+            lookups[i - 1].table = table_at(self.values, others[i].slot)
             lookups[i - 1].key = first_key(&others[i])
         prefetch_keys(lookups, count - 1)
         return 0
@@ -212,7 +213,7 @@ cdef class Keyspace(Output):
 
     cdef int count_expiring(self, Request *request, int change) except -1:
         if change:
-            self.volatile_slots[request.slot] = 1
+            PyByteArray_AS_STRING(slot_get(self.db, VOLATILE))[request.slot] = 1
             slot_add(self.db, EXPIRING, change)
             self.weigh(change * EXPIRY_WEIGHT)
         return 0
@@ -225,6 +226,8 @@ cdef class Keyspace(Output):
             self.filled = count
             slot_set(self.db, FILLED, count)
         if count == 1:  # as SlotTables.grown
+            if slot_get(self.db, OCCUPIED) == UNALLOCATED:
+                (<object>self.db).allocate_maps()
             (<object>slot_get(self.db, PLACE))[request.slot] = len(<list>slot_get(self.db, LIVE))
             (<list>slot_get(self.db, LIVE)).append(request.slot)
             PyByteArray_AS_STRING(slot_get(self.db, OCCUPIED))[request.slot] = 1

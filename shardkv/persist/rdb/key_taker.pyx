@@ -620,6 +620,7 @@ def take_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
     cdef Limits limits
     cdef Text name, word
     cdef object values = database.values, key, value, idle, frequency
+    database.allocate_maps()
     cdef bytearray volatile_slots = database.volatile
     cdef bint accounted_elsewhere = database.accounting is not None
     cdef Py_ssize_t usual = database.filled

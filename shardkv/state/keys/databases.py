@@ -3,16 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Final
 
 from ...errors import ReplyError
 from ...keyspace.database import Database
 from ...keyspace.feed import ChangeFeed
+from ...keyspace.slot_tables import DENSE_BYTES
 from ..batch_time import BatchTime
 from ..sharding.sharding import Sharding
 
+#: Databases are dense while that takes at most this share (1/n) of ``maxmemory``.
+_DENSE_SHARE: Final = 16
+#: Beyond that a database is dense if so many slots hold keys that it is the smaller layout; with half as many it stays.
+_MANY_SLOTS: Final = 6000
+#: The unused tables that a sparse database may always keep.
+_UNUSED_TABLES: Final = 32
+
 
 class Databases(list[Database | None]):
-    """The databases by number; None for one that has not been used yet."""
+    """The databases by number; None for one that has not been used yet.
+
+    The first is dense unless ``sparse``. The others begin sparse, and ``adapt_layouts`` follows their use.
+    """
 
     __slots__ = ("_sharding", "_sparse", "_time", "attended", "feed", "on_open", "opened")
 
@@ -32,7 +44,8 @@ class Databases(list[Database | None]):
             raise ReplyError("ERR DB index is out of range")
         database = self[index]
         if database is None:
-            database = self[index] = Database(index, self._sharding.served, self._sharding.hidden, sparse=self._sparse)
+            sparse = self._sparse or index > 0
+            database = self[index] = Database(index, self._sharding.served, self._sharding.hidden, sparse=sparse)
             database.attended = self.attended
             database.feed = self.feed
             self.opened.append(database)
@@ -43,10 +56,25 @@ class Databases(list[Database | None]):
         return database
 
     def make_dense(self) -> None:
-        """Give all databases, including those opened later, the layout that the lane reads."""
+        """Give the first database the layout that is fastest for the lane."""
         self._sparse = False
+        self.open(0).make_dense()
+
+    def adapt_layouts(self, maxmemory: int) -> bool:
+        """Make a database dense that has keys, if there is room, or free what an empty one holds. Changes at most one
+        and returns whether it did. Call it between requests, and not while data are loading."""
+        in_use = sum(1 for database in self.opened if database.size)
+        has_room = not maxmemory or in_use * DENSE_BYTES * _DENSE_SHARE <= maxmemory
         for database in self.opened:
-            database.make_dense()
+            slots, is_dense = len(database.live), database.is_dense
+            if database.index == 0 or (slots and has_room) or slots > _MANY_SLOTS // (2 if is_dense else 1):
+                if not is_dense:
+                    database.make_dense()
+                    return True
+            elif is_dense or len(database.values) > 2 * slots + _UNUSED_TABLES or database.has_unused_maps:
+                database.make_sparse()
+                return True
+        return False
 
     def attend(self, attended: bool) -> None:
         """Set whether changes of keys must be reported."""

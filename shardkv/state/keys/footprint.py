@@ -6,14 +6,11 @@ the rest is measured periodically, and the allocator's overhead is estimated fro
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable
-from sys import getsizeof
 from typing import TYPE_CHECKING, Final
 
 from ...config import Config
-from ...keyspace.slots import SLOT_COUNT
-from ...keyspace.table import KeyTable
+from ...keyspace.slot_tables import DENSE_BYTES
 from ...replication.history import History
 from ...replication.primary import Primary
 from ..clients.limits import ClientLimits
@@ -47,10 +44,8 @@ COMING_WASTE: Final = 1.03
 COMING_SHARE: Final = 7
 #: The estimated extra overhead for each byte that the process grows despite eviction.
 MORE_WASTE: Final = 2.0
-#: An empty key table.
-EMPTY_SLOT: Final = getsizeof(KeyTable(deque()))
-#: The size of an empty database.
-STARTUP: Final = EMPTY_SLOT * SLOT_COUNT
+#: The size of the first database without keys.
+STARTUP: Final = DENSE_BYTES
 #: How many slots are sampled to estimate the size of all tables.
 TABLES_MEASURED: Final = 256
 
@@ -111,7 +106,8 @@ class Footprint:
         opened = self._databases.opened
         backlog = self._history.backlog
         self.beside = (
-            STARTUP * len(opened)
+            STARTUP
+            + sum(database.layout_bytes for database in opened if database.index and database.size)
             + self.uncounted
             + max(0, self._limits.total - self._for_replicas(queued=False))
             + SESSION_BYTES * len(self._sessions)
