@@ -6,6 +6,10 @@ import re
 from functools import lru_cache
 from typing import Final
 
+from ..errors import ReplyError
+
+MAX_PATTERN: Final = 256
+
 # An unclosed class runs to the end of the pattern, as in Redis.
 _TOKEN: Final = re.compile(r"\*+|\?|\[(\^?)((?:\\.|[^\]\\])*)\\?(?:\]|\Z)|\\(.)|(.)", re.DOTALL)
 _CLASS_ITEM: Final = re.compile(r"\\(.)|(.)-(.)|(.)", re.DOTALL)
@@ -16,16 +20,28 @@ def is_pattern(word: str) -> bool:
     return "*" in word or "?" in word or "[" in word
 
 
-@lru_cache(maxsize=64)
 def matcher(pattern: str) -> re.Pattern[str]:
-    """Compile the glob to a case-insensitive pattern for ``fullmatch``."""
-    return re.compile("".join(_translate(token) for token in _TOKEN.finditer(pattern)), re.IGNORECASE | re.DOTALL)
+    """Compile the glob to a case-insensitive pattern for ``fullmatch``. Raises ReplyError if it is too long."""
+    if len(pattern) > MAX_PATTERN:
+        raise ReplyError(f"ERR a pattern for option names may have at most {MAX_PATTERN} characters")
+    return _compiled(pattern)
+
+
+@lru_cache(maxsize=64)
+def _compiled(pattern: str) -> re.Pattern[str]:
+    """The part between two stars matches as far left as it can and is not reconsidered, which bounds the work."""
+    runs = [""]
+    for token in _TOKEN.finditer(pattern):
+        if token[0].startswith("*"):
+            runs.append("")
+        else:
+            runs[-1] += _translate(token)
+    parts = [runs[0], *(f"(?>.*?{run})" for run in runs[1:-1]), *(f".*{run}" for run in runs[1:][-1:])]
+    return re.compile("".join(parts), re.IGNORECASE | re.DOTALL)
 
 
 def _translate(token: re.Match[str]) -> str:
     text = token[0]
-    if text.startswith("*"):
-        return ".*"
     if text == "?":
         return "."
     if text.startswith("["):
@@ -44,5 +60,5 @@ def _class_item(item: re.Match[str]) -> str:
     escaped, low, high, plain = item.groups()
     if low is None:
         return re.escape(escaped or plain)
-    first, last = sorted((low, high))  # Redis takes a range in either direction
+    first, last = sorted(min(end, "\x7f") for end in (low, high))  # in either direction, as in Redis; names are ASCII
     return f"{re.escape(first)}-{re.escape(last)}"

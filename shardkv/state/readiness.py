@@ -87,6 +87,11 @@ class Readiness:
         """Whether this is a replica on which no gate could refuse a read."""
         return self.following and self.objections <= _HARMLESS_TO_READS
 
+    @property
+    def calm_but_busy(self) -> bool:
+        """Whether the only objection is a script that has exceeded its time limit."""
+        return self.objections == {Objection.BUSY_SCRIPT}
+
     def set_loading(self, progress: LoadProgress | None) -> None:
         """Start loading, or finish it with None."""
         self.progress = progress

@@ -76,6 +76,13 @@ class ArrayValue(Accounted):
         for chunk, part in self._spans(start, end):
             yield from zip(self.indexes[chunk][part][::step], self.values[chunk][part][::step], strict=True)
 
+    def part(self, start: int, end: int) -> ArrayValue:
+        """A copy of the chunks that overlap a range, for ``items`` only."""
+        made = ArrayValue()
+        for chunk in sorted(chunk for chunk, _ in self._spans(start, end)):
+            made._add_chunk(len(made.firsts), self.indexes[chunk][:], self.values[chunk][:])
+        return made
+
     def count_between(self, start: int, end: int) -> int:
         """How many elements a range has."""
         return sum(part.stop - part.start for _, part in self._spans(start, end))

@@ -4,17 +4,18 @@ Redis's edge cases are kept: an unclosed ``[`` ends with the pattern, a range ma
 compared as *signed* ones, a backslash at the very end is a plain backslash, and stars alone do not match the empty
 text.
 
-A pattern becomes a chain of atomic groups: the part between two stars matches as far left as it can and is never
-reconsidered. That is enough (a match further right cannot help what follows), and no pattern costs more than its length
-times the length of the text.
+Compiled code interprets a pattern as it is. Without that, it becomes a chain of atomic groups. In both, the part
+between two stars matches as far left as it can and is never reconsidered. That is enough (a match further right cannot
+help what follows), and no pattern costs more than its length times the length of the text.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from functools import lru_cache
-from typing import Final, TypeAlias
+from contextlib import suppress
+from functools import lru_cache, partial
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 Matcher: TypeAlias = Callable[[bytes], bool]
 #: The bytes that one position of a pattern accepts; None: any.
@@ -25,9 +26,16 @@ COMPILED_MAX: Final = 512
 _SPECIAL: Final = re.compile(rb"[*?\[\\]")
 _DIFFERENCE: Final = 32  #: between an ASCII capital and its small letter
 
+glob_matches: Callable[[bytes, bool, bytes], bool] | None = None
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from .kernels import glob_matches
+
 
 def glob(pattern: bytes, *, nocase: bool = False) -> Matcher:
     """The predicate of a pattern; with ``nocase`` ASCII letters match in either case."""
+    if glob_matches is not None:
+        return partial(glob_matches, pattern, nocase)
     if len(pattern) > COMPILED_MAX:
         return _stepwise(_parse(pattern, nocase))
     return _compiled(pattern, nocase)

@@ -1,14 +1,17 @@
 """Searches for a regular expression in linear time.
 
 Python's ``re`` backtracks, so one pattern such as ``(a*)*b`` from a client could block the node indefinitely. Here the
-pattern becomes a Thompson NFA, and the DFA states that the texts reach are built on demand and cached.
+pattern becomes a Thompson NFA. Compiled code follows its nodes directly. Without that, the DFA states that the texts
+reach are built on demand and cached.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import lru_cache
-from typing import Any, Final, TypeAlias
+from itertools import chain
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from .regex_syntax import WORD, Tree, invalid, parse
 
@@ -22,45 +25,54 @@ _MAX_CACHED: Final = 20_000
 END, _KEY = -1, -2
 _ACCEPT: Final = 0
 _EDGE, _WORD, _OTHER = range(3)
-_ASSERTIONS: Final[dict[bytes, Callable[[int, int], bool]]] = {
-    b"^": lambda before, after: before == _EDGE,
-    b"$": lambda before, after: after == _EDGE,
-    b"<": lambda before, after: before != _WORD == after,
-    b">": lambda before, after: before == _WORD != after,
-    b"b": lambda before, after: before != after or before == _EDGE,
-    b"B": lambda before, after: before == after != _EDGE,
+_ALWAYS: Final = 0b111_111_111
+
+
+def _mask(holds: Callable[[int, int], bool]) -> int:
+    """An assertion as one bit for each kind of the byte before and the byte after."""
+    return sum(holds(before, after) << 3 * before + after for before in range(3) for after in range(3))
+
+
+_ASSERTIONS: Final = {
+    b"^": _mask(lambda before, after: before == _EDGE),
+    b"$": _mask(lambda before, after: after == _EDGE),
+    b"<": _mask(lambda before, after: before != _WORD == after),
+    b">": _mask(lambda before, after: before == _WORD != after),
+    b"b": _mask(lambda before, after: before != after or before == _EDGE),
+    b"B": _mask(lambda before, after: before == after != _EDGE),
 }
 
 
 @lru_cache(maxsize=8)
 def regex(pattern: bytes, *, nocase: bool = False) -> Automaton:
     """The automaton of a pattern. Raises ReplyError."""
-    return Automaton(parse(pattern, nocase=nocase))
+    return Automaton(Nfa(parse(pattern, nocase=nocase)))
 
 
-class Automaton:
-    """One pattern. The lane follows the cached transitions from ``start`` itself."""
+class Nfa:
+    """The nodes of one pattern. The first one accepts."""
 
     def __init__(self, tree: Tree) -> None:
-        #: Each has a condition (a set of bytes, an assertion or None) and the nodes that follow.
-        self._nodes: list[tuple[frozenset[int] | bytes | None, list[int]]] = [(None, [])]
-        self._steps = self._cached = 0
-        self._entry = self._build(tree, _ACCEPT, 0)
-        self._states: dict[tuple[frozenset[int], int], State] = {}
-        self.start = self._state(frozenset(), _EDGE)
+        #: Each has a condition (a set of bytes, or an assertion's mask) and the nodes that follow.
+        self.nodes: list[tuple[frozenset[int] | int, list[int]]] = [(_ALWAYS, [])]
+        self._steps = 0
+        self.entry = self._build(tree, _ACCEPT, 0)
 
-    def search(self, text: bytes) -> bool:
-        """Whether the pattern matches anywhere in the text."""
-        state: Any = self.start
-        for byte in text:
-            state = state.get(byte) or self._advance(state, byte)
-            if state is True:
-                return True
-        return (state.get(END) or self._advance(state, END)) is True
+    def first_bytes(self) -> set[int]:
+        """The bytes at which a match can begin, whatever the assertions say."""
+        todo, seen, sets = [self.entry], {self.entry}, set()
+        while todo:
+            condition, following = self.nodes[todo.pop()]
+            if isinstance(condition, frozenset):
+                sets.add(condition)
+            else:
+                todo += set(following) - seen
+                seen.update(following)
+        return set(range(256)) if _ACCEPT in seen else set().union(*sets)
 
-    def _node(self, condition: frozenset[int] | bytes | None, following: list[int]) -> int:
-        self._nodes.append((condition, following))
-        return len(self._nodes) - 1
+    def _node(self, condition: frozenset[int] | int, following: list[int]) -> int:
+        self.nodes.append((condition, following))
+        return len(self.nodes) - 1
 
     def _build(self, tree: Tree, then: int, depth: int) -> int:
         """Add the nodes that match ``tree`` and go on at ``then``; the first of them."""
@@ -69,27 +81,52 @@ class Automaton:
             raise invalid("Pattern too complex")
         kind, content, *bounds = tree
         if kind == "choice":
-            return self._node(None, [self._build(branch, then, depth + 1) for branch in content])
+            return self._node(_ALWAYS, [self._build(branch, then, depth + 1) for branch in content])
         if kind == "sequence":
             for part in reversed(content):
                 then = self._build(part, then, depth + 1)
             return then
         if kind == "repeat":
             return self._build_repeat(content, then, depth + 1, *bounds)
-        return self._node(content, [then])
+        return self._node(_ASSERTIONS[content] if kind == "assert" else content, [then])
 
     def _build_repeat(self, tree: Tree, then: int, depth: int, least: int, most: int | None) -> int:
         first = then
         if most is None:
             following = [then]
-            first = self._node(None, following)
+            first = self._node(_ALWAYS, following)
             following.append(self._build(tree, first, depth))
         else:
             for _ in range(most - least):
-                first = self._node(None, [self._build(tree, first, depth), then])
+                first = self._node(_ALWAYS, [self._build(tree, first, depth), then])
         for _ in range(least):
             first = self._build(tree, first, depth)
         return first
+
+
+class Automaton:
+    """Searches with an NFA. A byte costs at most ``size`` steps."""
+
+    def __init__(self, nfa: Nfa) -> None:
+        self._nodes, self._entry = nfa.nodes, nfa.entry
+        self.size = len(nfa.nodes)
+        self._cached = 0
+        self._states: dict[tuple[frozenset[int], int], State] = {}
+
+    def search(self, text: bytes) -> bool:
+        """Whether the pattern matches anywhere in the text."""
+        return self.advance(frozenset(), text, 0, len(text) + 1) is None
+
+    def advance(self, active: frozenset[int], text: bytes, start: int, stop: int) -> frozenset[int] | None:
+        """Part of a search, whose last position is the text's length. Returns the active nodes at ``stop`` from those
+        at ``start``, or None for a match."""
+        state: Any = self._state(active, _kind(text[start - 1] if start else END))
+        for byte in chain(text[start:stop], (END,) * (stop > len(text))):
+            state = state.get(byte) or self._advance(state, byte)
+            if state is True:
+                return None
+        nodes: frozenset[int] = state[_KEY][0]
+        return nodes
 
     def _state(self, nodes: frozenset[int], before: int) -> State:
         return self._states.setdefault((nodes, before), {_KEY: (nodes, before)})
@@ -97,7 +134,7 @@ class Automaton:
     def _advance(self, state: State, byte: int) -> State | bool:
         """Compute and cache a transition: the next state, or True if a match ends before this byte."""
         nodes, before = state[_KEY]
-        after = _EDGE if byte == END else _WORD if byte in WORD else _OTHER
+        after = _kind(byte)
         todo = [self._entry, *nodes]
         seen: set[int] = set()
         reached: set[int] = set()
@@ -109,7 +146,7 @@ class Automaton:
             condition, following = self._nodes[node]
             if isinstance(condition, frozenset):
                 reached.update(following if byte in condition else ())
-            elif condition is None or _ASSERTIONS[condition](before, after):
+            elif condition >> 3 * before + after & 1:
                 todo += following
         self._cached += 1 + len(reached)
         if self._cached > _MAX_CACHED:
@@ -122,8 +159,16 @@ class Automaton:
             state.clear()  # states refer to each other
         self._states.clear()
         self._cached = 0
-        self.start = self._state(frozenset(), _EDGE)
 
     def __del__(self) -> None:
         if self._cached:
             self._drop_cache()
+
+
+def _kind(byte: int) -> int:
+    return _EDGE if byte == END else _WORD if byte in WORD else _OTHER
+
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from .kernels import Automaton as Automaton

@@ -7,7 +7,8 @@ An entry that XNACK has released stays pending and is owned by ``NO_CONSUMER``.
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from heapq import heapify, heappop, heappush
 from typing import Final
 
 from sortedcontainers import SortedList
@@ -25,6 +26,10 @@ CONSUMER_OVERHEAD: Final = 500
 PENDING_OVERHEAD: Final = 240
 #: Pending entries freed per step.
 _PORTION: Final = 512
+_ID_BITS: Final = MAX_ID.bit_length()
+#: Estimated bytes of an item of the index by time, and how many outdated ones it may always keep.
+_INDEXED_OVERHEAD: Final = 64
+_OUTDATED_KEPT: Final = 64
 
 
 class Consumer:
@@ -66,7 +71,7 @@ class Delivery:
 class Group:
     """A consumer group. ``entries_read`` is UNKNOWN or a count."""
 
-    __slots__ = ("consumers", "entries_read", "idle_from", "ids", "last_id", "pending", "released")
+    __slots__ = ("by_time", "consumers", "entries_read", "ids", "last_id", "pending", "released")
 
     def __init__(self, last_id: int, entries_read: int = UNKNOWN) -> None:
         self.last_id = last_id  #: delivered last
@@ -74,7 +79,9 @@ class Group:
         self.consumers: dict[bytes, Consumer] = {}
         self.pending: dict[int, Delivery] = {}
         self.ids: SortedList[int] = SortedList()  #: of the pending entries
-        self.idle_from = 0  #: no pending entry that is still in the stream was delivered before this time
+        #: A heap of ``time << _ID_BITS | id``, built by the first CLAIM. Each owned entry has an item with its
+        #: delivery time or an earlier one. Outdated items are corrected or dropped when they reach the top.
+        self.by_time: list[int] | None = None
         self.released: OrderedDict[int, None] = OrderedDict()  #: pending entries without an owner, in order of release
 
     # ---- consumers
@@ -106,19 +113,20 @@ class Group:
         delivery = self.pending.get(id)
         if delivery is None:
             delivery = self.pending[id] = Delivery(consumer, time, count)
-            self.idle_from = min(self.idle_from, time)
+            self._index(id, time)
             self.ids.add(id)
             consumer.ids.add(id)
             return delivery
         self.move(id, delivery, consumer)
-        self.redeliver(delivery, time)
+        self.redeliver(id, delivery, time)
         delivery.count = count
         return delivery
 
-    def redeliver(self, delivery: Delivery, time: int) -> None:
+    def redeliver(self, id: int, delivery: Delivery, time: int) -> None:
         """Set a pending entry's last delivery time."""
+        if time < delivery.time:
+            self._index(id, time)
         delivery.time = time
-        self.idle_from = min(self.idle_from, time)
 
     def release(self, id: int, count: int) -> None:
         """Make an entry pending without an owner, after those that were released before."""
@@ -136,26 +144,11 @@ class Group:
         else:
             delivery.owner.ids.remove(id)
 
-    def idle_ids(self, before: int, now: int) -> tuple[list[int], int]:
-        """The ids of the entries that were delivered at this time or earlier, the longest idle first; and the earliest
-        delivery time of the rest. Released entries are left out.
-        """
-        if self.idle_from > before:
-            return [], self.idle_from
-        idle: list[tuple[int, int]] = []
-        others = now
-        for id, delivery in self.pending.items():
-            if delivery.time <= before:
-                if delivery.owner is not NO_CONSUMER:
-                    idle.append((delivery.time, id))
-            elif delivery.time < others:
-                others = delivery.time
-        idle.sort()
-        return [id for _, id in idle], others
-
     def move(self, id: int, delivery: Delivery, consumer: Consumer) -> None:
         """Transfer a pending entry to another consumer."""
         if delivery.owner is not consumer:
+            if delivery.owner is NO_CONSUMER:
+                self._index(id, delivery.time)
             self._disown(id, delivery)
             delivery.owner = consumer
             consumer.ids.add(id)
@@ -175,6 +168,49 @@ class Group:
         walk: Iterator[int] = ids.irange(start, end)
         return walk
 
+    # ---- pending entries by delivery time
+
+    def _index(self, id: int, time: int) -> None:
+        if self.by_time is not None:
+            heappush(self.by_time, time << _ID_BITS | id)
+            self._drop_outdated_index()
+
+    def _drop_outdated_index(self) -> None:
+        if self.by_time is not None and len(self.by_time) > 2 * len(self.pending) + _OUTDATED_KEPT:
+            self.by_time = None
+
+    def take_idle(self, before: int) -> Iterator[int]:
+        """The ids of the owned entries that were delivered at this time or earlier, the longest idle first. They leave
+        the index; ``put_back`` those that may be claimed again."""
+        self._drop_outdated_index()
+        pending, heap = self.pending, self.by_time
+        if heap is None:
+            heap = self.by_time = [delivery.time << _ID_BITS | id for id, delivery in pending.items()]
+            heapify(heap)
+        taken: set[int] = set()
+        while heap and heap[0] >> _ID_BITS <= before:
+            item = heappop(heap)
+            id = item & MAX_ID
+            delivery = pending.get(id)
+            if delivery is None or delivery.owner is NO_CONSUMER or id in taken:
+                continue
+            if delivery.time == item >> _ID_BITS:
+                taken.add(id)
+                yield id
+            else:
+                heappush(heap, delivery.time << _ID_BITS | id)
+
+    def put_back(self, ids: Iterable[int]) -> None:
+        """Index entries again after ``take_idle``."""
+        for id in ids:
+            self._index(id, self.pending[id].time)
+
+    def idle_from(self, now: int) -> int:
+        """A time before which no claimable entry was delivered."""
+        if self.by_time is None:
+            return 0
+        return self.by_time[0] >> _ID_BITS if self.by_time else now
+
     # ---- more
 
     def copy(self) -> Group:
@@ -193,6 +229,9 @@ class Group:
 
     def take_apart(self) -> Iterator[object]:
         """Free the group incrementally, one batch per iteration. It must not be used afterwards."""
+        while self.by_time:
+            del self.by_time[-_PORTION:]
+            yield None
         for pending in (self.pending, self.released):
             while pending:
                 for _ in range(min(_PORTION, len(pending))):
@@ -206,7 +245,8 @@ class Group:
 
     def memory(self) -> int:
         """An estimate of the bytes held."""
-        return GROUP_OVERHEAD + CONSUMER_OVERHEAD * len(self.consumers) + PENDING_OVERHEAD * len(self.pending)
+        pending = PENDING_OVERHEAD * len(self.pending) + _INDEXED_OVERHEAD * len(self.by_time or ())
+        return GROUP_OVERHEAD + CONSUMER_OVERHEAD * len(self.consumers) + pending
 
     def check(self) -> None:
         """Assert the invariants."""

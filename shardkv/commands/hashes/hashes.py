@@ -12,6 +12,7 @@ from ...resp.longdouble import incr_by_float, parse_long_double
 from ...resp.numbers import INT64_MAX, INT64_MIN, parse_int, parse_signed_count
 from ...resp.replies import NO_REPLY, OK, Pairs, Simple
 from ...state.context import Context
+from ...state.random_replies import draw_many, is_many
 from ...values.hashes import HashValue
 from ..keys.element_scan import scan_options
 from ..keys.scan import parse_cursor
@@ -319,6 +320,11 @@ def hrandfield(ctx: Context, words: list[bytes]) -> Any:
     if with_values and abs(count) > _HALF:
         raise ReplyError("ERR value is out of range")  # the reply length would overflow
     held = peek_hash(ctx, words[1])
+    if held is not None and is_many(-count, len(held)):
+        held = read_hash(ctx, words[1]) if is_due(ctx, held) else held
+        if held is not None:
+            whole = held.as_dict()
+            return draw_many(ctx, -count, list(whole.items() if with_values else whole), pairs=with_values)
     if held is not None and count < 0 and not ctx.admits(-count):
         return NO_REPLY
     if held is None or not count:

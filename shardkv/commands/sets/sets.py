@@ -11,6 +11,7 @@ from ...errors import SyntaxFault
 from ...resp.numbers import parse_signed_count
 from ...resp.replies import NO_REPLY, SetReply
 from ...state.context import Context
+from ...state.random_replies import draw_many, is_many
 from ...values.sets import SetValue
 from ..keys.element_scan import scan_options
 from ..keys.popping import count_of
@@ -252,6 +253,8 @@ def srandmember(ctx: Context, words: list[bytes]) -> Any:
     held = ctx.read(words[1], SetValue)
     if held is None or not count:
         return []
+    if is_many(-count, len(held)):
+        return draw_many(ctx, -count, list(held))
     if count < 0:
         return [held.pick(rng) for _ in range(-count)] if ctx.admits(-count) else NO_REPLY
     if count >= len(held):

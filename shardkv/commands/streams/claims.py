@@ -190,7 +190,7 @@ def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
 def _transfer(
     ctx: Context, group: Group, id: int, delivery: Delivery, consumer: Consumer, options: _ClaimOptions
 ) -> None:
-    group.redeliver(delivery, options.time)
+    group.redeliver(id, delivery, options.time)
     if options.count is not None:
         delivery.count = options.count
     elif not options.just_ids:

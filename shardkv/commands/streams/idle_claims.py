@@ -15,7 +15,7 @@ from ...values.streams import StreamValue
 from .claims import replicate_claim
 from .reply_limit import Entry, ReplyLimit
 
-#: Entries that are looked up at once.
+#: The most entries that are looked up at once.
 _PORTION: Final = 128
 #: Minimum interval at which a blocked reader checks for idle entries, in milliseconds.
 _MIN_RECHECK_MS: Final = 10
@@ -47,37 +47,42 @@ def claim_idle(
     """
     group = held.groups[group_name]
     claimed: list[Any] = []
-    for id, entry in list(limit.take(_claimable(held, group, least_idle, ctx.now), count)):
+    taken: list[int] = []
+    for id, entry in list(limit.take(_claimable(held, group, ctx.now - least_idle, taken), count)):
         delivery = group.pending[id]
         shown = format_id(id)
         claimed.append([shown, entry, ctx.now - delivery.time, delivery.count])
-        group.redeliver(delivery, ctx.now)
+        group.redeliver(id, delivery, ctx.now)
         delivery.count_again()
         group.move(id, delivery, consumer)
         consumer.active = ctx.now
         replicate_claim(ctx, name, group_name, group, shown, delivery)
         ctx.dirty += 1
+    group.put_back(taken)
     return claimed
 
 
-def _claimable(held: StreamValue, group: Group, least_idle: int, now: int) -> Iterator[Entry]:
-    """The entries in the order in which they are claimed. A caller that exhausts it must claim them all."""
-    yield from _existing(held, group.released)
-    idle, others_since = group.idle_ids(now - least_idle, now)
-    yield from _existing(held, idle)
-    group.idle_from = others_since
+def _claimable(held: StreamValue, group: Group, before: int, taken: list[int]) -> Iterator[Entry]:
+    """The entries in the order in which they are claimed. The ids that must be put back are added to ``taken``."""
+    for entries in _existing(held, group.released):
+        yield from entries
+    for entries in _existing(held, group.take_idle(before)):
+        taken += (id for id, _ in entries)
+        yield from entries
 
 
-def _existing(held: StreamValue, ids: Iterable[int]) -> Iterator[Entry]:
-    rest = iter(ids)
-    while portion := list(islice(rest, _PORTION)):
+def _existing(held: StreamValue, ids: Iterable[int]) -> Iterator[list[Entry]]:
+    """The entries that are still in the stream, in growing portions."""
+    rest, size = iter(ids), 1
+    while portion := list(islice(rest, size)):
         entries = held.look_up(portion)
-        yield from ((id, entries[id]) for id in portion if id in entries)
+        yield [(id, entries[id]) for id in portion if id in entries]
+        size = min(2 * size, _PORTION)
 
 
 def next_look(groups: list[Group], least_idle: int, now: int) -> int:
     """When a blocked reader should next check for claimable entries. An entry delivered from now on cannot be claimed
     before ``least_idle`` has passed.
     """
-    since = min(now, *(group.idle_from for group in groups))
+    since = min(now, *(group.idle_from(now) for group in groups))
     return max(since + least_idle, now + _MIN_RECHECK_MS)

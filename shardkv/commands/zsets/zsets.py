@@ -11,6 +11,7 @@ from ...errors import OutOfRange, ReplyError, SyntaxFault
 from ...resp.numbers import INT64_MAX, format_double, parse_float, parse_signed_count
 from ...resp.replies import NO_REPLY, NullArray, Pairs
 from ...state.context import Context
+from ...state.random_replies import draw_many, is_many
 from ...values.random_picks import distinct_indexes
 from ...values.zsets import ZSetValue
 from ..keys.element_scan import scan_options
@@ -299,6 +300,9 @@ def zrandmember(ctx: Context, words: list[bytes]) -> Any:
     if held is None or not count:
         return []
     rng = ctx.rng
+    if is_many(-count, len(held)):
+        members = list(held.items()) if with_scores else [member for member, _ in held.items()]
+        return draw_many(ctx, -count, members, pairs=with_scores)
     if count < 0 and not ctx.admits(-count):
         return NO_REPLY
     if count < 0:

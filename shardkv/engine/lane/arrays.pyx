@@ -10,7 +10,7 @@ from ...commands.arrays.reading import INFO_FIELDS, SLICES_PER_BLOCK
 from ...commands.arrays.searching import MAX_REGEX
 from ...errors import ReplyError
 from ...values.arrays import CHUNK, ArrayValue
-from ...values.regex_search import END, regex
+from ...values.regex_search import regex
 from .borrowed cimport (
     Py_SIZE, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, slot_add, slot_get, slot_int,
     slot_offset, slot_set, type_of,
@@ -26,6 +26,7 @@ cdef extern from "string.h":
 cdef enum:
     MANY = 4096  #: elements of a reply; longer ones are left to Python
     VISITED_MOST = 1 << 16  #: elements that AROP and ARGREP visit here
+    WORK_MOST = 1 << 22  #: bytes that ARGREP searches here, times the size of the automaton
     REPLY_MOST = 1 << 20  #: bytes
 
 cdef PyObject *ARRAY = <PyObject *>ArrayValue
@@ -248,17 +249,19 @@ cdef int argrep(Lane lane, Request *request) except -1:
     cdef Place[MANY] found
     cdef long long start = 0, end
     cdef long count = 0, visited = 0
+    cdef long long work = 0, weight = 1
     cdef Word *sought = &request.word[5]
     cdef bint exact = is_word(&request.word[4], b"EXACT", 5)
     cdef bint with_values = request.count == 7 and is_word(&request.word[6], b"WITHVALUES", 10)
     if not is_array(request) or request.count != 6 + with_values or not sought.size:
         return LEFT
-    automaton = None
+    search = None
     if is_word(&request.word[4], b"RE", 2) and sought.size <= MAX_REGEX:
         try:
             automaton = regex(sought.text[: sought.size], nocase=False)
         except ReplyError:
             return LEFT
+        search, weight = automaton.search, automaton.size
     elif not exact and not is_word(&request.word[4], b"MATCH", 5):
         return LEFT
     end = max(length_of(request.value), 0) - 1
@@ -269,29 +272,17 @@ cdef int argrep(Lane lane, Request *request) except -1:
     cdef Place place = place_of(request.value, start)
     while step(&place, end):
         visited += 1
-        if count == MANY or visited > VISITED_MOST:
+        work += 0 if exact else weight * (PyBytes_GET_SIZE(place.value) + 1)
+        if count == MANY or visited > VISITED_MOST or work > WORK_MOST:
             return LEFT
-        if automaton is not None:
-            fits = searches(automaton, <bytes>place.value)
+        if search is not None:
+            fits = search(<bytes>place.value)
         else:
             fits = equals(place.value, sought) if exact else contains(place.value, sought)
         if fits:
             found[count] = place
             count += 1
     return add_reply_elements(lane, found, count, with_values) and hit(lane, request)
-
-
-cdef bint searches(object automaton, bytes text) except -1:
-    """``Automaton.search``, which is called where a transition is not cached yet."""
-    cdef unsigned char byte
-    state = automaton.start
-    for byte in text:
-        state = (<dict>state).get(byte)
-        if state is None or state is True:
-            break
-    else:
-        state = (<dict>state).get(END)
-    return automaton.search(text) if state is None else state is True
 
 
 cdef inline bint is_sign(Word *given, char sign) noexcept:

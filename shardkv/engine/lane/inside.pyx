@@ -80,7 +80,13 @@ cdef class Inside:
         # Near maxmemory ``Lane.enter`` would evict, and no key may disappear during a script or transaction.
         accounting = session.db.accounting
         cdef bint near_limit = accounting is not None and accounting.used > accounting.early_limit
-        self.call.stale = near_limit or not self.lane.enter(&turn)
+        cdef bint calm = self.lane.calm
+        if not calm and self.run is not None:
+            self.lane.calm = self.engine.readiness.calm_but_busy  # BUSY is for the other clients
+        try:
+            self.call.stale = near_limit or not self.lane.enter(&turn)
+        finally:
+            self.lane.calm = calm
         return not self.call.stale
 
     cdef int answer(self, Word *words, int count, bint resp3) except -1:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from math import inf
 from typing import Any, Final, Protocol
 
 from ...config import Config
@@ -24,6 +25,9 @@ class Interpreter(Protocol):
     def urge(self) -> None:
         """Check the time limit as soon as possible."""
 
+
+#: How long a busy script runs before other clients are served again; the same as SLICE in ``sandbox.lua``.
+LOOK_SECONDS: Final = 0.005
 
 _NOT_NOW: Final = ReplyError("ERR Commands can only be called while a script is running")
 
@@ -53,6 +57,7 @@ class ScriptCalls:
         self._checks = checks
         self.running: Running | None = None
         self.interpreter: Interpreter | None = None  #: the interpreter that is running
+        self.looked = -inf  #: when other clients were last served during a script
         self.last_refusal: ReplyError | None = None  #: the error of the last refused command
 
     def begin(self, run: Running, interpreter: Interpreter) -> None:
@@ -78,6 +83,7 @@ class ScriptCalls:
 
     def mark_stale(self) -> None:
         """Other clients were served during the script, so the lane's cached state is invalid."""
+        self.looked = self._time.stopwatch()
         if self.interpreter is not None and self.interpreter.fast_path is not None:
             self.interpreter.fast_path.mark_stale()
 
@@ -85,7 +91,10 @@ class ScriptCalls:
         """Check the time limit after a command, since Lua's instruction hook does not count those."""
         run = self.running
         threshold = self._config.busy_reply_threshold
-        if run is not None and threshold and (self._time.stopwatch() - run.started) * 1000 > threshold:
+        if run is None or not threshold:
+            return
+        now = self._time.stopwatch()
+        if (now - run.started) * 1000 > threshold and now >= self.looked + LOOK_SECONDS:
             assert self.interpreter is not None
             self.interpreter.urge()
 

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
+from enum import IntEnum
 from math import copysign, fmod, inf, nan
 from math import pow as power
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from ...errors import NotAFloat
+from ...errors import NotAFloat, ReplyError
 from ...resp.numbers import parse_float
 from .json_fields import Value, field, past_space
 
@@ -25,6 +27,20 @@ _STRING: Final = {
     quote: re.compile(rb"%b((?:[^\\%b]|\\.)*+)%b" % (quote, quote, quote), re.DOTALL) for quote in (b'"', b"'")
 }
 _DIGITS_MOST: Final = 255
+_NUMERIC: Final = re.compile(rb"\s*[-+.0-9iInN]")
+#: The most operators, parentheses, fields and constants of an expression, and the most items of all its lists.
+MAX_TERMS: Final = 10_000
+MAX_ITEMS: Final = 100_000
+#: A run of list items that are short numbers without an exponent, each with its comma.
+_SIMPLE_NUMBERS: Final = re.compile(rb"(?: ?-?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?+,){1,1000}+")
+
+
+class Code(IntEnum):
+    """What a step of an expression does. ``kernels.pyx`` has the same numbers."""
+
+    CONSTANT, FIELD, NOT, AND, OR, EQUAL, UNEQUAL, LESS, AT_MOST, GREATER, AT_LEAST, PLUS, MINUS, TIMES, OTHER = range(
+        15
+    )
 
 
 class BadFilter(Exception):
@@ -41,7 +57,7 @@ class BadFilter(Exception):
 def _number(value: Value) -> float:
     if isinstance(value, float):
         return value
-    if not isinstance(value, bytes) or len(value) > _DIGITS_MOST:
+    if not isinstance(value, bytes) or len(value) > _DIGITS_MOST or not _NUMERIC.match(value):
         return 0.0
     try:
         return parse_float(value.lstrip())
@@ -83,7 +99,26 @@ def _remainder(one: float, other: float) -> float:
         return nan
 
 
+class _List(tuple[Value, ...]):
+    """A list in an expression, with sets for ``in``."""
+
+    def __init__(self, items: list[Value]) -> None:
+        self._strings = {item for item in items if isinstance(item, bytes)}
+        self._numbers = {item for item in items if isinstance(item, float)}
+        self._strings_as_numbers = set(map(_number, self._strings))
+
+    def has(self, value: Value) -> bool:
+        """Whether an item is ``_equal`` to the value."""
+        if isinstance(value, bytes):
+            return value in self._strings or (bool(self._numbers) and _number(value) in self._numbers)
+        return value is not None and ((number := _number(value)) in self._numbers or number in self._strings_as_numbers)
+
+
 def _in(one: Value, other: Value) -> bool:
+    if isinstance(other, _List):
+        return other.has(one)
+    if isinstance(other, tuple) and isinstance(one, bytes) and {bytes}.issuperset(map(type, other)):
+        return one in other
     if isinstance(other, tuple):
         return any(_equal(one, item) for item in other)
     return isinstance(one, bytes) and isinstance(other, bytes) and one in other
@@ -100,6 +135,7 @@ class _Operator:
     binds: int
     operands: int = 2
     apply: Callable[..., Any] = lambda *values: None
+    code: Code = Code.OTHER
 
 
 def _of_numbers(apply: Callable[[float, float], float]) -> Callable[[Value, Value], float]:
@@ -109,9 +145,9 @@ def _of_numbers(apply: Callable[[float, float], float]) -> Callable[[Value, Valu
 _OPEN: Final = _Operator("(", 7, 0)
 _CLOSE: Final = _Operator(")", 7, 0)
 _POWER: Final = _Operator("**", 5, 2, _of_numbers(_power))
-_NOT: Final = _Operator("!", 6, 1, lambda value: float(not _true(value)))
-_AND: Final = _Operator("and", 1, 2, lambda one, other: float(_true(one) and _true(other)))
-_OR: Final = _Operator("or", 0, 2, lambda one, other: float(_true(one) or _true(other)))
+_NOT: Final = _Operator("!", 6, 1, lambda value: float(not _true(value)), Code.NOT)
+_AND: Final = _Operator("and", 1, 2, lambda one, other: float(_true(one) and _true(other)), Code.AND)
+_OR: Final = _Operator("or", 0, 2, lambda one, other: float(_true(one) or _true(other)), Code.OR)
 
 _OPERATORS: Final[dict[bytes, _Operator]] = {
     b"(": _OPEN,
@@ -119,23 +155,24 @@ _OPERATORS: Final[dict[bytes, _Operator]] = {
     b"!": _NOT,
     b"not": _NOT,
     b"**": _POWER,
-    b"*": _Operator("*", 4, 2, _of_numbers(lambda one, other: one * other)),
+    b"*": _Operator("*", 4, 2, _of_numbers(lambda one, other: one * other), Code.TIMES),
     b"/": _Operator("/", 4, 2, _of_numbers(_quotient)),
     b"%": _Operator("%", 4, 2, _of_numbers(_remainder)),
-    b"+": _Operator("+", 3, 2, _of_numbers(lambda one, other: one + other)),
-    b"-": _Operator("-", 3, 2, _of_numbers(lambda one, other: one - other)),
-    b">": _Operator(">", 2, 2, _of_numbers(lambda one, other: one > other)),
-    b">=": _Operator(">=", 2, 2, _of_numbers(lambda one, other: one >= other)),
-    b"<": _Operator("<", 2, 2, _of_numbers(lambda one, other: one < other)),
-    b"<=": _Operator("<=", 2, 2, _of_numbers(lambda one, other: one <= other)),
-    b"==": _Operator("==", 2, 2, lambda one, other: float(_equal(one, other))),
-    b"!=": _Operator("!=", 2, 2, lambda one, other: float(not _equal(one, other))),
+    b"+": _Operator("+", 3, 2, _of_numbers(lambda one, other: one + other), Code.PLUS),
+    b"-": _Operator("-", 3, 2, _of_numbers(lambda one, other: one - other), Code.MINUS),
+    b">": _Operator(">", 2, 2, _of_numbers(lambda one, other: one > other), Code.GREATER),
+    b">=": _Operator(">=", 2, 2, _of_numbers(lambda one, other: one >= other), Code.AT_LEAST),
+    b"<": _Operator("<", 2, 2, _of_numbers(lambda one, other: one < other), Code.LESS),
+    b"<=": _Operator("<=", 2, 2, _of_numbers(lambda one, other: one <= other), Code.AT_MOST),
+    b"==": _Operator("==", 2, 2, lambda one, other: float(_equal(one, other)), Code.EQUAL),
+    b"!=": _Operator("!=", 2, 2, lambda one, other: float(not _equal(one, other)), Code.UNEQUAL),
     b"in": _Operator("in", 2, 2, lambda one, other: float(_in(one, other))),
     b"and": _AND,
     b"&&": _AND,
     b"or": _OR,
     b"||": _OR,
 }
+_KNOWN_OPERATOR: Final = re.compile(b"|".join(map(re.escape, sorted(_OPERATORS, key=len, reverse=True))))
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,13 +198,19 @@ def _read_string(text: bytes, at: int) -> tuple[bytes, int]:
     return found[1], found.end()
 
 
-def _read_tuple(text: bytes, at: int) -> tuple[Value, int]:
+def _read_list(text: bytes, at: int, most: int) -> tuple[_List, int]:
     items: list[Value] = []
     while True:
+        if len(items) >= most:
+            raise ReplyError(f"ERR the lists of a FILTER expression may have at most {MAX_ITEMS} items")
+        if numbers := _SIMPLE_NUMBERS.match(text, at + 1):
+            items += map(float, numbers[0][:-1].split(b","))
+            at = numbers.end() - 1
+            continue
         at = past_space(text, at + 1)
         first = text[at : at + 1]
         if first == b"]":
-            return tuple(items), at + 1
+            return _List(items), at + 1
         item: Value
         if first.isdigit() or first == b"-":
             item, at = _read_number(text, at)
@@ -178,27 +221,28 @@ def _read_tuple(text: bytes, at: int) -> tuple[Value, int]:
         items.append(item)
         at = past_space(text, at)
         if text[at : at + 1] == b"]":
-            return tuple(items), at + 1
+            return _List(items), at + 1
         if text[at : at + 1] != b",":
             raise BadFilter(at)
 
 
 def _read_operator(text: bytes, at: int) -> tuple[_Operator | None, int]:
     """Read the longest matching operator, or null."""
+    if known := _KNOWN_OPERATOR.match(text, at):
+        return _OPERATORS[known[0]], known.end()
     found = _OPERATOR.match(text, at)
     assert found is not None
     if found[0] == b"null":
         return None, found.end()
-    longest = max((name for name in _OPERATORS if found[0].startswith(name)), key=len, default=b"")
-    if not longest:
-        raise BadFilter(found.end())
-    return _OPERATORS[longest], at + len(longest)
+    raise BadFilter(found.end())
 
 
 def _parts(text: bytes) -> list[Value | _Field | _Operator]:
     parts: list[Value | _Field | _Operator] = []
-    at = past_space(text, 0)
+    at, room = past_space(text, 0), MAX_ITEMS
     while at < len(text):
+        if len(parts) == MAX_TERMS:
+            raise ReplyError(f"ERR a FILTER expression may have at most {MAX_TERMS} terms; use 'in' with a list")
         first = text[at : at + 1]
         last = parts[-1] if parts else _OPEN
         signed = isinstance(last, _Operator) and last is not _CLOSE  # a minus belongs to the number then
@@ -213,7 +257,8 @@ def _parts(text: bytes) -> list[Value | _Field | _Operator]:
                 raise BadFilter(at)
             part, at = _Field(found[1]), found.end()
         elif first == b"[":
-            part, at = _read_tuple(text, at)
+            part, at = _read_list(text, at, room)
+            room -= len(part)
         else:
             part, at = _read_operator(text, at)
         parts.append(part)
@@ -222,12 +267,13 @@ def _parts(text: bytes) -> list[Value | _Field | _Operator]:
 
 
 class Filter:
-    """A compiled expression. Raises BadFilter for invalid syntax."""
+    """A compiled expression. Raises BadFilter for invalid syntax, and ReplyError if it is too long."""
 
-    __slots__ = ("_fields", "_steps")
+    __slots__ = ("_arguments", "_codes", "_fields")
 
     def __init__(self, text: bytes) -> None:
-        self._steps: list[Value | _Field | _Operator] = []  #: in postfix order
+        steps: list[tuple[Code, Any]] = []  # in postfix order
+        fields: dict[bytes, int] = {}
         waiting: list[_Operator] = []
         held = 0
 
@@ -236,11 +282,14 @@ class Filter:
             if held < operator.operands or operator is _OPEN:
                 raise BadFilter
             held += 1 - operator.operands
-            self._steps.append(operator)
+            steps.append((operator.code, operator.apply))
 
         for part in _parts(text):
-            if not isinstance(part, _Operator):
-                self._steps.append(part)
+            if isinstance(part, _Field):
+                steps.append((Code.FIELD, fields.setdefault(part.name, len(fields))))
+                held += 1
+            elif not isinstance(part, _Operator):
+                steps.append((Code.CONSTANT, part))
                 held += 1
             elif part is _CLOSE:
                 while waiting and waiting[-1] is not _OPEN:
@@ -259,23 +308,35 @@ class Filter:
             apply(waiting.pop())
         if held != 1:
             raise BadFilter
-        self._fields = {step.name for step in self._steps if isinstance(step, _Field)}
+        self._fields = list(fields)
+        self._codes = bytes(code for code, _ in steps)
+        self._arguments = [argument for _, argument in steps]
 
     def __call__(self, attributes: bytes | None) -> bool:
         """Whether an element with these attributes matches."""
         if attributes is None:
             return False
-        fields: dict[bytes, Value] = {}
+        fields: list[Value] = []
         for name in self._fields:
             found = field(attributes, name) if name else None
             if found is None:
                 return False
-            fields[name] = found[0]
-        held: list[Value] = []
-        for step in self._steps:
-            if isinstance(step, _Operator):
-                start = len(held) - step.operands
-                held[start:] = [step.apply(*held[start:])]
-            else:
-                held.append(fields[step.name] if isinstance(step, _Field) else step)
-        return _true(held[0])
+            fields += found
+        return evaluate(self._codes, self._arguments, fields)
+
+
+def evaluate(codes: bytes, arguments: list[Any], fields: list[Value]) -> bool:
+    """Run the steps of an expression. Each has its constant, the index of its field or its operator's function."""
+    held: list[Value] = []
+    for code, argument in zip(codes, arguments, strict=True):
+        if code <= Code.FIELD:
+            held.append(argument if code == Code.CONSTANT else fields[argument])
+        else:
+            start = len(held) - (1 if code == Code.NOT else 2)
+            held[start:] = [argument(*held[start:])]
+    return _true(held[0])
+
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from .kernels import evaluate as evaluate

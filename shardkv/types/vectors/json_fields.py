@@ -7,8 +7,8 @@ ignored. If the JSON before the field is invalid, the field counts as missing.
 from __future__ import annotations
 
 import re
-from functools import lru_cache
-from typing import Final, TypeAlias
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, TypeAlias
 
 #: A number (also of true and false), a string, null, or a list of these.
 Value: TypeAlias = "float | bytes | tuple[Value, ...] | None"
@@ -21,8 +21,8 @@ _ESCAPE: Final = re.compile(rb"\\(.)", re.DOTALL)
 _LETTERS: Final = {b"n": b"\n", b"r": b"\r", b"t": b"\t"}
 _WORDS: Final[dict[bytes, float | None]] = {b"true": 1.0, b"false": 0.0, b"null": None}
 _BRACKETS: Final = {b"{": re.compile(rb'["{}]'), b"[": re.compile(rb'["\[\]]')}
-#: Cache size: searches read the same fields of the same elements repeatedly.
-_REMEMBERED: Final = 1 << 14
+#: Lists that are nested more deeply cannot be read.
+MAX_DEPTH: Final = 128
 
 
 class _NotJson(Exception):
@@ -64,7 +64,7 @@ def _skip(text: bytes, at: int) -> int:
     return _end(_NUMBER.match(text, at))
 
 
-def _read(text: bytes, at: int) -> tuple[Value, int]:
+def _read(text: bytes, at: int, depth: int = 0) -> tuple[Value, int]:
     """The value there, and the position after it."""
     at = past_space(text, at)
     first = text[at : at + 1]
@@ -73,7 +73,7 @@ def _read(text: bytes, at: int) -> tuple[Value, int]:
         end = _end(found)
         return _ESCAPE.sub(lambda escape: _LETTERS.get(escape[1], escape[1]), text[at + 1 : end - 1]), end
     if first == b"[":
-        return _list(text, at + 1)
+        return _list(text, at + 1, depth + 1)
     word = _WORD.match(text, at)
     if word is not None:
         return _WORDS[word[1]], word.end()
@@ -87,13 +87,15 @@ def _read(text: bytes, at: int) -> tuple[Value, int]:
         raise _NotJson from None
 
 
-def _list(text: bytes, at: int) -> tuple[Value, int]:
+def _list(text: bytes, at: int, depth: int) -> tuple[Value, int]:
+    if depth > MAX_DEPTH:
+        raise _NotJson
     items: list[Value] = []
     at = past_space(text, at)
     if text[at : at + 1] == b"]":
         return (), at + 1
     while True:
-        item, at = _read(text, at)
+        item, at = _read(text, at, depth)
         items.append(item)
         at = past_space(text, at)
         mark = text[at : at + 1]
@@ -121,10 +123,14 @@ def _seek(text: bytes, name: bytes) -> Value:
     raise _NotJson
 
 
-@lru_cache(maxsize=_REMEMBERED)
 def field(text: bytes, name: bytes) -> tuple[Value] | None:
     """The value of a field, in a tuple; None if there is none that can be read."""
     try:
         return (_seek(text, name),)
-    except (_NotJson, RecursionError):
+    except _NotJson:
         return None
+
+
+if not TYPE_CHECKING:
+    with suppress(ImportError):
+        from .kernels import field as field

@@ -6,7 +6,7 @@ from cpython.bytearray cimport PyByteArray_AS_STRING
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.math cimport fabsf, isinf, roundf, sqrtf
 from libc.stdlib cimport calloc, free, malloc, realloc
-from libc.string cimport memcpy, memset
+from libc.string cimport memchr, memcmp, memcpy, memset, strncmp
 
 import array
 
@@ -382,3 +382,193 @@ def search(points, list links, query, uint32 entry, Py_ssize_t layer, Py_ssize_t
         free(found.items)
     made.reverse()
     return made
+
+
+# ---- fields of JSON attributes (json_fields.py)
+
+ctypedef const unsigned char *Text  #: in a ``bytes`` object, so a zero byte follows its end
+
+cdef enum:
+    MAX_DEPTH = 128  #: as in ``json_fields``
+
+cdef object INVALID = object()
+
+
+cdef inline Text past_space(Text at) noexcept:
+    while at[0] == c" " or c"\t" <= at[0] <= c"\r":
+        at += 1
+    return at
+
+
+cdef inline Text past_number(Text at) noexcept:
+    while at[0] in b"0123456789+.eE-":
+        at += 1
+    return at
+
+
+cdef Text past_string(Text at, Text end) noexcept:
+    """NULL if there is no whole string."""
+    if at[0] != c'"':
+        return NULL
+    at += 1
+    while at < end and at[0] != c'"':
+        at += 2 if at[0] == c"\\" else 1
+    return at + 1 if at < end else NULL
+
+
+cdef inline int word_size(Text at) noexcept:
+    """Of true, false or null; 0 for anything else."""
+    if not strncmp(<char *>at, b"true", 4) or not strncmp(<char *>at, b"null", 4):
+        return 4
+    return 0 if strncmp(<char *>at, b"false", 5) else 5
+
+
+cdef Text past_value(Text at, Text end) noexcept:
+    """NULL if there is none."""
+    cdef unsigned char first = at[0]
+    cdef Py_ssize_t depth = 0
+    if first == c'"':
+        return past_string(at, end)
+    if first not in b"[{":
+        if word_size(at):
+            return at + word_size(at)
+        return past_number(at) if past_number(at) > at else NULL
+    while at != NULL and at < end:
+        if at[0] == c'"':
+            at = past_string(at, end)
+            continue
+        depth += (at[0] == first) - (at[0] == first + 2)
+        at += 1
+        if not depth:
+            return at
+    return NULL
+
+
+cdef bytes unescaped(bytes text):
+    cdef bytearray out = bytearray()
+    cdef bint escaped = False
+    cdef unsigned char byte
+    for byte in text:
+        if escaped:
+            out.append(c"\n" if byte == c"n" else c"\r" if byte == c"r" else c"\t" if byte == c"t" else byte)
+        elif byte != c"\\":
+            out.append(byte)
+        escaped = not escaped and byte == c"\\"
+    return bytes(out)
+
+
+cdef object read_value(Text *place, Text end, int depth):
+    """The value there, or INVALID. Moves ``place`` behind it."""
+    cdef Text at = past_space(place[0]), after = at + word_size(at)
+    if at[0] == c"[":
+        place[0] = at + 1
+        return read_list(place, end, depth + 1)
+    if after > at:
+        place[0] = after
+        if after < end and after[0] not in b" \t\n\v\f\r,]}":
+            return INVALID
+        return None if at[0] == c"n" else 1.0 if at[0] == c"t" else 0.0
+    if at[0] == c'"':
+        after = place[0] = past_string(at, end)
+        if after == NULL:
+            return INVALID
+        text = (<char *>at)[1 : after - at - 1]
+        return unescaped(text) if memchr(at, c"\\", after - at) != NULL else text
+    if at[0] not in b"0123456789+-":
+        return INVALID
+    after = place[0] = past_number(at)
+    try:
+        return float(<object>(<char *>at)[: after - at])
+    except ValueError:
+        return INVALID
+
+
+cdef object read_list(Text *place, Text end, int depth):
+    cdef list items = []
+    if depth > MAX_DEPTH:
+        return INVALID
+    place[0] = past_space(place[0])
+    while items or place[0][0] != c"]":
+        item = read_value(place, end, depth)
+        if item is INVALID:
+            return INVALID
+        items.append(item)
+        place[0] = past_space(place[0])
+        if place[0][0] == c"]":
+            break
+        if place[0][0] != c",":
+            return INVALID
+        place[0] += 1
+    place[0] += 1
+    return tuple(items)
+
+
+def field(bytes text not None, bytes name not None):
+    cdef Text start = <Text>PyBytes_AS_STRING(text), end = start + len(text), at = past_space(start), after
+    cdef unsigned char before = c"{"
+    while at[0] == before:
+        start = past_space(at + 1)
+        after = past_string(start, end)
+        if after == NULL or past_space(after)[0] != c":":
+            break
+        at = past_space(past_space(after) + 1)
+        if after - start - 2 == len(name) and not memcmp(start + 1, PyBytes_AS_STRING(name), len(name)):
+            value = read_value(&at, end, 0)
+            return None if value is INVALID else (value,)
+        at = past_value(at, end)
+        if at == NULL:
+            break
+        at, before = past_space(at), c","
+    return None
+
+
+# ---- filters (filters.py)
+
+cdef enum:  # ``filters.Code``
+    CONSTANT, FIELD, NOT, AND, OR, EQUAL, UNEQUAL, LESS, AT_MOST, GREATER, AT_LEAST, PLUS, MINUS, TIMES, OTHER
+
+cdef object YES = 1.0, NO = 0.0
+
+
+cdef inline bint is_true(object value) except -1:
+    if type(value) is float:
+        return <double>value != 0
+    return value is not None and (type(value) is not bytes or len(<bytes>value) > 0)
+
+
+cdef object of_numbers(int code, double one, double other):
+    if code >= PLUS:
+        return one + other if code == PLUS else one - other if code == MINUS else one * other
+    if code == EQUAL or code == UNEQUAL:
+        return YES if (one == other) == (code == EQUAL) else NO
+    if code == LESS or code == AT_MOST:
+        return YES if one < other or (code == AT_MOST and one == other) else NO
+    return YES if one > other or (code == AT_LEAST and one == other) else NO
+
+
+def evaluate(bytes codes not None, list arguments not None, list fields not None):
+    """Common operators are computed here for common operands; the rest call the operator's function."""
+    cdef list held = []
+    cdef Py_ssize_t step
+    cdef unsigned char code
+    for step in range(len(codes)):
+        code = codes[step]
+        if code == CONSTANT or code == FIELD:
+            held.append(arguments[step] if code == CONSTANT else fields[<Py_ssize_t>arguments[step]])
+            continue
+        other = held.pop()
+        if code == NOT:
+            held.append(NO if is_true(other) else YES)
+            continue
+        one = held.pop()
+        if code == AND:
+            held.append(YES if is_true(one) and is_true(other) else NO)
+        elif code == OR:
+            held.append(YES if is_true(one) or is_true(other) else NO)
+        elif code != OTHER and type(one) is float and type(other) is float:
+            held.append(of_numbers(code, one, other))
+        elif code <= UNEQUAL and type(one) is bytes and type(other) is bytes:
+            held.append(YES if (<bytes>one == <bytes>other) == (code == EQUAL) else NO)
+        else:
+            held.append(arguments[step](one, other))
+    return is_true(held[0])

@@ -10,6 +10,7 @@ from ...errors import ReplyError
 from ...module import Context
 from ...resp.numbers import parse_int_or
 from ...resp.replies import NO_REPLY, NullArray, Simple
+from ...state.random_replies import draw_many, is_many
 from .codes import Coding, single
 from .declaration import module
 from .given import KEY
@@ -131,6 +132,8 @@ def vrandmember(ctx: Context, words: list[bytes]) -> Any:
     held = ctx.read(words[1], VectorSet) if count else None
     if held is None:
         return []
+    if is_many(-count, len(held)):
+        return draw_many(ctx, -count, list(held))
     if count < 0:
         return [held.pick(rng) for _ in range(-count)] if ctx.admits(-count) else NO_REPLY
     return held.sample(rng, count)

@@ -26,8 +26,9 @@ cdef enum:
     MAX_IDS = 64  #: in one request
 
 cdef struct GroupSlots:
-    Py_ssize_t consumers, entries_read, ids, last_id, pending, released
+    Py_ssize_t by_time, consumers, entries_read, ids, last_id, pending, released
 cdef GroupSlots GROUP
+GROUP.by_time = slot_offset(Group, b"by_time")
 GROUP.consumers = slot_offset(Group, b"consumers")
 GROUP.entries_read = slot_offset(Group, b"entries_read")
 GROUP.ids = slot_offset(Group, b"ids")
@@ -257,7 +258,7 @@ cdef int deliver(
             slot_set(group, GROUP.last_id, id)
         if reading.noack:
             continue
-        if PyDict_GetItemWithError(pending, <PyObject *>id) != NULL:
+        if <object>slot_get(group, GROUP.by_time) is not None or PyDict_GetItemWithError(pending, <PyObject *>id) != NULL:
             delivery = (<object>group).deliver(id, <object>consumer, now)
         else:
             delivery = PyType_GenericAlloc(DELIVERY, 0)
