@@ -26,17 +26,16 @@ BAR_CELLS = 24
 
 
 def console(stream: IO[str]) -> Console:
-    """A rich console for ``stream``; it obeys NO_COLOR by itself."""
-    return Console(
-        file=stream, highlight=False, soft_wrap=False, width=None if stream.isatty() else WIDTH_WITHOUT_TERMINAL
-    )
+    """A rich console for ``stream`` that prints text as it is, without markup or emoji codes. It obeys NO_COLOR."""
+    width = None if stream.isatty() else WIDTH_WITHOUT_TERMINAL
+    return Console(file=stream, markup=False, emoji=False, highlight=False, soft_wrap=False, width=width)
 
 
 def show(*things: Any, err: bool = False) -> None:
     """Prints tables and lines of text."""
     target = console(sys.stderr if err else sys.stdout)
     for thing in things:
-        target.print(thing, markup=False) if isinstance(thing, str) else target.print(thing)
+        target.print(thing)
 
 
 def emit(document: dict[str, Any]) -> None:
@@ -74,7 +73,7 @@ class Progress:
         if self._console.is_terminal and not self._quiet:
             self._bars = Bars(
                 SpinnerColumn(),
-                TextColumn("{task.description}"),
+                TextColumn("{task.description}", markup=False),
                 BarColumn(),
                 MofNCompleteColumn(),
                 TimeElapsedColumn(),
@@ -95,7 +94,7 @@ class Progress:
             self._bars.update(self._tasks[phase], completed=done, total=total)
         elif done == total and phase not in self._told and not self._quiet:
             self._told.add(phase)
-            self._console.print(f"{phase}: {done}/{total}", markup=False)
+            self._console.print(f"{phase}: {done}/{total}")
 
 
 def plan_table(plan: Plan) -> Table:

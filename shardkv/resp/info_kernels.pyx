@@ -5,6 +5,10 @@ from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_Resize
 from cpython.long cimport PyLong_AsLongLongAndOverflow
 from libc.string cimport memcpy
 
+import re
+
+cdef object SEPARATORS = re.compile("[\x85\u2028\u2029]")  #: the line breaks beyond ASCII
+
 cdef extern from "Python.h":
     bint PyUnicode_IS_ASCII(object) noexcept
     void *PyUnicode_DATA(object) noexcept
@@ -18,15 +22,25 @@ cdef inline Py_ssize_t append(bytearray out, Py_ssize_t at, const char *text, Py
     return at + size
 
 
-cdef Py_ssize_t append_value(bytearray out, Py_ssize_t at, object value) except -1:
+cdef Py_ssize_t append_text(bytearray out, Py_ssize_t at, const char *text, Py_ssize_t size, bint is_name) except -1:
+    """Replaces what would end the line or the name."""
+    cdef Py_ssize_t end = append(out, at, text, size), i
+    cdef char *copy = PyByteArray_AS_STRING(out)
+    for i in range(at, end):
+        if <unsigned char>copy[i] < c" " or (is_name and copy[i] == c":"):
+            copy[i] = c"_"
+    return end
+
+
+cdef Py_ssize_t append_value(bytearray out, Py_ssize_t at, object value, bint is_name) except -1:
     cdef char[20] digits
     cdef int overflow, first = 20
     if type(value) is str and PyUnicode_IS_ASCII(value):
-        return append(out, at, <char *>PyUnicode_DATA(value), len(<str>value))
+        return append_text(out, at, <char *>PyUnicode_DATA(value), len(<str>value), is_name)
     cdef long long number = PyLong_AsLongLongAndOverflow(value, &overflow) if type(value) is int else -1
     if number < 0:
-        text = f"{value}".encode("utf-8", "surrogatepass")
-        return append(out, at, text, len(text))
+        text = SEPARATORS.sub("_", f"{value}").encode("utf-8", "surrogatepass")
+        return append_text(out, at, text, len(text), is_name)
     while number or first == 20:
         first -= 1
         digits[first] = c"0" + number % 10
@@ -38,6 +52,6 @@ def field_lines(fields):
     cdef bytearray out = bytearray()
     cdef Py_ssize_t at = 0
     for name, value in fields:
-        at = append(out, append_value(out, at, name), b":", 1)
-        at = append(out, append_value(out, at, value), b"\r\n", 2)
+        at = append(out, append_value(out, at, name, True), b":", 1)
+        at = append(out, append_value(out, at, value, False), b"\r\n", 2)
     return PyByteArray_AS_STRING(out)[:at].decode("utf-8", "surrogatepass")

@@ -2,14 +2,26 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+
+_BREAKS: Final = "\x00-\x1f\x85\u2028\u2029"
+_NOT_IN_VALUE: Final = re.compile(f"[{_BREAKS}]")
+_NOT_IN_NAME: Final = re.compile(f"[{_BREAKS}:]")
+_NOT_IN_WORD: Final = re.compile(f"[{_BREAKS}#,=\ud800-\udfff]")
+
+
+def one_word(text: str) -> str:
+    """A user's text as part of a field such as ``ip=...,port=...``: separators and invalid UTF-8 become underscores."""
+    return _NOT_IN_WORD.sub("_", text)
 
 
 def field_lines(fields: Iterable[tuple[str, object]]) -> str:
-    """One ``name:value`` line for each field."""
-    return "".join([f"{name}:{value}\r\n" for name, value in fields])
+    """One ``name:value`` line for each field. Control characters, and colons in names, become underscores."""
+    name_of, value_of = _NOT_IN_NAME.sub, _NOT_IN_VALUE.sub
+    return "".join([f"{name_of('_', str(name))}:{value_of('_', str(value))}\r\n" for name, value in fields])
 
 
 if not TYPE_CHECKING:

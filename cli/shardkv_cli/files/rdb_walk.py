@@ -34,7 +34,7 @@ class Walk:
 
     def __iter__(self) -> Iterator[Event]:
         err = console(sys.stderr)
-        columns = (TextColumn("{task.description}"), BarColumn(), DownloadColumn(), TimeRemainingColumn())
+        columns = (TextColumn("{task.description}", markup=False), BarColumn(), DownloadColumn(), TimeRemainingColumn())
         try:
             with (
                 self._path.open("rb") as file,

@@ -73,11 +73,11 @@ class Board:
     def say(self, line: str) -> None:
         """Prints a message about all nodes."""
         if not self._as_json:
-            self._show(partial(self._console.print, markup=False), line)
+            self._show(self._console.print, line)
 
     def line(self, line: str) -> None:
         """Prints another component's line, text or JSON."""
-        self._show(click.echo if self._live is None else partial(self._console.print, markup=False), line)
+        self._show(click.echo if self._live is None else self._console.print, line)
 
     def refresh(self, now: float) -> None:
         """Draws the live table again, if there is one."""

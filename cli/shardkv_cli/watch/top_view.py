@@ -50,7 +50,15 @@ def lines(seen: Overview, width: int, height: int, wishes: DisplayOptions) -> li
         parts.append(Text(wishes.remark, style="bold red"))
     parts += body(seen, wishes, max(2, room), listed, width)
     target = io.StringIO()
-    screen = Console(file=target, width=width, force_terminal=True, color_system="standard", highlight=False)
+    screen = Console(
+        file=target,
+        width=width,
+        force_terminal=True,
+        color_system="standard",
+        markup=False,
+        emoji=False,
+        highlight=False,
+    )
     screen.print(*parts, sep="\n")
     keys = "  ".join(f"{key} {name}" for key, (name, _) in ORDERS.items())
     return [*target.getvalue().splitlines()[: height - 1], f"q quit  h hot keys  order by: {keys}"[:width]]

@@ -20,9 +20,11 @@ from prometheus_client.core import (
 )
 from prometheus_client.exposition import generate_latest
 from prometheus_client.registry import Collector
+from prometheus_client.samples import Sample
 
 from shardkv.cluster import describe
 from shardkv.commands.server.info.info import SECTIONS
+from shardkv.config.quoting import to_bytes
 from shardkv.engine.engine import Engine
 
 from .names import COUNTERS, GAUGES, INSTANCE, WORDS
@@ -64,8 +66,16 @@ def _pieces(family: Metric) -> Iterator[Metric]:
     samples = family.samples
     for start in range(0, len(samples), PIECE):
         piece = Metric(family.name, family.documentation, family.type)
-        piece.samples = samples[start : start + PIECE]
+        piece.samples = list(map(_in_utf8, samples[start : start + PIECE]))
         yield piece
+
+
+def _in_utf8(sample: Sample) -> Sample:
+    """Labels may be users' text, whose invalid bytes are shown as ``\\xNN``."""
+    if all(map(str.isascii, sample.labels.values())):
+        return sample
+    labels = {name: to_bytes(text).decode("utf-8", "backslashreplace") for name, text in sample.labels.items()}
+    return sample._replace(labels=labels)
 
 
 def _without_head(text: bytes) -> bytes:

@@ -7,11 +7,14 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from ...declaration.spec import CommandStats
+from ...resp.info_text import one_word
 
 #: INFO keeps this many samples of each rate, one every 100 ms, as Redis does.
 SAMPLES: Final = 16
 #: The most distinct error codes that are counted.
 ERROR_CODES_MAX: Final = 128
+#: An error whose first word is longer counts as ERR, as in Redis.
+_CODE_MAX: Final = 30
 
 
 class Rate:
@@ -96,6 +99,8 @@ class Stats:
     def error(self, code: str) -> None:
         """Count an error reply by its code."""
         self.error_replies += 1
+        if code not in self.errors:
+            code = one_word(code).replace(":", "_") if len(code) <= _CODE_MAX else "ERR"
         if code in self.errors or len(self.errors) < ERROR_CODES_MAX:
             self.errors[code] = self.errors.get(code, 0) + 1
 

@@ -7,7 +7,7 @@ from typing import Any, Final, TypeAlias
 
 from ....acl.selector import Reason
 from ....pubsub.channels import Way
-from ....resp.info_text import field_lines
+from ....resp.info_text import field_lines, one_word
 from ....state.context import Context
 from ....state.versions import REDIS_VERSION, SHARDKV_VERSION
 from ....state.world import Facts
@@ -71,7 +71,7 @@ def _listeners(ctx: Context) -> Fields:
     if config.unixsocket:
         listeners.append(("unix", (config.unixsocket,), ""))
     for number, (name, addresses, port_shown) in enumerate(listeners):
-        where = "".join(f",bind={address}" for address in addresses)
+        where = "".join(f",bind={one_word(address)}" for address in addresses)
         yield f"listener{number}", f"name={name}{where}{port_shown}"
 
 
@@ -253,7 +253,7 @@ _GROUPS: Final = {
 
 
 def _text(title: str, fields: Iterable[tuple[str, object]]) -> str:
-    return f"# {title}\r\n" + field_lines(fields)
+    return f"# {one_word(title)}\r\n" + field_lines(fields)
 
 
 def _module_text(title: str, fields: Iterable[tuple[str, object]]) -> str:

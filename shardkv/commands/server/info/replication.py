@@ -7,6 +7,7 @@ from typing import Any
 
 from ....replication.primary import Phase
 from ....replication.replica import ReplicaLink, State
+from ....resp.info_text import one_word
 from ....state.context import Context
 from ....state.world import Facts
 
@@ -28,7 +29,7 @@ def replication(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
             lag = replica.lag(ctx.now) if replica.phase is Phase.ONLINE else 0
             yield (
                 f"slave{number}",
-                f"ip={replica.shown_address},port={replica.port},state={replica.shown_phase},"
+                f"ip={one_word(replica.shown_address)},port={replica.port},state={replica.shown_phase},"
                 f"offset={replica.acked},lag={lag}",
             )
     if ctx.sharding.cluster is not None and config.durability == "quorum":
