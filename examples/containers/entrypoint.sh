@@ -6,7 +6,7 @@ set -e
 [ "${0##*/}" != redis-server ] || exec "${0%/*}/entrypoint.sh" shardkv-node "$@"
 
 case "${1-}" in
-redis-server) shift && set -- shardkv-node "$@" ;;
+redis-server | redis-stack-server) shift && set -- shardkv-node "$@" ;;
 -* | *.conf) set -- shardkv-node "$@" ;;
 esac
 
@@ -18,6 +18,37 @@ fi
 
 # Keep data files private, unless a custom umask is set.
 [ "$(umask)" != 0022 ] || umask 0077
+
+# Redis Stack's image takes options from variables, which it splits at blanks, and from /redis-stack.conf.
+# Arguments come last here, so they win.
+options="${REDIS_DATA_DIR:+--dir $REDIS_DATA_DIR}\
+${REDISEARCH_ARGS:+ --loadmodule redisearch.so $REDISEARCH_ARGS}\
+${REDISJSON_ARGS:+ --loadmodule rejson.so $REDISJSON_ARGS}\
+${REDISTIMESERIES_ARGS:+ --loadmodule redistimeseries.so $REDISTIMESERIES_ARGS}\
+${REDISBLOOM_ARGS:+ --loadmodule redisbloom.so $REDISBLOOM_ARGS}\
+${REDIS_ARGS:+ $REDIS_ARGS}"
+if [ "$1" = shardkv-node ]; then
+	set -f
+	case "${2-}" in
+	--version | --help | -v | -h) ;;
+	launch)
+		if [ -n "$options" ]; then
+			echo "launch does not read REDIS_ARGS and the other variables of Redis Stack: give these as arguments" >&2
+			exit 1
+		fi
+		;;
+	"" | --*)
+		shift
+		[ -f /redis-stack.conf ] && file=/redis-stack.conf || file=
+		set -- shardkv-node $file $options "$@"
+		;;
+	*)
+		file=$2
+		shift 2
+		set -- shardkv-node "$file" $options "$@"
+		;;
+	esac
+fi
 
 # The container network controls which ports are reachable, so protected mode is off
 # unless an option turns it on.

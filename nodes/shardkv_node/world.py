@@ -102,11 +102,22 @@ class NodeWorld:
                 old = ""
             modules = [f"loadmodule {quote(name)}" for name, *_ in self.config.loadmodule]
             text = rewrite.rewrite(old, self.config, extra={"loadmodule": modules, "user": self.user_lines()})
+            self._refuse_unusable(text)
             write_atomically(self.config_file, text.encode("utf-8", "surrogateescape"))
         except OSError as error:
             self._log("warning", f"CONFIG REWRITE failed: {error.strerror}")
             raise ReplyError(f"ERR Rewriting config file: {error.strerror}") from error
         self._log("notice", "CONFIG REWRITE executed with success.")
+
+    def _refuse_unusable(self, text: str) -> None:
+        """Raise ReplyError if a node could not start from this configuration file."""
+        config = self.config
+        reason = rewrite.why_unreadable(text, config)
+        if not config.unixsocket and not (config.bind and (config.port or config.tls_port)):
+            reason = "it would listen nowhere"
+        if reason:
+            self._log("warning", f"CONFIG REWRITE failed: a node could not start from the file: {reason}")
+            raise ReplyError(f"ERR Rewriting config file: a node could not start from it: {reason}")
 
     def options_changed(self, names: Iterable[str]) -> None:
         """Apply changed options. If one fails, raises ReplyError and changes nothing."""

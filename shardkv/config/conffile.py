@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, TypeAlias
 
 from .quoting import split_words
@@ -27,18 +27,21 @@ def read(text: str, source: str, read_file: ReadFile) -> Iterator[Line]:
     return _read(text, source, read_file, (source,))
 
 
-def _read(text: str, source: str, read_file: ReadFile, path: tuple[str, ...]) -> Iterator[Line]:
-    for number, written in enumerate(text.split("\n"), start=1):
-        line = words_of(written, source, number)
-        if line is None:
-            continue
+def with_includes(lines: Iterable[Line], read_file: ReadFile, path: tuple[str, ...] = ()) -> Iterator[Line]:
+    """The lines with each ``include`` expanded. ``path``: the files that are being read. Raises ConfigFault."""
+    for line in lines:
         if line.words[0].lower() != "include" or len(line.words) != 2:
             yield line
             continue
         for name, included in _include(line, read_file):
             if name in path:
-                raise ConfigFault(source, number, line.text, f"{name} includes itself")
+                raise ConfigFault(line.source, line.number, line.text, f"{name} includes itself")
             yield from _read(included, name, read_file, (*path, name))
+
+
+def _read(text: str, source: str, read_file: ReadFile, path: tuple[str, ...]) -> Iterator[Line]:
+    lines = (words_of(written, source, number) for number, written in enumerate(text.split("\n"), start=1))
+    return with_includes(filter(None, lines), read_file, path)
 
 
 def words_of(written: str, source: str, number: int) -> Line | None:

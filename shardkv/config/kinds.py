@@ -234,7 +234,7 @@ class Switches(Kind[tuple[str, ...]]):
 
 
 class Text(Kind[str]):
-    """Any string. CONFIG REWRITE omits an empty one unless ``kept`` is set."""
+    """Any string without a zero byte. CONFIG REWRITE omits an empty one unless ``kept`` is set."""
 
     label = "text"
 
@@ -242,6 +242,8 @@ class Text(Kind[str]):
         self.kept = kept
 
     def parse(self, words: Sequence[str]) -> str:
+        if "\0" in words[0]:
+            raise BadValue("argument must not contain a zero byte")
         return words[0]
 
     def render(self, value: str) -> str:
@@ -289,6 +291,11 @@ def whole_number(word: str) -> int | None:
         return None
     value = int(word)
     return value if -LONG_MAX - 1 <= value <= LONG_MAX else None
+
+
+def count(word: str) -> int | None:
+    """A number of at most 63 bits, written in digits alone; None for anything else."""
+    return whole_number(word.lstrip("0") or "0") if word.isascii() and word.isdigit() else None
 
 
 def memory(word: str) -> int | None:

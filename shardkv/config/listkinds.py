@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Final, TypeAlias
 
-from .kinds import BadValue, Kind, memory, whole_number, with_unit
-from .quoting import quote
+from .kinds import BadValue, Kind, count, memory, whole_number, with_unit
+from .quoting import quote, quote_if_needed
 
 SaveRule: TypeAlias = tuple[int, int]  # seconds, changed keys
 OutputLimit: TypeAlias = tuple[int, int, int]  # hard limit, soft limit (bytes), seconds over the soft one
 Endpoint: TypeAlias = tuple[str, int]  # host, port
 
 MAX_ADDRESSES: Final = 16
+_NO_ADDRESS: Final = re.compile(r"""[\x00-\x20"',]""")
 
 
 class SaveRules(Kind[tuple[SaveRule, ...]]):
@@ -24,7 +26,7 @@ class SaveRules(Kind[tuple[SaveRule, ...]]):
     def parse(self, words: Sequence[str]) -> tuple[SaveRule, ...]:
         if list(words) == [""]:
             return ()
-        numbers = [int(word) if word.isascii() and word.isdigit() else -1 for word in words]
+        numbers = [-1 if number is None else number for number in map(count, words)]
         if len(numbers) % 2:
             raise BadValue("Invalid save parameters")
         rules = tuple(zip(numbers[::2], numbers[1::2], strict=True))
@@ -63,10 +65,10 @@ class OutputLimits(Kind[Mapping[str, OutputLimit]]):
             if name not in ("normal", "replica", "pubsub"):
                 raise BadValue("Invalid client class specified in buffer limit configuration.")
             hard, soft = memory(words[start + 1]), memory(words[start + 2])
-            seconds = words[start + 3]
-            if hard is None or soft is None or not (seconds.isascii() and seconds.isdigit()):
+            seconds = count(words[start + 3])
+            if hard is None or soft is None or seconds is None or max(hard, soft) >= 2**64:
                 raise BadValue("Error in hard, soft or soft_seconds setting in buffer limit configuration.")
-            limits[name] = (hard, soft, int(seconds))
+            limits[name] = (hard, soft, seconds)
         return limits
 
     def merge(
@@ -99,7 +101,7 @@ class Addresses(Kind[tuple[str, ...]]):
     def parse(self, words: Sequence[str]) -> tuple[str, ...]:
         if len(words) > MAX_ADDRESSES:
             raise BadValue("Too many bind addresses specified.")
-        if any(word.startswith("#") for word in words):
+        if any(word.startswith("#") or _NO_ADDRESS.search(word) for word in words):
             raise BadValue("Invalid bind address")
         return () if list(words) == [""] else tuple(words)
 
@@ -109,7 +111,7 @@ class Addresses(Kind[tuple[str, ...]]):
     def lines(self, name: str, value: tuple[str, ...], default: tuple[str, ...]) -> list[tuple[str, bool]]:
         if value == default:
             return []
-        return [(f"{name} {' '.join(value)}" if value else f'{name} ""', True)]
+        return [(f"{name} {' '.join(map(quote_if_needed, value))}" if value else f'{name} ""', True)]
 
 
 class PrimaryAddress(Kind[Endpoint | None]):
@@ -133,7 +135,7 @@ class PrimaryAddress(Kind[Endpoint | None]):
         return "" if value is None else f"{value[0]} {value[1]}"
 
     def lines(self, name: str, value: Endpoint | None, default: Endpoint | None) -> list[tuple[str, bool]]:
-        return [] if value is None else [(f"{name} {self.render(value)}", True)]
+        return [] if value is None else [(f"{name} {quote_if_needed(value[0])} {value[1]}", True)]
 
 
 class EventClasses(Kind[str]):

@@ -16,6 +16,7 @@ _PIECE: Final = re.compile(
     rb"""|'(?P<single>(?:\\'|\\(?!')|[^'\\])*+)'(?=\s|\Z)|(?=\s|\Z)))""",
     re.DOTALL,
 )
+_BARE: Final = re.compile(r"""[^\x00-\x20"']+""")
 _ESCAPE: Final = re.compile(rb"\\x([0-9a-fA-F]{2})|\\(.)", re.DOTALL)
 _LETTERS: Final = {b"n": b"\n", b"r": b"\r", b"t": b"\t", b"b": b"\b", b"a": b"\a"}
 _NAMES: Final = {10: "\\n", 13: "\\r", 9: "\\t", 8: "\\b", 7: "\\a", 34: '\\"', 92: "\\\\"}
@@ -57,6 +58,11 @@ def split_words(line: str) -> list[str] | None:
 def quote(text: str) -> str:
     """``text`` in double quotes, with everything escaped that is not printable ASCII (as Redis writes it)."""
     return '"' + "".join(_quoted_byte(byte) for byte in to_bytes(text)) + '"'
+
+
+def quote_if_needed(text: str) -> str:
+    """``text`` as one word of a line."""
+    return text if _BARE.fullmatch(text) else quote(text)
 
 
 def _quoted_byte(byte: int) -> str:

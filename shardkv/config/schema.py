@@ -196,8 +196,12 @@ class Table:
         return bool(self.__dict__[option.attribute] == option.default)
 
     def idle(self) -> list[Option[Any]]:
-        """The options that are set to a non-default value but have no effect."""
-        return [option for option in self.options.values() if option.effect and not self.is_default(option)]
+        """The options that have no effect and are set to a non-default value, or are set and keep no value."""
+        return [
+            option
+            for option in self.options.values()
+            if option.effect and (not self.is_default(option) or (option.file_only and option.name in self._given))
+        ]
 
     # ---- changing
 
@@ -233,9 +237,9 @@ class Table:
             words = text.split(" ") if option.kind.many else [text]
             try:
                 self._assign_all(option, words, again=False)
-            except BadValue as bad:
+            except Exception as error:  # a module's check may raise anything
                 self.restore(before)
-                raise _set_failed(name, bad.reason) from None
+                raise _set_failed(name, error.reason if isinstance(error, BadValue) else repr(error)) from None
         changed = dict.fromkeys(self.names[name] for name in chosen)
         return tuple(option.name for option in changed if self.__dict__[option.attribute] != before[option.attribute])
 

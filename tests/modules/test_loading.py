@@ -44,7 +44,7 @@ def test_engines_have_their_own_modules_and_counters(kv: EngineClient) -> None:
 @pytest.mark.parametrize(
     ("name", "source", "reason"),
     [
-        ("/usr/lib/rejson.so", None, "it is a library for redis-server"),
+        ("/usr/lib/redisgraph.so", None, "it is a library for redis-server"),
         ("no_such.package", None, "there is no Python module 'no_such'"),
         ("a/b", None, "neither the name of a Python module nor a .py file"),
         ("missing.py", None, "there is no such file"),

@@ -121,7 +121,11 @@ def test_directives_are_known_to_files_only() -> None:
         ("replicaof a b", "Invalid master port"),
         ("appendfilename a/b", "appendfilename can't be a path, just a filename"),
         ("appenddirname ", "appenddirname can't be empty"),
-        ("sentinel a b", "sentinel directive while not in sentinel mode"),
+        (
+            "sentinel a b",
+            "shardkv-node has no Sentinel mode: run Redis's redis-sentinel, which can watch these nodes, or use a "
+            "cluster (shardkv-admin up), which fails over by itself",
+        ),
         ("loadmodule", "Bad directive or wrong number of arguments"),
     ],
 )

@@ -37,7 +37,7 @@ def test_the_configuration_to_start_from_is_read() -> None:
 # ---- the entry point
 
 
-def started(tmp_path: Path, *words: str) -> list[str]:
+def started(tmp_path: Path, *words: str, **variables: str) -> list[str]:
     """What the image would run for these arguments. Its programs are stubs that print their command line."""
     for name in ("shardkv-node", "redis-cli"):
         program = tmp_path / name
@@ -49,7 +49,8 @@ def started(tmp_path: Path, *words: str) -> list[str]:
     path = f"{tmp_path}{os.pathsep}{os.environ['PATH']}"
     done = subprocess.run(
         ["sh", str(CONTAINERS / "entrypoint.sh"), *words],
-        cwd=tmp_path, env={**os.environ, "PATH": path}, capture_output=True, text=True, check=True, timeout=20,
+        cwd=tmp_path, env={**os.environ, "PATH": path, **variables},
+        capture_output=True, text=True, check=True, timeout=20,
     )  # fmt: skip
     assert not done.stderr
     return done.stdout.splitlines()
@@ -169,6 +170,29 @@ def test_quotes_that_a_compose_file_passes_as_text_are_removed(option: str, quot
         config.load(cmdline.parse([f"--{option}", word]).lines)
         values.append(getattr(config, option))
     assert values[0] == values[1] != getattr(Config(), option)
+
+
+@pytest.mark.parametrize(
+    ("words", "runs"),
+    [
+        ("shardkv-node", "shardkv-node OPTIONS --protected-mode no"),
+        ("redis-stack-server --port 7000", "shardkv-node OPTIONS --port 7000 --protected-mode no"),
+        ("a.conf --protected-mode yes", "shardkv-node a.conf OPTIONS --protected-mode yes"),
+        ("redis-cli ping", "redis-cli ping"),
+    ],
+)
+def test_the_image_reads_the_variables_of_redis_stack(words: str, runs: str, tmp_path: Path) -> None:
+    found = started(
+        tmp_path, *words.split(), REDIS_ARGS="--requirepass * --appendonly yes", REDISEARCH_ARGS="TIMEOUT 9"
+    )
+    options = "--loadmodule redisearch.so TIMEOUT 9 --requirepass * --appendonly yes"
+    assert found == runs.replace("OPTIONS", options).split()
+
+
+def test_the_image_refuses_to_launch_without_the_options_of_a_variable(tmp_path: Path) -> None:
+    with pytest.raises(subprocess.CalledProcessError) as caught:
+        started(tmp_path, "shardkv-node", "launch", REDIS_ARGS="--requirepass secret")
+    assert "REDIS_ARGS" in caught.value.stderr
 
 
 def test_redis_server_in_a_shell_command_starts_a_node(tmp_path: Path) -> None:

@@ -52,7 +52,10 @@ def _listen_one(host: str, port: int, backlog: int) -> socket.socket:
     elif host == "::*":
         family, where = socket.AF_INET6, "::"
     else:
-        family, _, _, _, resolved = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
+        try:
+            family, *_, resolved = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
+        except ValueError as error:
+            raise OSError("not a valid address or host name") from error
         where = str(resolved[0])
     sock = socket.socket(family, socket.SOCK_STREAM)
     try:

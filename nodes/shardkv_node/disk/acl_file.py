@@ -11,6 +11,7 @@ from shardkv.acl.rules import RuleFault
 from shardkv.acl.user import User
 from shardkv.acl.users import FileFault
 from shardkv.config import Config, ConfigFault, Line
+from shardkv.config.quoting import quote_if_needed
 from shardkv.config.texts import encoding_warning, read_text
 from shardkv.engine.modules.tables import users_of
 from shardkv.state.clients.access_control import Access
@@ -72,7 +73,8 @@ def load_users(access: Access, config: Config, log: Callable[[str, str], None]) 
 
 def kept_lines(access: Access, config: Config) -> list[str]:
     """The ``user`` lines for CONFIG REWRITE; none if there is an ACL file."""
-    return [] if config.aclfile else access.users.lines()
+    lines = [] if config.aclfile else access.users.lines()
+    return [" ".join(map(quote_if_needed, line.split(" "))) for line in lines]
 
 
 def read_file(path: str) -> str:

@@ -81,7 +81,9 @@ class Log:
     def also_to_syslog(self, ident: str, facility: str) -> None:
         """Send every line to the system's log as well, as a program called ``ident``; ``facility``: user, local0 ..."""
         options = syslog.LOG_PID | syslog.LOG_NDELAY | syslog.LOG_NOWAIT
-        syslog.openlog(ident, options, getattr(syslog, f"LOG_{facility.upper()}"))
+        syslog.openlog(
+            ident.encode("utf-8", "backslashreplace").decode(), options, getattr(syslog, f"LOG_{facility.upper()}")
+        )
         self._to_syslog = True
 
     def probe(self) -> None:

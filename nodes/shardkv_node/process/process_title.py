@@ -8,6 +8,7 @@ from typing import Final
 from setproctitle import setproctitle
 
 from shardkv.config import Config
+from shardkv.config.quoting import to_bytes
 from shardkv.config.templates import filled
 
 PROGRAM: Final = "shardkv-node"
@@ -25,7 +26,8 @@ class ProcessTitle:
     def show(self, title: str = PROGRAM) -> None:
         """Set the title from the template and this name."""
         if self._config.set_proc_title:
-            setproctitle(filled(self._config.proc_title_template, self._parts(title)).rstrip())
+            text = filled(self._config.proc_title_template, self._parts(title)).rstrip()
+            setproctitle(to_bytes(text).decode("utf-8", "backslashreplace"))
 
     def show_child(self, kind: str) -> None:
         """Set the title in a forked child."""

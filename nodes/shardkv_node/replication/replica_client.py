@@ -260,6 +260,8 @@ class ReplicaClient:
                     sock = socket.socket(fileno=os.dup(wrapped.fileno()))
             except OSError as error:
                 reason = _error_text(error)
+            except ValueError:
+                reason = "not a valid address or host name"
             else:
                 sock.setblocking(False)
                 reason = await self._enter(sock)

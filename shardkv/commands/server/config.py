@@ -51,9 +51,9 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
     changed = config.set(list(zip(words[::2], words[1::2], strict=True)), local=is_local(ctx.session))
     try:
         ctx.world.options_changed(changed)
-    except (ReplyError, OSError) as fault:
+    except Exception as fault:
         config.restore(before)
-        if isinstance(fault, ReplyError):
+        if not isinstance(fault, OSError):
             raise
         raise ReplyError(f"ERR CONFIG SET failed - {fault.strerror or fault}") from None
     finally:

@@ -173,12 +173,16 @@ class Directives(Table, title="directives"):
     loadmodule = Option(
         Lines(),
         (),
-        "A Python module to load (package.module, an entry point or a .py file), followed by option-value pairs.",
+        "A Python module to load (package.module, an entry point or a .py file), followed by option-value pairs. "
+        "Redis's libraries for the built-in types are accepted with their arguments.",
         mutable=IMMUTABLE,
         file_only=True,
     )
     sentinel = Option(
-        Refused("sentinel directive while not in sentinel mode"),
+        Refused(
+            "shardkv-node has no Sentinel mode: run Redis's redis-sentinel, which can watch these nodes, or use a "
+            "cluster (shardkv-admin up), which fails over by itself"
+        ),
         None,
         "Sentinel directives. Rejected, because there is no Sentinel mode.",
         mutable=IMMUTABLE,

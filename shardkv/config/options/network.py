@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 from ..kinds import (
@@ -29,6 +30,11 @@ ALLOWANCE: Final = Choice("no", "yes", "local")
 _TITLE_PARTS: Final = ("title", "listen-addr", "server-mode", "port", "tls-port", "unixsocket", "config-file")
 
 
+def address_only(value: str) -> str | None:
+    """The check of an IP address or host name, which may be empty."""
+    return None if re.fullmatch(r"[0-9A-Za-z.:_%-]{0,255}", value) else "argument must be an IP address or a host name"
+
+
 def _title_template(value: str) -> str | None:
     return None if is_valid(value, _TITLE_PARTS) else "template format is invalid or contains unknown variables"
 
@@ -51,7 +57,7 @@ class Network(Table, title="network"):
         "host does not have it.",
     )
     bind_source_addr = Option(
-        Text(), "", "The source address for connections to the primary and to other cluster nodes."
+        Text(), "", "The source address for connections to the primary and to other cluster nodes.", check=address_only
     )
     unixsocket = Option(Text(), "", "The path of a Unix socket to listen on as well.", mutable=IMMUTABLE)
     unixsocketperm = Option(

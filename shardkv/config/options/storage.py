@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import Final
 
 from ..kinds import INT_MAX, INT_MIN, LONG_MAX, Choice, Flag, Folder, Integer, Memory, Text
 from ..listkinds import SaveRules, ShutdownWords
+from ..quoting import to_bytes
 from ..schema import IMMUTABLE, PROTECTED, Option, Table
+
+_NAME_MAX: Final = 255
 
 
 def _preload_format(value: str) -> str | None:
@@ -18,6 +22,8 @@ def _name_only(option: str, what: str, empty: bool = False) -> Callable[[str], s
     def check(value: str) -> str | None:
         if "/" in value:
             return f"{option} can't be a path, just a {what}"
+        if value in (".", "..") or len(to_bytes(value)) > _NAME_MAX:
+            return f"{option} is not a valid {what}"
         if not value and not empty:
             return f"{option} can't be empty"
         return None

@@ -9,7 +9,7 @@ from ..kinds import INT_MAX, LONG_MAX, Choice, Flag, Integer, Limit, Memory, Sec
 from ..listkinds import PrimaryAddress
 from ..schema import IMMUTABLE, Option, Table
 from ..seeds import Seeds
-from .network import PORT
+from .network import PORT, address_only
 
 
 def _host_name(value: str) -> str | None:
@@ -192,7 +192,7 @@ class Cluster(Table, title="cluster"):
         sensitive=True,
     )
     cluster_announce_ip = Option(
-        Text(), "", "The address announced to peers and clients. Empty: detected from connections."
+        Text(), "", "The address announced to peers and clients. Empty: detected from connections.", check=address_only
     )
     cluster_announce_port = Option(PORT, 0, "The client port announced to peers and clients. 0: the port in use.")
     cluster_announce_tls_port = Option(PORT, 0, "The TLS port announced to peers and clients. 0: the port in use.")

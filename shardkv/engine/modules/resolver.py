@@ -1,7 +1,7 @@
 """From the name in ``loadmodule`` or MODULE LOAD to a ``Module``.
 
-A name means, in this order: a built-in type, a ``.py`` file, an entry point of the group ``shardkv.modules``, an
-importable ``package.module[:attribute]``. Nothing is loaded only because it is installed.
+A name means, in this order: a built-in type or Redis's library for it, a ``.py`` file, an entry point of the group
+``shardkv.modules``, an importable ``package.module[:attribute]``. Nothing is loaded only because it is installed.
 """
 
 from __future__ import annotations
@@ -16,8 +16,9 @@ from types import ModuleType
 from typing import Final
 
 from ...module import Module
-from ...state.modules.faults import FAULTS
+from ...state.faults import FAULTS
 from ...types import BUILT_IN
+from .redis_libraries import counterpart
 
 ENTRY_POINTS: Final = "shardkv.modules"
 
@@ -39,6 +40,7 @@ def anchored(name: str) -> str:
 
 def resolve(name: str) -> Module:
     """Import a module. Raises ModuleError."""
+    name = counterpart(name) or name
     if name in BUILT_IN:
         return built_in()[BUILT_IN.index(name)]
     if {".so", ".dylib", ".dll"} & set(Path(name).suffixes):

@@ -14,6 +14,7 @@ from ...config.schema import Line, Option
 from ...declaration.spec import Command
 from ...declaration.table import CommandTable
 from ...module import Module, Service, Value
+from .redis_libraries import as_options, counterpart, is_skipped
 from .resolver import ModuleError, anchored, built_in, resolve
 from .shard_command import SHARD, SHARD_PAUSE
 
@@ -70,18 +71,21 @@ def load_config(lines: Sequence[Line] = ()) -> Config:
     modules: list[Module] = []
     arguments: dict[Option[Any], Any] = {}
     for line in lines:
-        if line.words[0].lower() == "loadmodule" and len(line.words) > 1:
+        if line.words[0].lower() == "loadmodule" and len(line.words) > 1 and not is_skipped(line.words[1]):
             try:
                 modules.append(resolve(anchored(line.words[1])))
                 tables_with(*modules)
-                arguments |= parse_arguments(modules[-1], line.words[2:])
+                words: Sequence[str] = line.words[2:]
+                if counterpart(line.words[1]) and modules[-1].options:
+                    words = as_options(words, modules[-1].options.options)
+                arguments |= parse_arguments(modules[-1], words)
             except ModuleError as error:
                 raise ConfigFault(line.source, line.number, line.text, f"cannot load the module: {error}") from None
     config = tables_with(*modules).config()
     for option, value in arguments.items():
         config.assign(option, value)
     config.load(lines)
-    config.assign(Config.loadmodule, tuple((anchored(name),) for name, *_ in config.loadmodule))
+    config.assign(Config.loadmodule, tuple((anchored(name),) for name, *_ in config.loadmodule if not is_skipped(name)))
     return config
 
 

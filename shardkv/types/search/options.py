@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, TypeVar
 
-from ...config.kinds import LONG_MAX, BadValue, Choice, Flag, Integer, Text
+from ...config.kinds import LONG_MAX, BadValue, Choice, Flag, Integer, Kind, Text
 from ...config.schema import IMMUTABLE, Option, Table
+
+T = TypeVar("T")
 
 #: The largest number of results; FT.CONFIG shows it as "unlimited".
 UNLIMITED: Final = 1 << 31
@@ -18,6 +20,7 @@ _NO_THREADS: Final = "queries and indexing run in slices on the main thread"
 _NO_ITERATORS: Final = "queries are evaluated on bitmaps"
 _OWN_LAYOUT: Final = "indexes have another layout here"
 _BUILT_IN: Final = "only the built-in scorers and tokenizers exist"
+_NO_COORDINATOR: Final = "shards are asked over the cluster's own connections"
 _GROWS: Final = "indexes grow as needed"
 
 
@@ -29,6 +32,13 @@ class _Scorer(Choice):
         if name not in self.choices:
             raise BadValue("Invalid default scorer value")
         return name
+
+
+def _internal(name: str, kind: Kind[T], default: T, why: str) -> Option[T]:
+    """An option whose name in Redis begins with ``search-_``."""
+    return Option(
+        kind, default, "An internal setting of Redis.", aliases=(f"search-_{name}",), hidden=True, no_effect=why
+    )
 
 
 class SearchOptions(Table, title="search"):
@@ -64,6 +74,29 @@ class SearchOptions(Table, title="search"):
 
     search_workers = Option(Integer(0, 8192), 0, "Threads for queries.", no_effect=_NO_THREADS)
     search_min_operation_workers = Option(Integer(0, 8192), 4, "Threads for loading.", no_effect=_NO_THREADS)
+    search_threads = Option(_POSITIVE, 20, "Threads of the coordinator.", mutable=IMMUTABLE, no_effect=_NO_THREADS)
+    search_io_threads = Option(
+        _POSITIVE, 1, "I/O threads of the coordinator.", mutable=IMMUTABLE, no_effect=_NO_THREADS
+    )
+    search_workers_priority_bias_threshold = Option(
+        _COUNT, 1, "Urgent tasks that run before others.", mutable=IMMUTABLE, no_effect=_NO_THREADS
+    )
+    search_indexer_yield_every_ops = Option(
+        _POSITIVE, 1000, "Operations between pauses of loading.", no_effect=_NO_THREADS
+    )
+    search_conn_per_shard = Option(_COUNT, 0, "Connections to each shard.", no_effect=_NO_COORDINATOR)
+    search_cursor_reply_threshold = Option(
+        _POSITIVE, 1, "Replies that a shard's cursor reads ahead.", no_effect=_NO_COORDINATOR
+    )
+    search_topology_validation_timeout = Option(
+        _COUNT, 30_000, "Milliseconds to wait for connections to all shards.", no_effect=_NO_COORDINATOR
+    )
+    search__free_resource_on_thread = _internal("free-resource-on-thread", Flag(), True, _NO_THREADS)
+    search__numeric_compress = _internal("numeric-compress", Flag(), False, _OWN_LAYOUT)
+    search__numeric_ranges_parents = _internal("numeric-ranges-parents", Integer(0, 2), 0, _OWN_LAYOUT)
+    search__prioritize_intersect_union_children = _internal(
+        "prioritize-intersect-union-children", Flag(), False, _NO_ITERATORS
+    )
     search_bg_index_sleep_gap = Option(
         _POSITIVE, 100, "Keys scanned between pauses of indexing.", mutable=IMMUTABLE, no_effect=_NO_THREADS
     )
