@@ -112,6 +112,7 @@ wire-long: setup tools ## the wire tests that take minutes
 .PHONY: faults
 faults: setup tools ## crash tests of file operations, and lost writes compared with Redis Cluster (minutes)
 	$(PYTEST) -m long tests/faults tests/unit $(ARGS)
+	$(BIN)/python -m tests.faults.boundaries
 	$(BIN)/python -m tests.faults
 	$(BIN)/python -m tests.faults.storm
 
