@@ -6,7 +6,10 @@ by the node package. The texts match Redis's exactly, because programs depend on
 
 from __future__ import annotations
 
-from typing import Self
+from typing import Final, Self
+
+#: What a module's code or a bug may raise without ending the node.
+FAULTS: Final = (Exception, SystemExit)
 
 
 class ReplyError(Exception):
@@ -24,7 +27,9 @@ class ReplyError(Exception):
         return self.text.split(" ", 1)[0]
 
     def as_reply(self) -> Self:
-        """Drop the traceback, which would form a reference cycle with a frame that keeps the error in a variable."""
+        """Drop the traceback and the errors that led to this one. Their frames would form a reference cycle with a
+        frame that keeps the error in a variable."""
+        self.__context__ = self.__cause__ = None
         return self.with_traceback(None)
 
 

@@ -19,6 +19,7 @@ import trio
 from shardkv.config import Config, ConfigFault, Line, cmdline, conffile
 from shardkv.config.texts import encoding_warning
 from shardkv.engine.engine import Engine
+from shardkv.engine.modules import redis_libraries
 from shardkv.engine.modules.tables import load_config, tables_of
 from shardkv.keyspace.table import seed_hash
 from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
@@ -35,6 +36,7 @@ from .disk.snapshots import Snapshots
 from .metrics.server import MetricsServer
 from .process import clock, process
 from .process.crashes import Crashes
+from .process.faults import Faults
 from .process.idleness import slow_down_when_idle
 from .process.kernel_settings import KernelSettings
 from .process.logs import Log
@@ -43,6 +45,7 @@ from .process.process_title import ProcessTitle
 from .process.service_jobs import ServiceJobs
 from .process.supervision import Supervisor
 from .process.timers import (
+    adapt_databases,
     expire_keys,
     free_values,
     pack_values,
@@ -127,6 +130,8 @@ def prepare(config: Config, lines: Sequence[Line]) -> Log:
     for line in lines:
         if remark := encoding_warning(line.source, line.number, line.text):
             log("warning", remark)
+        for remark in redis_libraries.remarks(line.words):
+            log("notice", remark)
     return log
 
 
@@ -170,7 +175,7 @@ def configure(
         lines += conffile.read(text, str(config_file), read_file)
     if line.from_stdin:
         lines += conffile.read(read_stdin(), "standard input", read_file)
-    lines += line.lines
+    lines += conffile.with_includes(line.lines, read_file)
     if any(line.words[0].lower() in ("loadmodule", "enable-module-command") for line in lines):
         sys.path.append(str(Path.cwd()))  # last, so that it cannot shadow an installed package
     return load_config(lines), config_file, lines
@@ -182,6 +187,7 @@ class Node:
     def __init__(self, config: Config, config_file: Path | None, log: Log, supervisor: Supervisor) -> None:
         self.config = config
         self.log = log
+        self._faults = Faults(log)
         self.random = Random(secrets.randbits(128))
         seed_hash(secrets.randbits(64))
         self.world = NodeWorld(config, log, config_file, secrets.token_hex(20))
@@ -326,25 +332,34 @@ class Node:
         self.world.startup_memory = process.resident_bytes()
         with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT, signal.SIGHUP) as signals:
             self.log("notice", "Server initialized")
-            async with trio.open_nursery() as nursery:
-                self.replication.sender.nursery = nursery  # a replica may ask as soon as clients are served
-                if self.cluster is not None:
-                    await nursery.start(self.cluster.run)
-                nursery.start_soon(self.reactor.run)
-                nursery.start_soon(self.metrics.run)
-                nursery.start_soon(self.watchdog.run)
-                nursery.start_soon(self.world.tls.watch_files)
-                nursery.start_soon(self.world.shipping.run)
-                nursery.start_soon(self.world.children.run)
-                nursery.start_soon(sweep_clients, self.reactor)
-                nursery.start_soon(watch_memory, self.engine, self.reactor)
-                nursery.start_soon(sample, self.engine)
-                nursery.start_soon(self._handle_signals, signals)
-                nursery.start_soon(self._load_and_start, nursery)
-                await self.world.stopping.wait()
-                nursery.cancel_scope.cancel()
+            try:
+                await self._run_tasks(signals)
+            except ExceptionGroup as error:
+                self._faults.report_fatal(error)
+                return 1
         self._clean_up()
         return 0 if self.fault is None else 1
+
+    async def _run_tasks(self, signals: AsyncIterator[int]) -> None:
+        """A fault ends the node unless the task is a ``side_task``."""
+        async with trio.open_nursery() as nursery:
+            side_task = partial(self._faults.start, nursery)
+            self.replication.sender.nursery = nursery  # a replica may ask as soon as clients are served
+            if self.cluster is not None:
+                await nursery.start(self.cluster.run)
+            nursery.start_soon(self.reactor.run)
+            nursery.start_soon(self.metrics.run)
+            nursery.start_soon(self.world.shipping.run)
+            nursery.start_soon(self.world.children.run)
+            side_task("The watchdog", self.watchdog.run)
+            side_task("Reloading certificates", self.world.tls.watch_files)
+            side_task("Checking clients", sweep_clients, self.reactor)
+            side_task("Measuring memory", watch_memory, self.engine, self.reactor)
+            side_task("Sampling rates", sample, self.engine)
+            side_task("Handling a signal", self._handle_signals, signals)
+            nursery.start_soon(self._load_and_start, nursery)
+            await self.world.stopping.wait()
+            nursery.cancel_scope.cancel()
 
     async def _load_and_start(self, nursery: trio.Nursery) -> None:
         """Load the data from disk while clients get LOADING, then start the tasks that work on keys."""
@@ -364,13 +379,15 @@ class Node:
             return
         self.replication.restore()
         nursery.start_soon(self.replication.run)
-        nursery.start_soon(expire_keys, self.engine, self.reactor)
-        nursery.start_soon(free_values, self.engine, self.reactor)
-        nursery.start_soon(pack_values, self.engine)
-        nursery.start_soon(slow_down_when_idle, self.engine)
-        nursery.start_soon(self._service_jobs.run, self.reactor)
-        nursery.start_soon(self.snapshots.run)
         nursery.start_soon(self.append_only.run)
+        side_task = partial(self._faults.start, nursery)
+        side_task("Expiring keys", expire_keys, self.engine, self.reactor)
+        side_task("Freeing values", free_values, self.engine, self.reactor)
+        side_task("Packing values", pack_values, self.engine)
+        side_task("Adapting databases", adapt_databases, self.engine)
+        side_task("Detecting idleness", slow_down_when_idle, self.engine)
+        side_task("Running services", self._service_jobs.run, self.reactor)
+        side_task("Starting a snapshot", self.snapshots.run)
         if self.listeners:
             self.log("notice", "Ready to accept connections tcp")
         if self.world.tls_listeners:

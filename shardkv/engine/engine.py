@@ -7,12 +7,14 @@ session on a *calm* node go straight to ``state/dispatch.py``, because no gate c
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from ..cluster.proxy.plans import OF_ALL_SHARDS
 from ..commands.server.config import apply_config
 from ..commands.server.info.info import render
 from ..keyspace.slots import key_slot
+from ..module.isolation import propagate_outcome
 from ..persist.loading import LoadProgress
 from ..resp.encoder import respond
 from ..resp.replies import NO_REPLY
@@ -54,6 +56,7 @@ class Engine:
         processor = Processor(ctx)
         self.perform = processor.perform
         self.answer = processor.answer
+        self.observers.waiting.after_fault = partial(propagate_outcome, ctx)
 
     @property
     def lane(self) -> DataPlane | None:
@@ -163,6 +166,15 @@ class Engine:
         waiting = session.waiting
         first = [waiting.popleft()] if session.postponed else []
         waiting.extendleft(reversed(first + requests))
+
+    def recover(self, session: Session) -> None:
+        """A request has raised an unexpected exception. What it has changed so far goes to the AOF and the replicas."""
+        ctx = self.context
+        if ctx.client is session and ctx.session is session:
+            ctx.effects, ctx.dirty = [], 0
+            propagate_outcome(ctx)
+            self.replication.propagation.send_effects(ctx, ctx.words)
+            self.observers.waiting.serve()
 
     # ---- events of the node
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from ..keyspace.slots import key_slot
 from ..keyspace.table import embedded_size, slots_with_objects
 from ..module import Value
-from ..state.modules.faults import FAULTS, log_fault
+from ..state.faults import FAULTS, log_fault
 from ..values.corruption import DamagedValue
 from ..values.hashes import HashValue
 from ..values.lists import ListValue

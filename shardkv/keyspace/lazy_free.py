@@ -13,6 +13,7 @@ from io import BytesIO
 from sys import getrefcount
 from typing import Any, Final
 
+from ..errors import FAULTS
 from .table import KeyTable
 
 #: Collections up to this length are freed immediately.
@@ -28,20 +29,22 @@ PORTION: Final = 64
 class Freeing:
     """Large values and whole databases that wait to be freed. ``pending`` and ``freed`` count keys."""
 
-    __slots__ = ("_jobs", "freed", "pending")
+    __slots__ = ("_jobs", "faults", "freed", "pending")
 
     def __init__(self) -> None:
         self._jobs: deque[Iterator[int]] = deque()
         self.pending = 0
         self.freed = 0
+        #: what the code of modules has raised, for the log; such a value is freed at once
+        self.faults: deque[BaseException] = deque(maxlen=1)
 
     def __bool__(self) -> bool:
-        """Whether there is anything to free."""
-        return bool(self._jobs)
+        """Whether ``step`` has work."""
+        return bool(self._jobs or self.faults)
 
     def give(self, value: Any) -> None:
         """Queue a value for freeing. A small one is left to reference counting."""
-        parts = _parts(value)
+        parts = _parts(value, self.faults)
         if parts is not None:
             self.give_parts(parts)
 
@@ -54,7 +57,7 @@ class Freeing:
         """Take over a list of tables that have ``count`` keys. Few keys are freed at once, except for large values."""
         if count > SMALL:
             self.pending += count
-            self._jobs.append(_database(tables))
+            self._jobs.append(_database(tables, self.faults))
             return
         before = self.pending
         for table in tables:
@@ -64,7 +67,10 @@ class Freeing:
         self.freed += count - (self.pending - before)
 
     def step(self, spent: Callable[[], bool]) -> bool:
-        """Free portions until nothing is left or ``spent()``. True if there is more."""
+        """Free portions until nothing is left or ``spent()``. True if there is more. Raises an earlier fault of
+        a value's own methods, after which it can be called again."""
+        if self.faults:
+            raise self.faults.pop()
         jobs = self._jobs
         while jobs:
             gone = next(jobs[0], None)
@@ -74,16 +80,27 @@ class Freeing:
             self.pending -= gone
             self.freed += gone
             if spent():
-                return bool(jobs)
-        return False
+                break
+        return bool(self)
 
 
-def _parts(value: Any) -> Iterator[object] | None:
+def _parts(value: Any, faults: deque[BaseException]) -> Iterator[object] | None:
     """An iterator that frees a value incrementally; None for a small value."""
     if type(value) is bytes:
         return _pieces([value]) if len(value) > LONG else None
-    take_apart: Callable[[], Iterator[object]] | None = getattr(value, "take_apart", None)
-    return None if take_apart is None or len(value) <= SMALL else take_apart()
+    try:
+        take_apart: Callable[[], Iterator[object]] | None = getattr(value, "take_apart", None)
+        return None if take_apart is None or len(value) <= SMALL else _until_fault(take_apart(), faults)
+    except FAULTS as error:
+        faults.append(error)
+        return None
+
+
+def _until_fault(parts: Iterator[object], faults: deque[BaseException]) -> Iterator[object]:
+    try:
+        yield from parts
+    except FAULTS as error:
+        faults.append(error)
 
 
 def _pieces(held: list[bytes]) -> Iterator[None]:
@@ -112,7 +129,7 @@ def _whole(parts: Iterable[object]) -> Iterator[int]:
     yield 1
 
 
-def _database(tables: list[KeyTable]) -> Iterator[int]:
+def _database(tables: list[KeyTable], faults: deque[BaseException]) -> Iterator[int]:
     """Tables with all their keys; a large value is freed part by part."""
     freed = 0
     while tables:
@@ -122,7 +139,7 @@ def _database(tables: list[KeyTable]) -> Iterator[int]:
             continue
         for count, values in table.take_apart():
             while values:
-                for _ in _parts(values.pop()) or ():
+                for _ in _parts(values.pop(), faults) or ():
                     yield 0
                 if len(values) % PORTION == PORTION - 1:
                     yield 0

@@ -15,6 +15,7 @@ from math import inf
 from sys import getsizeof
 from typing import Any, Final
 
+from ..errors import FAULTS
 from ..values.memory_account import Account
 from .size_estimate import ENTRY, EXPIRY, STRINGS, collection_weight, string_weight
 from .slot_tables import SlotTables
@@ -132,7 +133,8 @@ class MemoryAccounting:
     def _open(self, database: SlotTables, key: bytes, value: Any) -> int:
         """The weight of a value that is new to the accounting."""
         if type(value) not in STRINGS:
-            account = value.account = Account(_weigh(value), len(value), value.rests)
+            account = Account(*_measure(value))
+            object.__setattr__(value, "account", account)  # a module's class may be frozen
             return account.weight
         weight = string_weight(value)
         if type(value) is bytearray:
@@ -188,11 +190,9 @@ class MemoryAccounting:
         """Measure a collection again."""
         account: Account | None = getattr(value, "account", None)
         if account is not None:
-            weight = _weigh(value)
-            self.used += weight - account.weight
-            account.weight = weight
-            account.length = len(value)
-            account.packed = value.rests
+            before = account.weight
+            account.weight, account.length, account.packed = _measure(value)
+            self.used += account.weight - before
             account.loose = 0
 
     def looked_at(self, database: SlotTables, slot: int, value: Any, *, writes: bool) -> None:
@@ -207,10 +207,12 @@ class MemoryAccounting:
                 self.reweigh(value)
 
 
-def _weigh(value: Any) -> int:
+def _measure(value: Any) -> tuple[int, int, bool]:
+    """The weight and length of a value, and whether it is packed."""
     try:
-        return collection_weight(value, None if len(value) <= EXACT else EXACT)
-    except Exception:
+        length = len(value)
+        return collection_weight(value, None if length <= EXACT else EXACT), length, value.rests
+    except FAULTS:
         if not value.weighed_each_write:
             raise
-        return getsizeof(value)  # a module's fault must not end the background count; MEMORY USAGE reports it
+        return getsizeof(value), 1, True  # a module's fault must not end the background count; MEMORY USAGE reports it

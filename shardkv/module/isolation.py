@@ -16,7 +16,7 @@ from ..resp.encoder import encode
 from ..resp.numbers import INT64_MAX, INT64_MIN
 from ..resp.replies import NO_REPLY, BigNumber, SetReply, Simple
 from ..state.context import Context
-from ..state.modules.faults import FAULTS, log_fault
+from ..state.faults import FAULTS, log_fault
 from ..state.upgrades import require_current_replicas
 from .value import Value
 
@@ -53,8 +53,9 @@ def supervised(run: Run, feature: str = "") -> Run:
             require_current_replicas(ctx, feature)
         opened: dict[bytes, bool] = {}
         outer, ctx.opened = ctx.opened, opened
+        was_blocked = ctx.session.blocked is not None
         try:
-            reply = _checked_reply(run(ctx, words))
+            reply = _checked_reply(run(ctx, words)) if was_blocked else _run_or_block(run, ctx, words)
         except ReplyError:
             _settle(ctx, opened, failed=True)
             raise
@@ -64,22 +65,47 @@ def supervised(run: Run, feature: str = "") -> Run:
             _settle(ctx, opened, failed=isinstance(reply, ReplyError))
         finally:
             ctx.opened = outer
-        if reply is NO_REPLY and (blocked := ctx.session.blocked) is not None and blocked.keys:
-            attempt = blocked.attempt
-            retry = supervised(lambda ctx, words: attempt(ctx))
-            blocked.attempt = lambda ctx: retry(ctx, words)
         return reply
 
     return call
 
 
+def _run_or_block(run: Run, ctx: Context, words: list[bytes]) -> Any:
+    """The checked reply. If the command blocks its client, what is used later is checked now, while it can fail."""
+    session = ctx.session
+    try:
+        reply = run(ctx, words)
+        blocked = session.blocked
+        if blocked is None:
+            return _checked_reply(reply)
+        if reply is not NO_REPLY:
+            raise TypeError("the command must return the result of block or run_steps")
+        if callable(blocked.on_timeout):
+            raise TypeError("on_timeout is the reply after the deadline, not a function")
+        blocked.on_timeout = _checked_reply(blocked.on_timeout)
+    except FAULTS:
+        ctx.observers.waiting.remove(session)
+        raise
+    if blocked.keys:
+        attempt = blocked.attempt
+        retry = supervised(lambda ctx, words: attempt(ctx))
+        blocked.attempt = lambda ctx: retry(ctx, words)
+    return reply
+
+
 def _failed(ctx: Context, error: BaseException, opened: Iterable[bytes]) -> ReplyError:
-    command, words = ctx.command, ctx.words
+    command = ctx.command
     log_fault(ctx.log, f"The command '{command.name}' of the module '{command.module}'", error)
+    propagate_outcome(ctx, opened)
+    return ReplyError(f"ERR '{command.name}' failed with {type(error).__name__}: {error} (see the server log)")
+
+
+def propagate_outcome(ctx: Context, opened: Iterable[bytes] = ()) -> None:
+    """After a command has raised: propagate the keys that it may have changed as they are now."""
+    command, words = ctx.command, ctx.words
     if command.is_write:
         declared = (words[at] for at, use in command.keys_with_use(words) if KeyUse.RO not in use)
         _propagate_values(ctx, (*declared, *opened))
-    return ReplyError(f"ERR '{command.name}' failed with {type(error).__name__}: {error} (see the server log)")
 
 
 def _settle(ctx: Context, opened: dict[bytes, bool], *, failed: bool) -> None:

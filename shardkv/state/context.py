@@ -6,7 +6,7 @@ One ``Context`` serves all requests of an engine in turn. ``now`` does not chang
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Callable, Collection, Generator, Sequence
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast, overload
 
 from ..acl.selector import READ, WRITE, Selector
@@ -377,6 +377,8 @@ class Context(Call):
 
         ``attempt(ctx)`` runs when a key was touched and returns the reply, or None to keep waiting.
         """
+        if self.opened is not None:
+            _check_wait(keys, deadline, attempt)
         if self.inside:
             return on_timeout
         blocked = Blocked(
@@ -440,3 +442,13 @@ class Context(Call):
         if scope is not None and not allows(scope):
             return False
         return user is None or user.unrestricted or any(map(allows, user.selectors))
+
+
+def _check_wait(keys: object, deadline: object, attempt: object) -> None:
+    """The arguments that a third-party command gives to ``block``."""
+    if isinstance(keys, bytes) or not isinstance(keys, Collection) or any(type(key) is not bytes for key in keys):
+        raise TypeError("block takes a list of keys as bytes")
+    if deadline is not None and not (isinstance(deadline, int | float) and INT64_MIN <= deadline <= INT64_MAX):
+        raise ValueError(f"a deadline must be None or Unix milliseconds, not {deadline!r}")
+    if not callable(attempt):
+        raise TypeError("attempt must be a function of the context")

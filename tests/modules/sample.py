@@ -119,6 +119,18 @@ def mistake(ctx: Context, key: Changes, which: str) -> Any:
             wrong.replicate("SET", key, 1)
         case "untouched":
             ctx.store(key, 1)
+        case "callback":
+            return ctx.block([key], ctx.now + 1, lambda ctx: None, lambda: None)
+        case "timeout":
+            return ctx.block([key], ctx.now + 1, lambda ctx: None, [object()])
+        case "bare":
+            return wrong.block(key, ctx.now + 1, lambda ctx: None, None)
+        case "deadline":
+            return wrong.block([key], "soon", lambda ctx: None, None)
+        case "unreturned":
+            ctx.block([key], ctx.now + 1, lambda ctx: None, None)
+        case "attempt":
+            return ctx.block([], None, lambda ctx: wrong.missing, None, again=ctx.now + 1)
         case "mixed":
             ctx.call([b"INCR", key + b":calls"])
             ctx.store(key, 1)

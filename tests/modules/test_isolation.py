@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import sys
+from collections.abc import Iterator
+
 import pytest
 
 from shardkv.persist.rdb.writer import Snapshot
@@ -67,3 +70,66 @@ def test_module_values_count_against_maxmemory(kv: EngineClient) -> None:
         kv("SAMPLE.PUSH", "a", "y")
     kv("DEL", "a")
     assert kv("SAMPLE.PUSH", "a", "y") == 1
+
+
+@pytest.mark.parametrize(
+    ("mistake", "reply"),
+    [
+        ("callback", b"on_timeout is the reply after the deadline"),
+        ("timeout", b"no reply: object"),
+        ("bare", b"block takes a list of keys"),
+        ("deadline", b"a deadline must be None or Unix milliseconds"),
+        ("unreturned", b"must return the result of block"),
+        ("attempt", b"-ERR internal error"),
+    ],
+)
+def test_a_mistake_in_blocking_fails_only_its_request(kv: EngineClient, mistake: str, reply: bytes) -> None:
+    answer = kv.raw("SAMPLE.MISTAKE", "k", mistake)
+    kv.wait(10)
+    assert reply in answer + kv.taken()
+    assert not kv.engine.observers.waiting
+    assert kv("SET", "k", 1) == "OK"
+
+
+def broken(*_: object) -> None:
+    raise KeyError("a mistake")
+
+
+def breaks_midway(_: object) -> Iterator[None]:
+    yield
+    sys.exit(1)
+
+
+@pytest.mark.parametrize("removal", [["DEL", "a"], ["SET", "a", 1], ["FLUSHALL"]])
+@pytest.mark.parametrize(
+    ("method", "code"), [("__len__", broken), ("take_apart", broken), ("take_apart", breaks_midway)]
+)
+def test_a_value_that_cannot_be_taken_apart_is_freed_at_once(
+    kv: EngineClient, monkeypatch: pytest.MonkeyPatch, removal: list[str], method: str, code: object
+) -> None:
+    kv("SAMPLE.PUSH", "a", "x")
+    for name, own in {"__len__": lambda _: 10**6, "take_apart": lambda _: iter(()), method: code}.items():
+        monkeypatch.setattr(sample.Pile, name, own, raising=False)
+    kv("CONFIG", "SET", "maxmemory", "100mb")
+    stream = kv.propagated()
+    assert not kv.raw(*removal).startswith(b"-")
+    assert len(stream) == 1
+    with pytest.raises((KeyError, SystemExit)):  # for the log of the task that frees values
+        list(iter(lambda: kv.engine.keys.databases.free(lambda: False), False))
+    assert not kv.engine.keys.databases.free(lambda: False)
+    assert kv.db.freeing.pending == 0
+
+
+def test_what_a_core_command_changed_before_a_fault_is_propagated(
+    kv: EngineClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    stream = kv.propagated()
+    kv("SAMPLE.PUSH", "a", "x")
+    monkeypatch.setattr(sample.Pile, "renamed", broken)
+    with pytest.raises(KeyError):
+        kv("RENAME", "a", "b")
+    kv.engine.recover(kv.session)
+    replica = EngineClient(config=kv.engine.config)
+    assert b"-ERR" not in replica.pipeline(*stream)
+    assert replica("DEBUG", "DIGEST") == kv("DEBUG", "DIGEST")
+    assert replica("KEYS", "*") == ["b"]

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
+from shardkv.state.faults import contained
+
 from ..process.clock import stopwatch, unix_ms
 from .poller import READ, WRITE
 
@@ -98,7 +100,7 @@ class Connections:
 
     # ---- unexpected exceptions
 
-    def report_bug(self, session: Session, error: Exception) -> None:
+    def report_bug(self, session: Session, error: BaseException) -> None:
         """Log the exception, and close the client after an error reply."""
         import traceback
 
@@ -107,10 +109,12 @@ class Connections:
         self._log(
             "warning", f"=== BUG: {session.last_command} of client id={session.id} raised; please report this\n{text}"
         )
+        with contained(self._log, "=== BUG: replicas and the AOF may lack a change. Propagating it"):
+            self._engine.recover(session)
         session.out.append(b"-ERR internal error\r\n")
         session.close_after_reply = True
 
-    def abort(self, connection: Connection, error: Exception) -> None:
+    def abort(self, connection: Connection, error: BaseException) -> None:
         """Log the exception and close the client at once. Other clients are not affected."""
         self.report_bug(connection.session, error)
         self.drop(connection)

@@ -11,14 +11,17 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Final
 
 import trio
 
 from shardkv.engine.lane import make_lane
+from shardkv.errors import FAULTS
 
 from ..process.clock import stopwatch, unix_ms
+from ..process.faults import Faults
 from ..process.periodic import still_idle
 from .accepting import Acceptor
 from .connections import UNREAD_MAX, Connections
@@ -45,6 +48,7 @@ class Reactor:
 
     def __init__(self, engine: Engine, log: Callable[[str, str], None]) -> None:
         self._engine = engine
+        self._faults = Faults(log)
         self._poller = make_poller()
         self._connections = connections = Connections(engine, self._poller, log)
         self._sender = Sender(engine, connections)
@@ -137,7 +141,10 @@ class Reactor:
             busy = self._serve_for(0.0 if self.delay else ROUNDS_SECONDS, self._wait if busy else 0.0)
             self._serving = False
             if self.after_rounds is not None:
-                self.after_rounds()
+                try:
+                    self.after_rounds()
+                except FAULTS as error:
+                    self._faults.report("Packing new values", error)
             still_idle()
             if engine.deadline is not None and unix_ms() >= engine.deadline:
                 self.tick()
@@ -186,7 +193,7 @@ class Reactor:
                 self._reader.receive(connection)
                 if bits & ~(READ | WRITE) and not connection.session.closed:
                     connection.rearm()  # the end of input is still to be read
-        except Exception as error:
+        except FAULTS as error:
             self._connections.abort(connection, error)
 
     def end_round(self) -> None:
@@ -211,7 +218,8 @@ class Reactor:
 
     def tick(self) -> None:
         """Process the engine's timeouts and send the resulting replies."""
-        self._engine.tick(unix_ms())
+        with self._faults.contained("Handling timeouts"):
+            self._engine.tick(unix_ms())
         self.flush_woken()
 
     def sweep(self) -> None:
@@ -276,10 +284,18 @@ class Reactor:
 
     # ---- other descriptors
 
-    def attend(self, fd: int, readable: Callable[[], None]) -> None:
-        """Call ``readable`` during a round whenever the descriptor is readable."""
-        self._callbacks[fd] = readable
+    def attend(self, fd: int, readable: Callable[[], None], give_up: Callable[[], None] | None = None) -> None:
+        """Call ``readable`` during a round whenever the descriptor is readable. If it raises, ``give_up`` closes the
+        connection and fails its requests. Without that, the node stops."""
+        self._callbacks[fd] = readable if give_up is None else partial(self._call_contained, readable, give_up)
         self._poller.register(fd, READ)
+
+    def _call_contained(self, readable: Callable[[], None], give_up: Callable[[], None]) -> None:
+        try:
+            readable()
+        except FAULTS as error:
+            self._faults.report("Reading from another node", error)
+            give_up()
 
     def attend_to_writing(self, fd: int, on: bool) -> None:
         """Set whether the callback is also called when the descriptor is writable."""

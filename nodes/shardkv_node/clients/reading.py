@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, cast
 
-from shardkv.errors import ReplyError
+from shardkv.errors import FAULTS, ReplyError
 from shardkv.resp.encoder import encode
 
 from ..process.clock import stopwatch
@@ -114,7 +114,7 @@ class Reader:
             return
         try:
             self._parse_and_run(connection, data)
-        except Exception as error:
+        except FAULTS as error:
             self._connections.abort(connection, error)
 
     def answered(self, connection: Connection) -> None:
@@ -154,7 +154,7 @@ class Reader:
     def _run(self, session: Session, requests: list[list[bytes]]) -> None:
         try:
             self._engine.run(session, requests)
-        except Exception as error:
+        except FAULTS as error:
             self._connections.report_bug(session, error)
 
     def _parse_after_auth(self, connection: Connection) -> None:
@@ -226,7 +226,7 @@ class Reader:
                 return
             try:
                 self._engine.resume(session, batch)
-            except Exception as error:
+            except FAULTS as error:
                 self._connections.report_bug(session, error)
             if not connection.parser.authenticated:
                 self._parse_after_auth(connection)

@@ -185,7 +185,7 @@ class Link:
             sock.close()
             return
         self._sock = sock
-        self._reactor.attend(sock.fileno(), self._ready)
+        self._reactor.attend(sock.fileno(), self._ready, self.close)
         greetings = self._greeting(config)
         self._greetings = len(greetings)
         try:

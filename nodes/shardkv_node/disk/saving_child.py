@@ -155,7 +155,6 @@ class Children:
         read_end, write_end = os.pipe()
         os.set_blocking(read_end, False)
         node = os.getpid()  # read before the fork: the node may be dead by the time the child runs
-        gc.freeze()
         started = clock.stopwatch()
         try:
             pid = fork()

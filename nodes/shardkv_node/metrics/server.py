@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
@@ -20,6 +21,7 @@ from shardkv.commands import TABLE
 from shardkv.engine.engine import Engine
 
 from ..process import clock
+from ..process.faults import Faults
 from .http import UNAUTHORIZED, Answer, credentials, refusal, serve
 
 if TYPE_CHECKING:
@@ -33,6 +35,7 @@ class MetricsServer:
     """The endpoint. ``denies``: whether protected mode keeps a peer out."""
 
     def __init__(self, engine: Engine, denies: Callable[[object], bool]) -> None:
+        self._faults = Faults(engine.world.log)
         self._engine = engine
         self._denies = denies
         self._listeners: dict[socket.socket, tuple[trio.SocketListener, trio.CancelScope]] = {}
@@ -66,13 +69,16 @@ class MetricsServer:
                 for listener in self._listeners.values():
                     self._nursery.start_soon(self._accept, *listener)
                 await self._wanted.wait()
-                await (await self._shown()).record(lambda: bool(self._listeners))
+                await self._faults.keep_running("Recording the dashboard's history", self._record)
         finally:
             self._nursery = None
             self.stop_listening(list(self._listeners))
 
+    async def _record(self) -> None:
+        await (await self._shown()).record(lambda: bool(self._listeners))
+
     async def _accept(self, listener: trio.SocketListener, scope: trio.CancelScope) -> None:
-        with scope:
+        with scope, self._faults.contained("Accepting HTTP connections"):
             await trio.serve_listeners(self._serve, [listener], handler_nursery=self._nursery)
 
     # ---- answering
@@ -80,14 +86,18 @@ class MetricsServer:
     async def _serve(self, stream: trio.SocketStream) -> None:
         self._connections += 1
         try:
-            async with stream:
-                await serve(stream, partial(self._answer, stream.socket.getpeername()))
-        except (trio.BrokenResourceError, OSError):
-            pass  # the peer has disconnected
+            with self._faults.contained("An HTTP connection"), suppress(trio.BrokenResourceError, OSError):
+                async with stream:
+                    await serve(stream, partial(self._answer, stream.socket.getpeername()))
         finally:
             self._connections -= 1
 
     async def _answer(self, peer: object, request: h11.Request) -> Answer:
+        with self._faults.contained("An HTTP request"):
+            return await self._route(peer, request)
+        return refusal(500, "Internal error: see the server log.")
+
+    async def _route(self, peer: object, request: h11.Request) -> Answer:
         if self._connections > CONNECTIONS_MAX:
             return refusal(503, "Too many connections.", last=True)
         if self._denies(peer):

@@ -14,6 +14,8 @@ from typing import Final
 import trio
 from trio.lowlevel import Abort, RunVar, Task
 
+from shardkv.errors import FAULTS
+
 #: Jobs that are due within this many seconds are called together.
 _TOLERANCE: Final = 0.0005
 
@@ -23,7 +25,7 @@ class _Job:
     call: Callable[[], object]
     interval: float  #: infinite for an alarm
     due: float = 0.0
-    error: Exception | None = None
+    error: BaseException | None = None
 
     def schedule(self, now: float, shortest: float) -> None:
         interval = max(self.interval, shortest)
@@ -32,7 +34,7 @@ class _Job:
     def finishes(self) -> bool:
         try:
             return bool(self.call())
-        except Exception as error:
+        except FAULTS as error:
             self.error = error  # raised in the task that waits
             return True
 

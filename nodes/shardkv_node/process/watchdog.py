@@ -57,6 +57,7 @@ class Watchdog:
             faulthandler.cancel_dump_traceback_later()
             if self._stacks is not None:
                 self._stacks.close()
+                self._stacks = None
 
     def _reset_timer(self) -> None:
         """Reset the timer, if a period is set."""

@@ -96,7 +96,7 @@ class Proxying:
         try:
             plan = self._planner.request(session, command, words, partial(self._watches, session))
         except ReplyError as error:
-            return error
+            return error.as_reply()
         if plan is None:
             return refusal
         self._forward(session, command, words, plan)

@@ -11,6 +11,7 @@ from functools import lru_cache
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from ...errors import FAULTS
 from ...values.corruption import Malformed
 from . import opcodes
 from .events import ModuleAux
@@ -237,7 +238,7 @@ def encode(value: Any, out: list[bytes], packing: Packing, key: bytes, whole: bo
 def _save(saved: Any, out: Writer) -> None:
     try:
         saved.save(out)
-    except Exception as error:  # a module's code
+    except FAULTS as error:  # a module's code
         raise SaveError(f"{type(saved).__name__}.save raised {error!r}") from error
 
 
@@ -264,7 +265,7 @@ def load_fields(load: Callable[[Reader, int], T], source: Reader, version: int) 
         loaded = load(source, version)
     except (Malformed, Short, EmptyValue):
         raise
-    except Exception as error:  # a module's code
+    except FAULTS as error:  # a module's code
         raise Malformed(f"{load.__qualname__} raised {error!r}") from None
     source.end()
     return loaded

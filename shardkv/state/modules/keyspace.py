@@ -16,13 +16,13 @@ from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ..batch_time import BatchTime
 from ..dispatch import Commands
+from ..faults import contained
 from ..keys.databases import Databases
 from ..keys.expiration import Expiring
 from ..keys.maxmemory import MemoryLimit
 from ..session import Session
 from ..sharding.sharding import Sharding
 from ..world import World
-from .faults import FAULTS, log_fault
 from .shards import replies_of, send_to_shards
 
 T = TypeVar("T", bound=Table)
@@ -81,7 +81,10 @@ class Keyspace:
 
     def follow(self, prefixes: Iterable[bytes]) -> None:
         """Report every change of keys with one of these prefixes to ``Service.changed``. Replaces earlier prefixes."""
-        self.prefixes = tuple(dict.fromkeys(prefixes))
+        prefixes = tuple(dict.fromkeys(prefixes))
+        if any(type(prefix) is not bytes for prefix in prefixes):
+            raise TypeError("follow takes a list of prefixes as bytes")
+        self.prefixes = prefixes
         self._on_follow()
 
     def follow_type(self, kind: type) -> None:
@@ -181,10 +184,8 @@ class Keyspace:
     def _ask_shards(self, words: list[bytes], then: Callable[[list[Any] | ReplyError], None]) -> None:
 
         def answered(result: bytes | None) -> None:
-            try:
+            with contained(self._world.log, "A service that asked all shards"):
                 then(replies_of(result))
-            except FAULTS as error:
-                log_fault(self._world.log, "A service that asked all shards", error)
 
         db = self._databases.open(0)
         if self._sharding.sharded:

@@ -15,11 +15,11 @@ from ...persist.rdb.faults import Short
 from ...persist.rdb.module_codec import Reader, encode_aux, load_fields, not_loaded
 from ...values.corruption import Malformed
 from ..batch_time import BatchTime
+from ..faults import FAULTS, log_fault
 from ..keys.databases import Databases
 from ..observers.interests import Interest, Interests
 from ..readiness import Readiness
 from ..world import World
-from .faults import FAULTS, log_fault
 from .keyspace import Keyspace
 from .service import Service
 
@@ -178,7 +178,10 @@ class Services:
             if kind is None:
                 raise Malformed(not_loaded(record.name))
             if kind not in found:
-                found[kind] = kind(self._new_keyspace())
+                try:
+                    found[kind] = kind(self._new_keyspace())
+                except FAULTS as error:
+                    raise Malformed(f"{kind.__name__}() raised {error!r}") from None
             try:
                 load_fields(found[kind].load, Reader(record.fields), record.version)
             except Short:

@@ -18,6 +18,7 @@ from ...resp.replies import NO_REPLY
 from ..batch_time import BatchTime
 from ..call import Call, restore_call, switch_call
 from ..clients.access_control import Access
+from ..faults import FAULTS, log_fault
 from ..readiness import Readiness
 from ..replication.propagation import Propagation
 from ..replication.redirection import belongs_to_primary
@@ -58,6 +59,7 @@ class Waiting:
         "_statistics",
         "_time",
         "_world",
+        "after_fault",
         "ready",
     )
 
@@ -91,6 +93,7 @@ class Waiting:
         self._begun = 0  #: a sequence number that orders equal deadlines
         self._deadlines: list[tuple[int, int, Session, Blocked]] = []
         self.ready: dict[tuple[int, bytes], None] = {}
+        self.after_fault: Callable[[], None] = lambda: None  #: propagates what an attempt that raised has changed
 
     def __len__(self) -> int:
         return len(self._blocked)
@@ -237,6 +240,11 @@ class Waiting:
             reply = self._access.refuse(session, blocked.command, blocked.words) or blocked.attempt(ctx)
         except ReplyError as error:
             reply = error.as_reply()
+        except FAULTS as error:  # it concerns this client, not the one whose write is being served
+            log_fault(self._world.log, f"The blocked command '{blocked.command.name}'", error)
+            self._statistics.stats.unexpected_errors += 1
+            self.after_fault()
+            reply = ReplyError("ERR internal error")
         seconds = self._time.stopwatch() - started
         blocked.spent += seconds
         if reply is not None:

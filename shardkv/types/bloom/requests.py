@@ -114,7 +114,7 @@ def add_items(ctx: Context, words: list[bytes], first: int, add: Callable[[bytes
         if not replies:
             raise
         done = words[: first + len(replies)]
-        replies.append(error)
+        replies.append(error.as_reply())
     ctx.touch(words[1], None)
     if done is not words or ctx.effects:
         ctx.replicate(*done)

@@ -8,8 +8,9 @@ from .access import plain, text_of
 from .codec import dumps, loads
 from .document import Document
 from .paths import Path, path_of
+from .replies import MAX_REPLY_DEPTH
 
-__all__ = ["Document", "Path", "compile_path", "dumps", "select", "select_texts"]
+__all__ = ["MAX_REPLY_DEPTH", "Document", "Path", "compile_path", "dumps", "select", "select_texts"]
 
 
 def compile_path(text: bytes) -> Path:

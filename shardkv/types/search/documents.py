@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from shardkv.errors import ReplyError
-from shardkv.types.json.api import Document, compile_path, dumps, select, select_texts
+from shardkv.types.json.api import MAX_REPLY_DEPTH, Document, compile_path, dumps, select, select_texts
 from shardkv.values.corruption import DamagedValue
 from shardkv.values.hashes import HashValue
 
@@ -120,11 +120,14 @@ def scalar(value: Any) -> bytes | float | None:
     return None if value is None else dumps(value)
 
 
-def _as_reply(value: Any) -> Any:
+def _as_reply(value: Any, depth: int = MAX_REPLY_DEPTH + 1) -> Any:
+    """The list of a path's matches as nested maps and arrays."""
+    if isinstance(value, dict | list) and not depth:
+        raise ReplyError(f"ERR the reply would have more than {MAX_REPLY_DEPTH} levels of nesting")
     if isinstance(value, dict):
-        return {scalar(name): _as_reply(member) for name, member in value.items()}
+        return {scalar(name): _as_reply(member, depth - 1) for name, member in value.items()}
     if isinstance(value, list):
-        return list(map(_as_reply, value))
+        return [_as_reply(member, depth - 1) for member in value]
     if isinstance(value, bool):
         return int(value)
     return scalar(value) if isinstance(value, str) else value

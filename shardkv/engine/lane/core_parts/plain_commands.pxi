@@ -86,7 +86,7 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
     try:
         reply = known.run(lane.context, words)
     except ReplyError as error:
-        reply = error
+        reply = error.as_reply()
         failed = True
     finally:
         if known.scripted:

@@ -73,7 +73,7 @@ def incrby(ctx: Context, words: list[bytes]) -> Reply:
         for item, word in zip(words[2::2], words[3::2], strict=True):
             replies.append(top.add(item, parse_int_or(word, _BAD_INCREMENT, 0, MAX_INCREMENT)))
     except ReplyError as error:
-        replies.append(error)
+        replies.append(error.as_reply())
     ctx.touch(words[1], None)
     return replies
 

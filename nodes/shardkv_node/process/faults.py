@@ -1,0 +1,63 @@
+"""What an unexpected exception does to a node, by where it is raised.
+
+- In a request: that request fails (``Connections.report_bug``, ``shardkv.module.isolation``).
+- In a side task or callback, which decides nothing about the data: it is logged here, and the task starts again.
+- In a task that keeps data safe (the AOF, replication, the cluster's state): the node logs it and stops.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import Final
+
+import trio
+
+from shardkv.state.faults import FAULTS, log_fault
+
+from . import clock
+
+#: The pause before a side task starts again.
+RESTART_SECONDS: Final = 0.1
+#: The same kind of fault in the same place is logged once in this time.
+QUIET_SECONDS: Final = 60.0
+
+
+class Faults:
+    """Contains the faults of one node's side tasks and callbacks."""
+
+    def __init__(self, log: Callable[[str, str], None]) -> None:
+        self._log = log
+        self._logged: dict[tuple[str, type], float] = {}
+
+    @contextmanager
+    def contained(self, what: str) -> Iterator[None]:
+        """Log a fault of the block and go on after it."""
+        try:
+            yield
+        except FAULTS as error:
+            self.report(what, error)
+
+    def report(self, what: str, error: BaseException) -> None:
+        """Log a fault that the caller has caught."""
+        kind, now = (what, type(error)), clock.stopwatch()
+        if kind not in self._logged or now >= self._logged[kind] + QUIET_SECONDS:
+            self._logged[kind] = now
+            log_fault(self._log, what, error)
+
+    def start(self, nursery: trio.Nursery, what: str, task: Callable[..., Awaitable[None]], *arguments: object) -> None:
+        """Start a side task."""
+        nursery.start_soon(partial(self.keep_running, what, task, *arguments), name=what)
+
+    async def keep_running(self, what: str, task: Callable[..., Awaitable[None]], *arguments: object) -> None:
+        """Run a side task until it returns or is cancelled, and again after each fault."""
+        while True:
+            with self.contained(what):
+                return await task(*arguments)
+            await trio.sleep(RESTART_SECONDS)
+
+    def report_fatal(self, error: BaseException) -> None:
+        """Log why the node stops."""
+        log_fault(self._log, "=== BUG: a task that keeps the data safe", error)
+        self._log("warning", "The state in memory is in doubt, so it is not saved. Exiting; please report this.")
