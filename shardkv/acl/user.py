@@ -86,6 +86,10 @@ class User:
             furthest = max(furthest, refusal)
         return furthest
 
+    def is_granted_by_name(self, command: str) -> bool:
+        """Whether a rule allows this very command, rather than a category that has it."""
+        return any(selector.rules.get(command) for selector in self.selectors)
+
     def reads_every_key_with(
         self, command: str, words: Sequence[bytes], keys: Sequence[Use], channels: Sequence[Use] = ()
     ) -> bool:

@@ -108,6 +108,8 @@ class Command:
     subcommands: dict[bytes, Command] = field(default_factory=dict)
     module: str = ""  #: the name of the module that declares it
     internal: bool = False  #: for other nodes; COMMAND does not list it
+    #: for an internal command: the names of the public ones whose work a request does
+    stands_for: Callable[[list[bytes]], Sequence[str]] = lambda words: ()
     routing_word: int = 0  #: without keys: the position that COMMAND gives to cluster clients that insist on one
     guard: Callable[[Body], Body] = lambda run: run  #: wraps a module's code so that its faults are contained
     # ---- derived once

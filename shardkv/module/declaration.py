@@ -104,7 +104,8 @@ class Module:
         """Declare a command; its arguments, keys and flags follow from the function's signature.
 
         ``spread(arguments, replies)`` makes it run on every shard of a cluster and merges the replies. An ``internal``
-        command is for other nodes, and COMMAND does not list it. ``grammar``, ``raw``, ``keys`` and ``details``
+        command is for other nodes: COMMAND does not list it, and ACL rules treat it as the command that has its name
+        without the underscore. ``grammar``, ``raw``, ``keys`` and ``details``
         (``arity``, ``find_keys``, ``tips`` ...) are those of the core's declarations.
         """
 
@@ -144,6 +145,11 @@ class Module:
             guard = supervised
             self._files[body.__module__] = getattr(body, "__globals__", {})
         command.guard = guard
+        if internal:
+            twins = [
+                other.name for other in self.commands.values() if other.body is command.body and not other.internal
+            ]
+            command.stands_for = lambda words: twins or [command.name.removeprefix("_")]
         feature = command.word.upper() if command.is_write and self.name != RELEASED_MODULE else ""
         command.module, command.internal, command.run = self.name, internal, guard(command.run, feature)
         # Stack dumps of the watchdog and of profilers then name the command.

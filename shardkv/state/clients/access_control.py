@@ -12,7 +12,8 @@ from ...acl.catalog import Catalog
 from ...acl.log import RefusalLog
 from ...acl.selector import Reason
 from ...acl.user import User
-from ...acl.users import Users
+from ...acl.users import DEFAULT, Users
+from ...config.quoting import to_bytes
 from ...declaration.rights import channels_of, keys_of, refusal_text
 from ...declaration.spec import Command
 from ...errors import ReplyError
@@ -114,8 +115,13 @@ class Access:
 
     # ---- permissions
 
-    def refusal(self, user: User, command: Command, words: list[bytes]) -> tuple[Reason, int] | None:
-        """Why a user may not run a request, with the index of the offending argument; or None."""
+    def refusal(
+        self, user: User, command: Command, words: list[bytes], *, link: bool = False
+    ) -> tuple[Reason, int] | None:
+        """Why a user may not run a request, with the index of the offending argument; or None. ``link``: the connection
+        has introduced itself as those between nodes do."""
+        if command.internal and not self._admits_internal(user, command, words, link):
+            return Reason.COMMAND, 0
         return user.refuses(
             command.name,
             command.no_auth and not command.module,
@@ -123,6 +129,18 @@ class Access:
             keys_of(command, words),
             channels_of(command, words),
         )
+
+    def _admits_internal(self, user: User, command: Command, words: list[bytes], link: bool) -> bool:
+        """Unless a rule names it, an internal command needs the permissions of the public ones that it stands for. One
+        that begins with an underscore also needs a node's connection and a user that nodes log in as."""
+        if user.unrestricted or user.is_granted_by_name(command.name):
+            return True
+
+        def may_run(name: str) -> bool:
+            return name not in self.users.catalog.names or user.refuses(name, False, words) is None
+
+        is_node = link and (user.name == (to_bytes(self._config.masteruser) or DEFAULT) or may_run("psync"))
+        return (is_node or not command.name.startswith("_")) and all(map(may_run, command.stands_for(words)))
 
     def refuse(self, session: Session, command: Command, words: list[bytes], script: bool = False) -> ReplyError | None:
         """The NOPERM error for a request, or None. A denial is logged."""
@@ -143,7 +161,7 @@ class Access:
         user = session.user
         if user is None or user.unrestricted:
             return None
-        refused = self.refusal(user, command, words)
+        refused = self.refusal(user, command, words, link=session.knows_cluster)
         if refused is not None:
             reason, at = refused
             blamed = command.name.encode() if reason is Reason.COMMAND else words[at]

@@ -7,7 +7,7 @@ may have missed some, so it fetches ``_FT.DEFINITIONS`` when it joins and before
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import wraps
 from typing import Any, Final, TypeAlias
 
@@ -55,13 +55,26 @@ def _broadcast(words: list[bytes]) -> Steps[Reply]:
     return max(replies) if isinstance(replies[0], int) else OK
 
 
-def _between_nodes(name: str, flags: Flags, arity: int) -> Callable[[Body], Body]:
+def _between_nodes(
+    name: str, flags: Flags, arity: int, stands_for: Callable[[list[bytes]], Sequence[str]] = lambda words: ()
+) -> Callable[[Body], Body]:
     """These can do what any definition command can, so +@search alone does not allow them."""
     acl = ("admin", "dangerous", "slow", *["write"] * (Flags.WRITE in flags))
-    return module.command(name, flags=flags, arity=arity, raw=True, internal=True, category="", acl=acl)
+
+    def declare(body: Body) -> Body:
+        module.command(name, flags=flags, arity=arity, raw=True, internal=True, category="", acl=acl)(body)
+        module.commands[name.lower()].stands_for = stands_for
+        return body
+
+    return declare
 
 
-@_between_nodes("_FT.DEFINE", WRITES, -3)
+def _wrapped_command(words: list[bytes]) -> Sequence[str]:
+    command = module.commands.get(shown(words[1]).lower())
+    return () if command is None else command.stands_for(words[1:]) or [command.name]
+
+
+@_between_nodes("_FT.DEFINE", WRITES, -3, _wrapped_command)
 def define(ctx: Context, words: list[bytes]) -> Reply:
     """Runs a command that changes definitions on this node only."""
     request = words[1:]
@@ -77,7 +90,7 @@ def _requests(ctx: Context) -> list[list[bytes]]:
     return [*ctx.service(Indexes).rewrite(), *ctx.service(Dictionaries).rewrite()]
 
 
-@_between_nodes("_FT.DEFINITIONS", READS, 1)
+@_between_nodes("_FT.DEFINITIONS", READS, 1, lambda words: ("ft.info", "ft.syndump", "ft.dictdump"))
 def definitions(ctx: Context, words: list[bytes]) -> Reply:
     """Returns the requests that recreate this node's definitions, for _FT.ADOPT."""
     return packb(_requests(ctx))
@@ -112,5 +125,5 @@ def in_use(ctx: Context, words: list[bytes]) -> Reply:
 def expire(ctx: Context, words: list[bytes]) -> Reply:
     """Drops those of the temporary indexes that are still idle on this node, with their documents."""
     for name in filter(ctx.service(Indexes).is_idle, words[1:]):
-        ctx.call([b"FT._DROPINDEXIFX", name, b"DD"])
+        ctx.commands.run_inside([b"FT._DROPINDEXIFX", name, b"DD"])
     return OK
