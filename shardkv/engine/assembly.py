@@ -70,7 +70,7 @@ def assemble(
     ctx.config, ctx.world, ctx.rng, ctx.modules = config, world, rng, modules
     ctx.readiness = readiness = Readiness(config, world)
     ctx.time = time = BatchTime(world, call, readiness, stopwatch)
-    ctx.sharding = sharding = Sharding(world, readiness, time)
+    ctx.sharding = sharding = Sharding(config, world, readiness, time)
     time.on_lease_over = sharding.lease_over
 
     # Data that several parts share.

@@ -42,8 +42,8 @@ class Names:
         for old, new in renames.items():
             if new:
                 commands[new] = commands[new.upper()] = table.spellings[old]
-            elif b"_" + old not in renames and commands.pop(b"_" + old, None):  # its internal form goes with it
-                del commands[b"_" + old.upper()]
+            elif b"_" + old not in renames and b"_" + old in commands:  # its internal form goes with it
+                del commands[b"_" + old], commands[b"_" + old.upper()]
 
     def look_up(self, words: list[bytes]) -> Command | None:
         """The command of a request, its subcommand if it is a container; None if there is none."""

@@ -14,6 +14,7 @@ from ..access import Access, access_options, json_option
 from ..address import Address, address_word
 from ..exits import OK, PROBLEM, run
 from ..render import emit, errors_as_json, node_document, nodes_table, show
+from .definitions import Comparison, compare
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
 
@@ -132,6 +133,15 @@ def missing_modules(seen: Survey) -> Iterator[Finding]:
             yield Finding("modules", text, (str(node.address),), serious=False)
 
 
+def differing_definitions(comparison: Comparison) -> Iterator[Finding]:
+    """Shards whose indexes, aliases, dictionaries or functions are not the cluster's."""
+    for address, text in comparison.differences():
+        yield Finding("definitions", text, (str(address),))
+    for address, error in list(comparison.denied.items())[:1]:
+        text = f"search definitions and functions were not compared: {address} answered {error}"
+        yield Finding("definitions", text, tuple(map(str, comparison.denied)), serious=False)
+
+
 def shards_without_replicas(seen: Survey) -> Iterator[Finding]:
     """A primary without a replica where others have some: its slots go down with it."""
     copies = replicas_of(seen)
@@ -183,14 +193,15 @@ def document(seen: Survey, findings: list[Finding]) -> dict[str, Any]:
 def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> None:
     """Verify that the cluster of HOST:PORT is healthy and that its nodes agree.
 
-    Checks that every slot has exactly one primary, all nodes are reachable and agree, and no slot is open. Exit code 0:
-    healthy; 1: problems found, or the node is unreachable.
+    Checks that every slot has exactly one primary, all nodes are reachable and agree, no slot is open, and all shards
+    have the same search definitions and functions. Exit code 0: healthy; 1: problems found, or the node is unreachable.
     """
     if dry_run and not as_json:
         click.echo("A check changes nothing, with or without --dry-run.", err=True)
     with errors_as_json(as_json, command="check", address=str(address), ok=False):
         seen = run(lambda: survey(address, access))
-    findings = examine(seen)
+        comparison = run(lambda: compare(seen, access))
+    findings = sorted([*examine(seen), *differing_definitions(comparison)], key=lambda finding: not finding.serious)
     problems = sum(finding.serious for finding in findings)
     if as_json:
         emit(document(seen, findings))

@@ -4,6 +4,8 @@ If a slot is open on both source and target, its migration is finished. If it is
 If it is open only on the target, its keys are moved back to the owner first. If several nodes import a slot, the move
 to the last one is finished, and that node also gets the others' keys. An unassigned slot goes to the primary that has
 keys in it, or to the one with the fewest slots.
+
+Shards whose search definitions or functions differ get the latest version of each (``definitions.py``).
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ from ..access import Access
 from ..address import Address, address_word
 from ..exits import run
 from ..render import Progress, errors_as_json
+from . import definitions
 from .change_options import changing_options, confirmed, primaries_of, print_lines
 from .members import finish
 from .moving import Mover
@@ -123,19 +126,23 @@ async def _best_owner(mover: Mover, slot: int, heads: Sequence[NodeReport]) -> N
 @click.argument("address", type=address_word, metavar="HOST:PORT")
 @changing_options
 def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
-    """Fix open and uncovered slots in the cluster of HOST:PORT, for example after an interrupted migration."""
+    """Fix open and uncovered slots in the cluster of HOST:PORT, for example after an interrupted migration, and give
+    all shards the same search definitions and functions."""
     with errors_as_json(as_json, command="fix", result="failed"):
         seen = run(lambda: survey(address, access))
         todo = repairs(seen)
-        if not todo:
+        differences = [text for _, text in run(lambda: definitions.compare(seen, access)).differences()]
+        if not todo and not differences:
             finish("fix", "nothing to do", as_json, "Nothing to fix.", repairs=[])
             return
-        count = len({repair.slot for repair in todo})
+        counts = {"slot(s)": len({repair.slot for repair in todo}), "definition(s)": len(differences)}
+        count = " and ".join(f"{number} {what}" for what, number in counts.items() if number)
+        listed = [*map(str, todo), *differences]
         if not as_json or not (yes or dry_run):
-            shown = [f"  {repair}" for repair in todo]
-            print_lines(as_json, f"{count} slot(s) to fix:", *shown[:40], *(["  ..."] if len(shown) > 40 else []))
+            shown = [f"  {line}" for line in listed]
+            print_lines(as_json, f"{count} to fix:", *shown[:40], *(["  ..."] if len(shown) > 40 else []))
         if dry_run:
-            finish("fix", "planned", as_json, "Nothing was changed (--dry-run).", repairs=[str(r) for r in todo])
+            finish("fix", "planned", as_json, "Nothing was changed (--dry-run).", repairs=listed)
             return
         confirmed("Fix them?", yes=yes)
 
@@ -148,4 +155,6 @@ def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: boo
                         progress.update("Slots fixed", done, len(todo))
 
         run(go)
-    finish("fix", "done", as_json, f"{count} slot(s) fixed.", repairs=[str(repair) for repair in todo])
+        if differences:
+            run(lambda: definitions.repair(seen, access))
+    finish("fix", "done", as_json, f"{count} fixed.", repairs=listed)

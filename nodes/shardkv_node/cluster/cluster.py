@@ -36,11 +36,11 @@ from ..process import clock
 from ..process.periodic import repeat, still_idle
 from .bus import Bus
 from .bus_links import BusLimits
+from .definition_sync import DefinitionSync
 from .driver import ClusterDriver
 from .name_servers import NameServers
 from .nodes_file import NodesFile
 from .proxy import RequestForwarder
-from .search_definitions import SearchDefinitions
 from .settings import settings_of
 from .slot_deletion import SlotDeleter
 from .slot_imports import SlotImports
@@ -140,7 +140,7 @@ class ClusterNode:
             tls=lambda: self._tls if self._config.tls_cluster else None,
             log=self._log,
         )
-        self._search = SearchDefinitions(self._engine, self._forwarder, lambda: self.view, self.flush_woken)
+        self._definitions = DefinitionSync(self._engine, self._forwarder, lambda: self.view, self.flush_woken)
         self._engine.join_cluster(self, self._forwarder)
         self._engine.sharding.proxying = self._config.cluster_proxy
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
@@ -184,7 +184,7 @@ class ClusterNode:
             nursery.start_soon(self._dropping.run)
             nursery.start_soon(self._forwarder.run)
             nursery.start_soon(self._names.run)
-            nursery.start_soon(self._search.run)
+            nursery.start_soon(self._definitions.run)
             task_status.started()
 
     def _report_progress(self) -> None:
@@ -267,7 +267,7 @@ class ClusterNode:
         # still being imported.
         shard = view.my_shard_primary.id
         self._engine.end_shard_channels(lambda slot: view.owners[slot] == shard or slot in view.importing)
-        self._search.view_changed(view)
+        self._definitions.view_changed(view)
 
     def _begin_demotion(self) -> None:
         """Stop the writes that routing does not redirect. ``Follow`` waits for nodes.conf, and would discard them."""
@@ -412,6 +412,8 @@ class ClusterNode:
         if isinstance(order, ResetNode) and was_replica and not isinstance(reply, ReplyError):
             self._file.settle()  # it stops replicating now
             self._engine.keys.empty()  # its keys were another node's
+        if isinstance(order, ResetNode) and not isinstance(reply, ReplyError):
+            self._engine.sharding.revisions.clear()  # they mean nothing in another cluster
         return reply
 
     @property
@@ -467,7 +469,7 @@ class ClusterNode:
     def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
         """Start to receive slots by an atomic migration."""
         self._jobs.begin_import(session, self._imports.admit(name, slots), source, slots)
-        self._search.view_changed(self.view, importing=True)
+        self._definitions.view_changed(self.view, importing=True)
 
     def import_of(self, session: Session) -> SlotJob:
         return self._jobs.import_of(session)

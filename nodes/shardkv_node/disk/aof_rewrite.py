@@ -10,6 +10,7 @@ import errno
 import os
 from collections.abc import Callable
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -17,6 +18,7 @@ from shardkv.engine.engine import Engine
 from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.rewriting import CommandSnapshot
 from shardkv.persist.aof.state import REWRITING_CHILD
+from shardkv.state.sharding.revisions import replicated
 
 from ..process import clock
 from .aof_files import AofFolder
@@ -158,11 +160,13 @@ class AofRewriter:
         if config.aof_use_rdb_preamble:
             return self._snapshots.snapshot(for_log=True)
         seconds = clock.unix_ms() // 1000 if config.aof_timestamp_enabled else None
+        revisions = self._engine.sharding.revisions
+        revising = [replicated(revisions.packed(clock.unix_ms()))] if revisions else []
         return CommandSnapshot(
             self._engine.keys.databases,
             self._engine.scripts.library_codes(),
             seconds,
-            self._engine.keys.services.requests(),
+            chain(self._engine.keys.services.requests(), revising),
         )
 
     def write_base(self, path: Path, base: Snapshot | CommandSnapshot, report: Report | None = None) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from shardkv.cluster.definitions import Definitions
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
@@ -13,6 +14,7 @@ from shardkv.keyspace.database import Database
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.proof import RdbProof
+from shardkv.state.sharding.revisions import FIELD
 from shardkv.values.corruption import Malformed
 
 #: Bytes per step, which takes about ten milliseconds.
@@ -74,6 +76,7 @@ def restore_definitions(
     """Install a snapshot's functions. ``flush`` removes the existing ones first; ``replace`` overwrites those of the
     same name. Module data takes effect with ``Services.loaded``. On RdbFault nothing is changed."""
     try:
+        revisions = stored_revisions(loader) if isinstance(loader, RdbLoader) else None
         services = engine.keys.services.read(loader.module_data, engine.modules.tables.services)
         engine.scripts.restore_libraries(loader.libraries, flush=flush, replace=replace, patient=True)
     except ReplyError as error:
@@ -81,8 +84,15 @@ def restore_definitions(
         raise RdbFault(loader.offset, f"one of its function libraries cannot be loaded: {reason}") from None
     except Malformed as malformed:
         raise RdbFault(loader.offset, str(malformed)) from None
-    if isinstance(loader, RdbLoader):
+    if revisions is not None:
         engine.keys.services.stage(services)
+        engine.sharding.revisions.clear()
+        engine.sharding.revisions.update(revisions.entries)
+
+
+def stored_revisions(loader: RdbLoader) -> Definitions:
+    """The revisions of a snapshot's definitions. Raises Malformed."""
+    return Definitions.unpack(loader.remarks[FIELD]) if FIELD in loader.remarks else Definitions({})
 
 
 def load_aside(path: Path, config: Config, now: int, served: bytearray) -> tuple[RdbLoader, dict[int, Database]]:

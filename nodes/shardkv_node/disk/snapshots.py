@@ -21,6 +21,7 @@ from shardkv.persist.loading import LoadProgress
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.writer import Snapshot
+from shardkv.state.sharding.revisions import FIELD
 from shardkv.state.versions import REDIS_VERSION
 
 from ..process import clock, process
@@ -36,6 +37,7 @@ from .loading import (
     open_snapshot,
     restore_definitions,
     size_of,
+    stored_revisions,
 )
 from .saving_child import Children, Outcome, Report
 from .snapshot_files import temporary_path, write_file
@@ -96,6 +98,9 @@ class Snapshots:
             *self.replication_remarks(),
             (b"aof-base", b"%d" % for_log),
         ]
+        revisions = self._engine.sharding.revisions
+        if revisions and not without_data:
+            remarks.append((FIELD, revisions.packed(clock.unix_ms())))
         databases = [] if without_data else self._engine.keys.databases
         libraries = [] if without_functions else self._engine.scripts.library_codes()
         stepwise = config.rdb_key_save_delay != 0
@@ -244,6 +249,8 @@ class Snapshots:
             finally:
                 gc.enable()
                 gc.freeze()
+        if not self.is_replica():  # a replica gets what it has missed from its primary
+            engine.sharding.revisions.saved_at = stored_revisions(loader).saved_at
         engine.end_loading()
         self._loaded(loader)
         self._log("notice", f"DB loaded from disk: {clock.stopwatch() - started:.3f} seconds")

@@ -7,10 +7,11 @@ this module.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from ...resp.reply_cutter import elements, text_of
+from ..nodes import UNKNOWN_YET
 from ..view import ClusterView
 from .division import Words, first_error, join_array, join_counts
 from .remote_requests import Plan, RemoteRequest
@@ -68,9 +69,16 @@ def shard_slots(view: ClusterView) -> list[int]:
     return [(node.slots & -node.slots).bit_length() - 1 for node in view.nodes.values() if node.slots]
 
 
-def everywhere(words: Words, views: Views, *, repeatable: bool) -> Plan:
+def to_spares(requests: Sequence[Words], view: ClusterView) -> list[RemoteRequest]:
+    """A change for the primaries without slots, which may be importing their first. Their replies do not count."""
+    spares = (node for node in view.nodes.values() if node.is_primary and not (node.slots or node.flags & UNKNOWN_YET))
+    return [RemoteRequest(requests, node=node.id, repeatable=True, owed=True) for node in spares]
+
+
+def everywhere(words: Words, views: Views, *, repeatable: bool, spares: bool = False) -> Plan:
     """Send to every shard; return their common reply or an error."""
-    replies = yield [RemoteRequest((words,), slot, repeatable=repeatable) for slot in shard_slots(views())]
+    owners = [RemoteRequest((words,), slot, repeatable=repeatable) for slot in shard_slots(views())]
+    replies = (yield owners + (to_spares((words,), views()) if spares else []))[: len(owners)]
     return first_error(replies) or replies[0]
 
 

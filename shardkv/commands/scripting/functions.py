@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any, Final
 
+from ...cluster.definitions import Kind
 from ...declaration.flags import AtIndex, Flags, KeyNum, KeySpec, KeyUse
 from ...declaration.grammar import Arg, flag, integer, key, maybe, one_of, value
 from ...declaration.spec import command, container
@@ -65,6 +68,18 @@ def fcall_ro(ctx: Context, words: list[bytes]) -> Any:
 container("FUNCTION", group="scripting", since="7.0.0", doc="A container for function commands.")
 
 
+@contextmanager
+def _changing_libraries(ctx: Context) -> Iterator[None]:
+    """Unless the body raises, propagate the request and count a revision of each library that has changed."""
+    before = dict(ctx.scripts.store.registry.libraries)
+    yield
+    after = ctx.scripts.store.registry.libraries
+    for name, library in (before | after).items():
+        if name not in before or name not in after or before[name].code != library.code:
+            ctx.sharding.revisions.count(Kind.LIBRARY, name, exists=name in after)
+    ctx.dirty += 1
+
+
 @command(
     "FUNCTION LOAD",
     maybe(flag("REPLACE")),
@@ -84,9 +99,8 @@ def function_load(ctx: Context, words: list[bytes]) -> bytes:
         if word.upper() != b"REPLACE":
             raise ReplyError(f"ERR Unknown option given: {word.decode('utf-8', 'surrogateescape')}")
         replace = True
-    name = ctx.scripts.load_library(code, replace=replace)
-    ctx.dirty += 1
-    return name
+    with _changing_libraries(ctx):
+        return ctx.scripts.load_library(code, replace=replace)
 
 
 @command(
@@ -99,9 +113,9 @@ def function_load(ctx: Context, words: list[bytes]) -> bytes:
 )
 def function_delete(ctx: Context, name: bytes) -> Simple:
     """Deletes a library and its functions."""
-    if not ctx.scripts.store.registry.remove(name):
-        raise ReplyError("ERR Library not found")
-    ctx.dirty += 1
+    with _changing_libraries(ctx):
+        if not ctx.scripts.store.registry.remove(name):
+            raise ReplyError("ERR Library not found")
     return OK
 
 
@@ -121,8 +135,8 @@ def function_flush(ctx: Context, words: list[bytes]) -> Simple:
         raise WrongSubcommand("FUNCTION", words[1])
     if len(words) == 3 and words[2].upper() not in (b"ASYNC", b"SYNC"):
         raise ReplyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
-    ctx.scripts.flush_functions()
-    ctx.dirty += 1
+    with _changing_libraries(ctx):
+        ctx.scripts.flush_functions()
     return OK
 
 
@@ -213,8 +227,8 @@ def function_restore(ctx: Context, words: list[bytes]) -> Simple:
         raise ReplyError(f"ERR {malformed}") from None
     if codes is None:
         raise ReplyError("ERR DUMP payload version or checksum are wrong")
-    ctx.scripts.restore_libraries(codes, flush=policy == b"FLUSH", replace=policy == b"REPLACE")
-    ctx.dirty += 1
+    with _changing_libraries(ctx):
+        ctx.scripts.restore_libraries(codes, flush=policy == b"FLUSH", replace=policy == b"REPLACE")
     return OK
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
+from ...cluster.definitions import Definitions
 from ...declaration.flags import Doc, Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.spec import command
@@ -14,6 +15,8 @@ from ...replication.replica import READS, READS_EXTENDED
 from ...resp.numbers import parse_int, parse_int_or
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ...state.context import Context
+from ...state.sharding import revisions
+from ...values.corruption import Malformed
 from .debug import debug
 
 _FOLLOW: Final = Flags.ADMIN | Flags.NO_ASYNC_LOADING | Flags.NOSCRIPT | Flags.STALE
@@ -171,6 +174,8 @@ def replconf(ctx: Context, words: list[bytes]) -> Any:
     replication = ctx.replication
     for at in range(1, len(words), 2):
         name, text = words[at].lower(), words[at + 1]
+        if name == b"ack" and ctx.session.is_primary and words[at + 2 : at + 3] == [revisions.FIELD]:
+            return _set_revisions(ctx, words)
         if name == b"ack":
             return _acknowledged(ctx, words, at)
         if name == b"getack":
@@ -197,6 +202,17 @@ def _acknowledged(ctx: Context, words: list[bytes], at: int) -> Any:
             replication = ctx.replication
             replication.downstream.introduce(ctx.session).copy = (node, life)
         ctx.replication.acks.acknowledged(ctx.session, offset, logged)
+    return NO_REPLY
+
+
+def _set_revisions(ctx: Context, words: list[bytes]) -> Any:
+    """See ``revisions.replicated``."""
+    try:
+        ctx.sharding.revisions.update(Definitions.unpack(words[-1]).entries)
+    except Malformed as malformed:
+        raise ReplyError(f"ERR {malformed}") from None
+    ctx.propagate()
+    ctx.replicate(*words)
     return NO_REPLY
 
 

@@ -10,6 +10,7 @@ from ...errors import ReplyError, SyntaxFault
 from ...keyspace.database import Database
 from ...resp.replies import NO_REPLY, OK, Reply, Simple, Verbatim
 from ...state.context import Context
+from ...state.sharding.definitions import note_flush
 from ..clients.connection import database_index
 from .info.info import render
 
@@ -80,6 +81,8 @@ def flushall(ctx: Context, words: list[bytes]) -> Simple:
 
 def _invalidate_flushed(ctx: Context, words: list[bytes], database: Database | None) -> None:
     """Invalidate watched and tracked keys. For a synchronous flush the caller's invalidation precedes the reply."""
+    if database is None or database.index == 0:
+        note_flush(ctx)
     ctx.keys.flushed(database)
     lazy = ctx.config.lazyfree_lazy_user_flush if len(words) == 1 else words[1].upper() == b"ASYNC"
     if not ctx.inside and not lazy:

@@ -101,7 +101,7 @@ class Planner:
             return plans.random_key(words, views, self._ctx.rng)
         if name == "script|exists":
             return plans.known_scripts(words, views)
-        return plans.everywhere(words, views, repeatable=name.startswith("script"))
+        return plans.everywhere(words, views, repeatable=name.startswith("script"), spares=name.startswith("function"))
 
     def _spread(
         self,

@@ -260,7 +260,7 @@ cdef class Keyspace(Output):
         cdef bytes prefix
         for prefix in self.followed:
             if len(prefix) <= len(key) and memcmp(<char *>key, <char *>prefix, len(prefix)) == 0:
-                (<object>self.db).feed.add((<object>self.db).index, key)
+                (<object>self.db).feed.changed((<object>self.db).index, key)
                 break
         return 0
 

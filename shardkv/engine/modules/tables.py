@@ -14,6 +14,7 @@ from ...config.schema import Line, Option
 from ...declaration.spec import Command
 from ...declaration.table import CommandTable
 from ...module import Module, Service, Value
+from ..cluster.definition_commands import DEFINITIONS, SET_DEFINITIONS
 from .redis_libraries import as_options, counterpart, is_skipped
 from .resolver import ModuleError, anchored, built_in, resolve
 from .shard_command import SHARD, SHARD_PAUSE
@@ -26,7 +27,9 @@ class Tables:
         self.modules: dict[str, Module] = {}
         self.types: dict[str, type[Value]] = {}
         self.services: dict[str, type[Service]] = {}
-        commands: dict[str, Command] = {**TABLE, SHARD.name: SHARD, SHARD_PAUSE.name: SHARD_PAUSE}
+        commands: dict[str, Command] = TABLE | {
+            each.name: each for each in (SHARD, SHARD_PAUSE, DEFINITIONS, SET_DEFINITIONS)
+        }
         options = dict(Config.names)
         for module in modules:
             _add(self.modules, "module", [(module.name, module)])

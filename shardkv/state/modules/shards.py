@@ -18,7 +18,7 @@ from hiredis import Reader
 
 from ...acl.user import User
 from ...cluster.nodes import UNKNOWN_YET, Node
-from ...cluster.proxy.plans import Views, shard_slots
+from ...cluster.proxy.plans import Views, shard_slots, to_spares
 from ...cluster.proxy.remote_requests import Pause, Plan, RemoteRequest
 from ...errors import ReplyError
 from ...resp.encoder import encode_error
@@ -88,9 +88,7 @@ def _write(requests: _Requests, views: Views) -> Plan:
     if error := _error_among(probes):
         return error
     owners = [RemoteRequest(requests, slot, owed=True, all_replies=True) for slot in shard_slots(views())]
-    # Primaries without slots get it too, if they can be reached; their replies do not count.
-    spare = [RemoteRequest(requests, node=n.id, repeatable=True, owed=True) for n in _primaries(views) if not n.slots]
-    received = (yield owners + spare)[: len(owners)]
+    received = (yield owners + to_spares(requests, views()))[: len(owners)]
     return _error_among(received) or _joined(list(map(_Answer.parse, received)))
 
 

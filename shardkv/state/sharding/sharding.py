@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from ...config import Config
 from ...declaration.spec import Command
 from ...keyspace.slots import SLOT_COUNT
 from ..batch_time import BatchTime
@@ -13,6 +14,7 @@ from ..session import Session
 from ..world import World
 from .migrating_keys import MigratingKeys
 from .replica_reads import ReplicaReads
+from .revisions import Revisions
 
 #: Commands that check the user's permissions while they run, like scripts.
 _CHECKS_PERMISSIONS: Final = frozenset({"sort", "sort_ro"})
@@ -21,7 +23,7 @@ _CHECKS_PERMISSIONS: Final = frozenset({"sort", "sort_ro"})
 class Sharding:
     """The slots that this node serves, and its connections to the cluster."""
 
-    def __init__(self, world: World, readiness: Readiness, time: BatchTime) -> None:
+    def __init__(self, config: Config, world: World, readiness: Readiness, time: BatchTime) -> None:
         self._readiness = readiness
         self._time = time
         self.cluster: ClusterPort | None = None
@@ -34,6 +36,7 @@ class Sharding:
         self.hidden: dict[int, bool] = {}  #: slots whose keys are not this node's; see ``Database``
         self.migrating_keys = MigratingKeys(world, self.served, self.configure)
         self.replica_reads = ReplicaReads(readiness)
+        self.revisions = Revisions(config)
 
     def configure(self) -> None:
         """Call after the node has joined a cluster, or a migration has started or ended."""

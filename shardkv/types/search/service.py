@@ -43,12 +43,15 @@ class Indexes(Service, name="ft_index0", version=23):
             index.backlog.start_scan()
         return index
 
-    def drop(self, index: Index) -> None:
-        """Remove an index and its aliases."""
+    def drop(self, index: Index) -> list[bytes]:
+        """Remove an index and its aliases, which are returned."""
         del self.indexes[index.schema.name]
-        self.aliases = {alias: name for alias, name in self.aliases.items() if name != index.schema.name}
+        aliases = self._aliases_of(index.schema.name)
+        for alias in aliases:
+            del self.aliases[alias]
         index.close()
         self._follow()
+        return aliases
 
     def _add(self, schema: Schema) -> Index:
         from .index import Index

@@ -1,8 +1,7 @@
 """How commands reach all shards, and how every node of a cluster gets the same definitions.
 
-A change of an index, alias, synonym or dictionary is sent to all primaries as ``_FT.DEFINE``. A primary without slots
-may have missed some, so it fetches ``_FT.DEFINITIONS`` when it joins and before it imports slots, and runs
-``_FT.ADOPT``.
+A change of an index, alias, synonym or dictionary is sent to all primaries as ``_FT.DEFINE``. How one that has
+missed a change catches up is described in ``shardkv.cluster.definitions``.
 """
 
 from __future__ import annotations
@@ -13,8 +12,10 @@ from typing import Any, Final, TypeAlias
 
 from msgpack import packb, unpackb
 
-from shardkv.module import OK, AskShards, Context, Flags, ReplyError
+from shardkv.cluster.definitions import UNKNOWN, changes, unpack_requests
+from shardkv.module import OK, AskShards, Context, Flags, Malformed, ReplyError
 from shardkv.resp.replies import Reply
+from shardkv.state.sharding.definitions import adopt, entries_of
 
 from ..arguments import Steps, shown
 from ..declaration import READS, WRITES, module
@@ -92,25 +93,24 @@ def _requests(ctx: Context) -> list[list[bytes]]:
 
 @_between_nodes("_FT.DEFINITIONS", READS, 1, lambda words: ("ft.info", "ft.syndump", "ft.dictdump"))
 def definitions(ctx: Context, words: list[bytes]) -> Reply:
-    """Returns the requests that recreate this node's definitions, for _FT.ADOPT."""
+    """Returns the requests that recreate this node's search definitions, for imports and earlier releases."""
     return packb(_requests(ctx))
 
 
-@_between_nodes("_FT.ADOPT", WRITES, 2)
-def adopt(ctx: Context, words: list[bytes]) -> Reply:
-    """Replaces this node's definitions with those of another. No key is deleted."""
+@_between_nodes(
+    "_FT.ADOPT",
+    WRITES,
+    2,
+    lambda words: [name for name, each in module.commands.items() if each.body in _LOCAL_BODIES and not each.internal],
+)
+def adopt_all(ctx: Context, words: list[bytes]) -> Reply:
+    """Replaces this node's search definitions with a reply to _FT.DEFINITIONS. No key is deleted."""
     try:
-        wanted = [
-            [bytes(memoryview(word)) for word in (name, first, *rest)] for name, first, *rest in unpackb(words[1])
-        ]
-    except (ValueError, TypeError):
-        raise ReplyError("ERR invalid definitions") from None
-    if wanted != _requests(ctx):
-        drops = [[b"FT.DROPINDEX", name, b"_FORCEKEEPDOCS"] for name in ctx.service(Indexes).indexes]
-        drops += [[b"FT.DICTDEL", *request[1:]] for request in ctx.service(Dictionaries).rewrite()]
-        for request in drops + wanted:
-            if isinstance(reply := ctx.call([b"_FT.DEFINE", *request]), ReplyError):
-                raise reply
+        wanted = entries_of(unpack_requests(words[1]))
+    except Malformed as malformed:
+        raise ReplyError(f"ERR {malformed}") from None
+    own = entries_of(_requests(ctx))
+    adopt(ctx, changes(own, dict.fromkeys(own, UNKNOWN) | wanted))
     return OK
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from functools import wraps
 from typing import TYPE_CHECKING, Final
 
+from shardkv.cluster.definitions import Kind
 from shardkv.declaration.grammar import block, double, flag, integer, maybe, one_of, value
 from shardkv.module import OK, Context, ReplyError
 from shardkv.resp.replies import Reply, SetReply
@@ -92,6 +93,7 @@ def create(ctx: Context, words: list[bytes]) -> Reply:
     schema = parse_create(words, stored=ctx.obeying or _is_lenient(ctx))
     check_rights(ctx, schema, write=schema.temporary is not None)  # a temporary index takes its documents with it
     indexes.create(schema)
+    ctx.sharding.revisions.count(Kind.INDEX, schema.name)
     first, *additions = requests_of(schema)
     _done(ctx, b"FT._CREATEIFNX", *(first if additions else words)[1:])
     for request in additions:
@@ -121,6 +123,7 @@ def alter(ctx: Context, words: list[bytes]) -> Reply:
         check_widening(index.schema, fields)
     if len(fields) > len(index.schema.fields):
         index.schema.fields = fields
+        ctx.sharding.revisions.count(Kind.INDEX, index.schema.name)
         index.follow_schema(rescan=not skip_scan)
     return _done(ctx, b"FT._ALTERIFNX", *words[1:])
 
@@ -155,7 +158,9 @@ def _drop(ctx: Context, words: list[bytes], deletes: bool) -> Steps[Reply]:
         if ctx.db.index != 0:
             raise ReplyError("Cannot delete the documents of an index from db != 0")
         yield from _delete_documents(ctx, index)
-    ctx.service(Indexes).drop(index)
+    for alias in ctx.service(Indexes).drop(index):
+        ctx.sharding.revisions.count(Kind.ALIAS, alias, exists=False)
+    ctx.sharding.revisions.count(Kind.INDEX, index.schema.name, exists=False)
     return _done(ctx, b"FT._DROPINDEXIFX", index.schema.name, b"_FORCEKEEPDOCS")
 
 
@@ -215,6 +220,7 @@ def add_alias(ctx: Context, words: list[bytes]) -> Reply:
     if alias in aliases and not (_is_lenient(ctx) and aliases[alias] == name):
         raise ReplyError("Alias already exists")
     aliases[alias] = name
+    ctx.sharding.revisions.count(Kind.ALIAS, alias)
     return _done(ctx, b"FT._ALIASADDIFNX", alias, name)
 
 
@@ -226,6 +232,7 @@ def update_alias(ctx: Context, words: list[bytes]) -> Reply:
     aliases = _aliases_for(ctx, name)
     open_index(ctx, aliases.get(alias, name))
     aliases[alias] = name
+    ctx.sharding.revisions.count(Kind.ALIAS, alias)
     return _done(ctx, *words)
 
 
@@ -241,6 +248,7 @@ def delete_alias(ctx: Context, words: list[bytes]) -> Reply:
         raise ReplyError("Alias does not exist")
     open_index(ctx, aliases[words[1]])
     del aliases[words[1]]
+    ctx.sharding.revisions.count(Kind.ALIAS, words[1], exists=False)
     return _done(ctx, b"FT._ALIASDELIFX", words[1])
 
 
@@ -265,6 +273,7 @@ def update_synonyms(ctx: Context, words: list[bytes]) -> Reply:
         if words[2] not in groups:
             groups.append(words[2])
     index.follow_schema(rescan=not skip_scan)
+    ctx.sharding.revisions.count(Kind.INDEX, index.schema.name)
     return _done(ctx, *words)
 
 

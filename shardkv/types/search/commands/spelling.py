@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from shardkv.cluster.definitions import Kind
 from shardkv.declaration.grammar import block, flag, integer, maybe, one_of, value
 from shardkv.module import Context
 from shardkv.resp.replies import Reply, SetReply
@@ -26,6 +27,7 @@ _SPELLCHECK: Final = (
 
 def _changed(ctx: Context, words: list[bytes], count: int) -> int:
     if count:
+        ctx.sharding.revisions.count(Kind.DICTIONARY, words[1], exists=words[1] in ctx.service(Dictionaries).words)
         ctx.propagate()
         ctx.replicate(*words)
     return count
