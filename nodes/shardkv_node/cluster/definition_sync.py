@@ -128,6 +128,10 @@ class DefinitionSync:
             self._engine.world.log("warning", f"The definitions of another shard cannot be read: {error}")
             return {}, True, False
         own = definitions_of(self._engine.context)
+        if earlier and self._state[0] is _Role.SHARD:
+            # An earlier release spells the same index differently, which is no reason to build it again.
+            theirs = shards[-1].entries
+            theirs |= {n: e for n, e in own.entries.items() if n[0] is Kind.INDEX and n in theirs and e.requests}
         if not self._joining:
             wanted = reconciled([own, *shards])
             # A shard that has not answered may still have what FLUSHALL has removed from the others.
