@@ -14,6 +14,7 @@ from shardkv_node.process.process import open_standard_streams
 
 from shardkv.config import ConfigFault, cmdline, fault_line
 from shardkv.config.texts import read_text
+from shardkv.extensions import BrokenExtension
 
 COMPLETE: Final = "_SHARDKV_NODE_COMPLETE"  #: set by a shell that requests completion
 
@@ -26,13 +27,16 @@ def main(argv: Sequence[str] | None = None) -> None:
 
         answer_shell()
     words = list(sys.argv[1:] if argv is None else argv)
-    if words and words[0] == "launch":
-        from .launcher.launch import launch
+    try:
+        if words and words[0] == "launch":
+            from .launcher.launch import launch
 
-        launch.main(words[1:], prog_name="shardkv-node launch")
-        return
-    gc.disable()  # imports create little garbage; the node enables it again before it serves
-    sys.exit(start(words))
+            launch.main(words[1:], prog_name="shardkv-node launch")
+            return
+        gc.disable()  # imports create little garbage; the node enables it again before it serves
+        sys.exit(start(words))
+    except BrokenExtension as fault:
+        sys.exit(f"shardkv-node: {fault}")
 
 
 def start(words: Sequence[str]) -> int:

@@ -230,7 +230,7 @@ class EngineHost:
 
     def _feed_lane(self, session: Session, data: bytes) -> bytes:
         """Run requests on the lane, which is created at the first call. Returns the input that it leaves."""
-        lane = self.engine.lane or (None if os.environ.get("SHARDKV_PURE") else make_lane(self.engine, None))
+        lane = self.engine.lane or make_lane(self.engine, None)
         if lane is None:
             self._until_lane = inf
             return data

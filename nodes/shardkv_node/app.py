@@ -21,6 +21,7 @@ from shardkv.config.texts import encoding_warning
 from shardkv.engine.engine import Engine
 from shardkv.engine.modules import redis_libraries
 from shardkv.engine.modules.tables import load_config, tables_of
+from shardkv.extensions import PURE
 from shardkv.keyspace.table import seed_hash
 from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 
@@ -310,7 +311,7 @@ class Node:
         """Print the banner. A log file gets one line instead, unless ``always-show-logo`` is set."""
         config = self.config
         self.log("notice", f"Data plane: {'pure Python' if self.engine.lane is None else 'compiled'}")
-        if self.engine.lane is None and not os.environ.get("SHARDKV_PURE"):
+        if self.engine.lane is None and not PURE:
             self.log(
                 "warning",
                 "WARNING The data plane is not compiled, so this node is slower. Install a C compiler "

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from ..extensions import is_compiled
 from .size_estimate import ENTRY, EXPIRY
 
 if TYPE_CHECKING:
@@ -33,6 +33,5 @@ def delete_embedded(tables: list[KeyTable], keys: list[bytes]) -> tuple[list[byt
     return [], keys, [], 0, 0
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .eviction_kernels import delete_embedded as delete_embedded
+if not TYPE_CHECKING and is_compiled(".eviction_kernels", __package__):
+    from .eviction_kernels import delete_embedded as delete_embedded

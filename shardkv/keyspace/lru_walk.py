@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from bisect import bisect, bisect_left
 from collections.abc import Sequence
-from contextlib import suppress
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
+from ..extensions import is_compiled
 from .slots import SLOT_BITS, SLOT_COUNT, SLOT_MASK
 
 if TYPE_CHECKING:
@@ -93,7 +93,6 @@ def worth_least(keys: list[bytes], worths: list[int], least: int, count: int) ->
     return [key for key, worth in zip(keys, worths, strict=True) if worth <= least][:count]
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .eviction_kernels import gather as gather
-        from .eviction_kernels import worth_least as worth_least
+if not TYPE_CHECKING and is_compiled(".eviction_kernels", __package__):
+    from .eviction_kernels import gather as gather
+    from .eviction_kernels import worth_least as worth_least

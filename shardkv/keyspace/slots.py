@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from binascii import crc_hqx
 from collections.abc import Sequence
-from contextlib import suppress
 from itertools import repeat
 from typing import TYPE_CHECKING, Final
+
+from ..extensions import is_compiled
 
 SLOT_BITS: Final = 14
 SLOT_COUNT: Final = 1 << SLOT_BITS
@@ -38,9 +39,8 @@ def key_slot(key: bytes) -> int:
     return crc_hqx(key, 0) & SLOT_MASK
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .hash_slots import key_slot as key_slot  # the same, compiled
+if not TYPE_CHECKING and is_compiled(".hash_slots", __package__):
+    from .hash_slots import key_slot as key_slot
 
 
 def key_slots(keys: Sequence[bytes]) -> list[int]:

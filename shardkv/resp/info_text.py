@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
+
+from ..extensions import is_compiled
 
 _BREAKS: Final = "\x00-\x1f\x85\u2028\u2029"
 _NOT_IN_VALUE: Final = re.compile(f"[{_BREAKS}]")
@@ -24,6 +25,5 @@ def field_lines(fields: Iterable[tuple[str, object]]) -> str:
     return "".join([f"{name_of('_', str(name))}:{value_of('_', str(value))}\r\n" for name, value in fields])
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .info_kernels import field_lines as field_lines
+if not TYPE_CHECKING and is_compiled(".info_kernels", __package__):
+    from .info_kernels import field_lines as field_lines

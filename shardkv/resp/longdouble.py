@@ -12,11 +12,12 @@ from math import inf
 from typing import Final, TypeAlias
 
 from ..errors import NotAFloat, ReplyError
+from ..extensions import is_compiled
 from .numbers import DECIMAL, HEXADECIMAL, INFINITY
 
-try:
+if is_compiled(".long_doubles", __package__):
     from .long_doubles import sum_of
-except ImportError:
+else:
     sum_of = None  # type: ignore[assignment]  # nothing is compiled
 
 LongDouble: TypeAlias = tuple[int, int]

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import math
 import re
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from ..errors import NotAFloat, NotAnInteger, OutOfRange, ReplyError
+from ..extensions import is_compiled
 
 INT64_MIN: Final = -(2**63)
 INT64_MAX: Final = 2**63 - 1
@@ -37,9 +37,8 @@ def parse_int(word: bytes) -> int:
     return value
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .integers import parse_int as parse_int  # the same, compiled
+if not TYPE_CHECKING and is_compiled(".integers", __package__):
+    from .integers import parse_int as parse_int
 
 
 def integer_of(word: bytes) -> int | None:

@@ -7,12 +7,12 @@ in C.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import suppress
 from enum import Enum
 from functools import reduce
 from operator import and_, or_, xor
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from ..extensions import is_compiled
 from .strings import StringValue, string_bytes
 
 Text: TypeAlias = bytes | bytearray
@@ -162,11 +162,10 @@ def set_field(data: bytearray, offset: int, width: int, number: int) -> None:
     data[start:end] = window.to_bytes(end - start, "big")
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import count_in_bytes as count_in_bytes
-        from .kernels import get_field as get_field  # the same, compiled
-        from .kernels import set_field as set_field
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import count_in_bytes as count_in_bytes
+    from .kernels import get_field as get_field
+    from .kernels import set_field as set_field
 
 
 def fitted(number: int, width: int, overflow: Overflow, *, signed: bool) -> int | None:

@@ -7,16 +7,16 @@ neighbours. Cell size and order match Redis's, because they determine the order 
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from math import asin, cos, isfinite, nan, pi, sin, sqrt
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
+from ..extensions import is_compiled
 from .geohash import STEPS, Cell, Point, decode, encode
 
-try:
+if is_compiled(".kernels", __package__):
     from .kernels import gather_circle, score_ranges
-except ImportError:
+else:
     gather_circle = score_ranges = None  # type: ignore[assignment]  # nothing is compiled
 
 if TYPE_CHECKING:
@@ -217,9 +217,8 @@ def inside(circle: Circle, scores: array[float], ids: array[int]) -> list[int]:
     return [each for score, each in zip(scores, ids, strict=True) if measure(decode(score)) is not None]
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import inside as inside  # the same, compiled
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import inside as inside
 
 
 def ranges_of(shape: Shape) -> list[tuple[float, float]]:

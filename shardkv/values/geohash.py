@@ -7,13 +7,14 @@ so that scores and coordinates come out the same to the last bit.
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-try:
+from ..extensions import is_compiled
+
+if is_compiled(".kernels", __package__):
     from .kernels import middle
-except ImportError:
+else:
     middle = None  # type: ignore[assignment]  # nothing is compiled
 
 Range: TypeAlias = tuple[float, float]
@@ -106,9 +107,8 @@ def score_of(longitude: float, latitude: float) -> int:
     return encode(longitude, latitude).bits
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import score_of as score_of  # the same, compiled
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import score_of as score_of
 
 
 def decode(score: float) -> Point:

@@ -13,9 +13,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from contextlib import suppress
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Final, TypeAlias
+
+from ..extensions import is_compiled
 
 Matcher: TypeAlias = Callable[[bytes], bool]
 #: The bytes that one position of a pattern accepts; None: any.
@@ -27,9 +28,8 @@ _SPECIAL: Final = re.compile(rb"[*?\[\\]")
 _DIFFERENCE: Final = 32  #: between an ASCII capital and its small letter
 
 glob_matches: Callable[[bytes, bool, bytes], bool] | None = None
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import glob_matches
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import glob_matches
 
 
 def glob(pattern: bytes, *, nocase: bool = False) -> Matcher:

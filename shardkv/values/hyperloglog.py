@@ -8,11 +8,11 @@ hashes that belong to it; Ertl's estimator turns the registers into a cardinalit
 from __future__ import annotations
 
 from collections.abc import Iterable
-from contextlib import suppress
 from itertools import chain
 from math import floor, inf, sqrt
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from ..extensions import is_compiled
 from ..resp.numbers import INT64_MAX
 from .murmur import murmur64
 from .registers import (
@@ -68,9 +68,8 @@ def pattern(element: bytes) -> tuple[int, int]:
     return mixed & (REGISTERS - 1), (rank & -rank).bit_length()
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import pattern  # the same, compiled
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import pattern
 
 
 def add(data: bytearray, elements: Iterable[bytes], sparse_max: int) -> int:

@@ -10,9 +10,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-try:
+from ..extensions import is_compiled
+
+if is_compiled(".kernels", __package__):
     from .kernels import common_subsequence
-except ImportError:
+else:
     common_subsequence = None  # type: ignore[assignment]  # nothing is compiled
 
 #: Up to this many cells, the compiled full-table algorithm is faster.

@@ -8,11 +8,11 @@ reach are built on demand and cached.
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from functools import lru_cache
 from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from ..extensions import is_compiled
 from .regex_syntax import WORD, Tree, invalid, parse
 
 #: Maps a byte or END to the next state, or to the verdict; _KEY to its NFA nodes and the kind of the byte before.
@@ -169,6 +169,5 @@ def _kind(byte: int) -> int:
     return _EDGE if byte == END else _WORD if byte in WORD else _OTHER
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import Automaton as Automaton
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import Automaton as Automaton

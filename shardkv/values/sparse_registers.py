@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from ..errors import ReplyError
+from ..extensions import is_compiled
 from .registers import REGISTERS
 
 Text = bytes | bytearray
@@ -147,9 +147,8 @@ def find_opcode(data: Text, at: int, first: int, index: int) -> tuple[int, int, 
     return -1, first, previous[0], *older
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import find_opcode  # the same, compiled
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import find_opcode
 
 
 class SparseWriter:

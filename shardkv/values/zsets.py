@@ -12,12 +12,12 @@ from __future__ import annotations
 import re
 from bisect import bisect_left, insort
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
 from itertools import islice
 from math import copysign, inf, nextafter
 from operator import lt
 from typing import TYPE_CHECKING, Any, Final, Self, TypeAlias
 
+from ..extensions import is_compiled
 from .buckets import Buckets
 from .corruption import DamagedValue, Malformed
 from .listpack import Listpack, elements_of, keep
@@ -25,9 +25,9 @@ from .memory_account import Accounted
 from .packing import pack_list, packed_length, unpack_list
 from .random_picks import FEW, walk
 
-try:
+if is_compiled(".order", __package__):
     from .order import Order
-except ImportError:
+else:
     from .plain_order import PlainOrder as Order
 
 if TYPE_CHECKING:
@@ -65,9 +65,8 @@ def flatten(entries: Iterable[Entry]) -> list[Any]:
     return flat
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import flatten  # the same, compiled
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import flatten
 
 
 def parse_scores(texts: list[bytes]) -> list[float]:

@@ -6,6 +6,7 @@ import ast
 import re
 from collections.abc import Iterator
 from functools import cache
+from pathlib import Path
 
 from tests.house.sources import PACKAGES, ROOT, modules, project_files
 
@@ -24,6 +25,8 @@ FILES = {
     "pyproject.toml",
 }
 DRAWERS = {"util", "utils", "helper", "helpers", "misc", "common", "base", "lib"}
+#: Modules that import an extension for type hints, or once the lane exists.
+AFTER_THE_DECISION = {Path("nodes/shardkv_node/clients/connections.py"), Path("shardkv/engine/lane/__init__.py")}
 
 # Written with brackets so that these lines aren't found themselves.
 UNFINISHED = re.compile(r"\b(TO[D]O|FIX[M]E|XX[X])\b")
@@ -160,6 +163,21 @@ def test_the_name_of_every_test_is_a_sentence() -> None:
 def test_every_folder_of_a_package_is_a_package() -> None:
     folders = {path.parent for path, _ in modules(*PACKAGES)}
     _nothing([str(folder) for folder in sorted(folders) if not (ROOT / folder / "__init__.py").exists()])
+
+
+def test_one_module_decides_whether_extensions_are_used() -> None:
+    extensions = {path.with_suffix("") for path in project_files() if path.suffix == ".pyx"}
+    found = []
+    for path, tree in modules(*PACKAGES):
+        text = (ROOT / path).read_text()
+        for node in ast.walk(tree):
+            if isinstance(node, ast.ImportFrom) and node.level:
+                name = node.module or node.names[0].name
+                imported = path.parents[node.level - 1].joinpath(*name.split("."))
+                guarded = f'is_compiled("{"." * node.level}{name}"' in text
+                if imported in extensions and not guarded and path not in AFTER_THE_DECISION:
+                    found.append(f"{path}:{node.lineno}")
+    _nothing(found)
 
 
 def test_the_patterns_find_what_they_forbid() -> None:

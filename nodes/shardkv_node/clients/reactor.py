@@ -8,7 +8,6 @@ through trio's scheduler costs more than a request. A round reads once from each
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -19,6 +18,7 @@ import trio
 
 from shardkv.engine.lane import make_lane
 from shardkv.errors import FAULTS
+from shardkv.extensions import is_compiled
 
 from ..process.clock import stopwatch, unix_ms
 from ..process.faults import Faults
@@ -73,13 +73,11 @@ class Reactor:
 
     def _compiled_rounds(self) -> Rounds | None:
         """Give the engine its lane and create the compiled rounds, as far as they are available."""
-        lane = None if os.environ.get("SHARDKV_PURE") else make_lane(self._engine, self._reader)
-        if lane is None:
+        lane = make_lane(self._engine, self._reader)
+        if lane is None or not is_compiled(".rounds", __package__):  # without epoll the reader feeds the lane
             return None
-        try:
-            from .rounds import Rounds
-        except ImportError:  # they need epoll; elsewhere the reader feeds the lane
-            return None
+        from .rounds import Rounds
+
         return Rounds(lane, self._engine, self._poller.fileno(), self, self._connections, self._sender)
 
     def _start_threads(self, count: int, log: Callable[[str, str], None]) -> None:

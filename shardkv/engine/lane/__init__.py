@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from functools import partial
 from importlib import import_module
-from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final
 
+from ...extensions import is_compiled
 from ...types import BUILT_IN
 
 if TYPE_CHECKING:
@@ -47,18 +47,16 @@ PATHS: Final = (
 def make_lane(engine: Engine, host: Any, stopwatch: Callable[[], float] | None = None) -> Lane | None:
     """Attach a lane to the engine; None if it is not compiled. ``host``: see ``Lane``. ``stopwatch`` defaults to the
     system's monotonic clock."""
-    try:
-        from .core import Lane
-    except ImportError:
+    if not is_compiled(".core", __package__):
         return None
+    from .core import Lane
+
     engine.keys.databases.make_dense()
     lane = Lane(engine, host, stopwatch)
-    for name in PATHS:
-        import_module(f".{name}", __package__).install(lane)
-    for name in BUILT_IN:
-        paths = f"...types.{name}.lane"  # a built-in module may bring paths of its own
-        if find_spec(paths, __package__) is not None:
-            import_module(paths, __package__).install(lane)
+    # A built-in module may bring paths of its own.
+    for name in (*(f".{name}" for name in PATHS), *(f"...types.{name}.lane" for name in BUILT_IN)):
+        if is_compiled(name, __package__):
+            import_module(name, __package__).install(lane)
     engine.readiness.lane = lane
     engine.commands.nested_calls = partial(_make_inside, lane)
     return lane

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from ...extensions import is_compiled
 from . import opcodes
 from .faults import RdbFault
 from .packing import Packing
@@ -12,9 +13,9 @@ from .payload import sealed, unsealed
 from .reader import RdbReader
 from .writer import write_slot
 
-try:
+if is_compiled(".key_taker", __package__):
     from .key_taker import take_strings
-except ImportError:
+else:
     take_strings = None  # type: ignore[assignment]  # then the reader reads every key
 
 if TYPE_CHECKING:

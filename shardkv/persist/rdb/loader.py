@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from ...extensions import is_compiled
 from ...keyspace.extended_values import EXTENDED_TYPES
 from ...keyspace.slots import key_slot
 from ...values.corruption import DamagedValue
@@ -16,9 +17,9 @@ from .events import Aux, Ended, Event, Library, ModuleAux, Opened, Repaired, Sel
 from .faults import RdbFault
 from .reader import RdbReader
 
-try:
+if is_compiled(".key_taker", __package__):
     from .key_taker import take_keys
-except ImportError:
+else:
     take_keys = None  # type: ignore[assignment]  # then the reader reads every key
 
 if TYPE_CHECKING:

@@ -12,15 +12,16 @@ from functools import partial
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 
+from ...extensions import is_compiled
 from . import opcodes
 from .faults import SaveError
 from .packing import Packing
 from .primitives import crc64, length_bytes, plain_string
 from .versions import version_of
 
-try:
+if is_compiled(".slot_writer", __package__):
     from .slot_writer import write_slot as write_slot
-except ImportError:
+else:
     from .plain_slot_writer import write_slot as write_slot
 
 if TYPE_CHECKING:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
@@ -12,6 +11,7 @@ from ...cluster.nodes import ALL_SLOTS, ranges_of
 from ...config import Config
 from ...config.schema import Table
 from ...errors import ReplyError
+from ...extensions import is_compiled
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ..batch_time import BatchTime
@@ -239,6 +239,5 @@ def view_many(slots: Any, keys: list[bytes]) -> list[Any]:
     return [slots[key_slot(key)].view(key) for key in keys]
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from ...keyspace.table.lookups import view_many
+if not TYPE_CHECKING and is_compiled("...keyspace.table.lookups", __package__):
+    from ...keyspace.table.lookups import view_many

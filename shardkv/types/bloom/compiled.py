@@ -5,10 +5,11 @@ from __future__ import annotations
 from importlib import import_module
 from types import ModuleType
 
+from ...extensions import is_compiled
+
 
 def loops_of(package: str) -> ModuleType:
     """``kernels.pyx`` where it is compiled, else the ``loops.py`` of a type's package."""
-    try:
+    if is_compiled(".kernels", __package__):
         return import_module(".kernels", __package__)
-    except ImportError:
-        return import_module(".loops", package)
+    return import_module(".loops", package)

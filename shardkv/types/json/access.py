@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
+from ...extensions import is_compiled
 from . import scanning
 from .codec import loads, number, pattern, unquoted
 from .name_index import candidates
@@ -163,7 +163,6 @@ def equal(left: Node, right: Node, *, strict: bool) -> Steps[bool]:
     return True
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import find as find
-        from .paging import text_of as text_of
+if not TYPE_CHECKING and is_compiled(".kernels", __package__) and is_compiled(".paging", __package__):
+    from .kernels import find as find
+    from .paging import text_of as text_of

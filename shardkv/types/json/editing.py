@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
 from itertools import accumulate
 
+from ...extensions import is_compiled
 from . import access, name_index
 from .nodes import (
     ENCLOSE,
@@ -28,7 +28,7 @@ from .scanning import offset
 
 #: The compiled ``replaced`` for changes that stay within a page; it returns None for the others.
 _replace_in_page: Callable[[Node, Location, bytes], Node | None] | None = None
-with suppress(ImportError):
+if is_compiled(".kernels", __package__):
     from .kernels import replace_in_page
 
     _replace_in_page = replace_in_page

@@ -7,10 +7,10 @@ keeps clients from choosing names that collide; it has no influence on any reply
 
 from __future__ import annotations
 
-from contextlib import suppress
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 
+from ...extensions import is_compiled
 from .nodes import NameIndex
 
 EMPTY: Final = b""
@@ -59,7 +59,6 @@ def extended(index: NameIndex, names: list[bytes], first: int) -> tuple[NameInde
     return index, len(names)
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import candidates as candidates
-        from .kernels import extended as extended
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import candidates as candidates
+    from .kernels import extended as extended

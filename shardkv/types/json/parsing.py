@@ -7,11 +7,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from math import isinf
 from typing import Final
 
 from ...errors import ReplyError
+from ...extensions import is_compiled
 from .access import text_of
 from .building import Builder
 from .codec import INT64, dumps, pattern, rewritten
@@ -32,7 +32,7 @@ _END: Final = -1
 # Compiled shortcuts.
 _compacted: Callable[[bytes, int], bytes | None] | None = None
 _paged: Callable[[bytes], Node] | None = None
-with suppress(ImportError):
+if is_compiled(".compacting", __package__) and is_compiled(".paging", __package__):
     from .compacting import compacted
     from .paging import paged
 

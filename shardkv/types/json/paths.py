@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Final
 
 from ...errors import ReplyError
+from ...extensions import is_compiled
 from . import access
 from .nodes import Location, Node, Steps
 from .parsing import utf8
@@ -23,9 +23,8 @@ def match_at_once(root: Node, start: Location, program: Program) -> bytes | None
     return None
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .matching import match_at_once
+if not TYPE_CHECKING and is_compiled(".matching", __package__):
+    from .matching import match_at_once
 
 
 class Path:

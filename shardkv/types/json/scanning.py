@@ -5,9 +5,9 @@ A ``page`` is the compact text of an array or object; a ``text`` comes from a cl
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from ...extensions import is_compiled
 from .codec import dumps, pattern, split
 from .nodes import FILL, PAGE
 
@@ -74,12 +74,11 @@ def is_ordinary(text: bytes, max_depth: int) -> bool:
     return True
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import count as count
-        from .kernels import is_ordinary as is_ordinary
-        from .kernels import names as names
-        from .kernels import offset as offset
-        from .kernels import run_end as run_end
-        from .kernels import string_end as string_end
-        from .kernels import values as values
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import count as count
+    from .kernels import is_ordinary as is_ordinary
+    from .kernels import names as names
+    from .kernels import offset as offset
+    from .kernels import run_end as run_end
+    from .kernels import string_end as string_end
+    from .kernels import values as values

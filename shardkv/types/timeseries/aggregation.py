@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import math
 import sys
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from ...extensions import is_compiled
 from .samples import MAX_TIME, pack, unpack
 
 # The numbers are those of Redis's snapshots.
@@ -146,7 +146,5 @@ class Aggregator:
         return math.sqrt(variance) if self.kind in (STD_P, STD_S) else variance
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        # The same, compiled.
-        from .aggregation_kernels import Aggregator as Aggregator
+if not TYPE_CHECKING and is_compiled(".aggregation_kernels", __package__):
+    from .aggregation_kernels import Aggregator as Aggregator

@@ -11,10 +11,10 @@ Gorilla does (Pelkonen et al., 2015), lowest bit first:
 
 from __future__ import annotations
 
-from contextlib import suppress
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 
+from ...extensions import is_compiled
 from .samples import SAMPLE, WIDTH, offset_of, unpack
 
 STEP_WIDTHS: Final = (0, 5, 8, 11, 15, 32, 64)
@@ -149,8 +149,6 @@ class Chunk:
         return bytes(self._data)
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        # The same, compiled.
-        from .chunk_kernels import Chunk as Chunk
-        from .chunk_kernels import decompress as decompress
+if not TYPE_CHECKING and is_compiled(".chunk_kernels", __package__):
+    from .chunk_kernels import Chunk as Chunk
+    from .chunk_kernels import decompress as decompress

@@ -8,12 +8,12 @@ from __future__ import annotations
 import math
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from itertools import starmap
 from operator import itemgetter
 from struct import Struct
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from ...extensions import is_compiled
 from .notation import format_value
 
 Sample: TypeAlias = tuple[int, float]
@@ -70,12 +70,10 @@ def render(run: bytes, resp3: bool, shift: int) -> bytes:
     return b"".join(form % (min(time + shift, MAX_TIME), format_value(value, resp3)) for time, value in unpack(run))
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        # The same, compiled.
-        from .sample_kernels import is_ascending as is_ascending
-        from .sample_kernels import merge as merge
-        from .sample_kernels import offset_of as offset_of
-        from .sample_kernels import render as render
-        from .sample_kernels import reverse as reverse
-        from .sample_kernels import with_values as with_values
+if not TYPE_CHECKING and is_compiled(".sample_kernels", __package__):
+    from .sample_kernels import is_ascending as is_ascending
+    from .sample_kernels import merge as merge
+    from .sample_kernels import offset_of as offset_of
+    from .sample_kernels import render as render
+    from .sample_kernels import reverse as reverse
+    from .sample_kernels import with_values as with_values

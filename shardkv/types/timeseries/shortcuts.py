@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from ...extensions import is_compiled
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ...resp.replies import Named
@@ -58,13 +58,11 @@ def stored_of_type(slots: Any, keys: list[bytes], kind: type) -> list[tuple[byte
     return [(key, value) for key in keys if type(value := slots[key_slot(key)].get(key)) is kind]
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        # The same, compiled.
-        from .shortcut_kernels import last_entries as last_entries
-        from .shortcut_kernels import render_array as render_array
-        from .shortcut_kernels import render_entry as render_entry
-        from .shortcut_kernels import render_labels as render_labels
-        from .shortcut_kernels import render_last as render_last
-        from .shortcut_kernels import short_range as short_range
-        from .shortcut_kernels import stored_of_type as stored_of_type
+if not TYPE_CHECKING and is_compiled(".shortcut_kernels", __package__):
+    from .shortcut_kernels import last_entries as last_entries
+    from .shortcut_kernels import render_array as render_array
+    from .shortcut_kernels import render_entry as render_entry
+    from .shortcut_kernels import render_labels as render_labels
+    from .shortcut_kernels import render_last as render_last
+    from .shortcut_kernels import short_range as short_range
+    from .shortcut_kernels import stored_of_type as stored_of_type

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from enum import IntEnum
 from itertools import chain
 from math import isinf, sqrt
 from operator import add, mul, truediv
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+
+from ...extensions import is_compiled
 
 if TYPE_CHECKING:
     Singles: TypeAlias = array[float]
@@ -98,10 +99,8 @@ def encode(vector: Singles, coding: int) -> tuple[bytes, float, float]:
     return array("b", (int(number + (0.5 if number > 0 else -0.5)) for number in scaled)).tobytes(), scale, length
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        # The same, compiled.
-        from .kernels import encode as encode
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import encode as encode
 
 
 def decode(code: Code, coding: Coding, dimension: int) -> Singles:

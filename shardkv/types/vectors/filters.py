@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from enum import IntEnum
 from math import copysign, fmod, inf, nan
@@ -16,6 +15,7 @@ from math import pow as power
 from typing import TYPE_CHECKING, Any, Final
 
 from ...errors import NotAFloat, ReplyError
+from ...extensions import is_compiled
 from ...resp.numbers import parse_float
 from .json_fields import Value, field, past_space
 
@@ -337,6 +337,5 @@ def evaluate(codes: bytes, arguments: list[Any], fields: list[Value]) -> bool:
     return _true(held[0])
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import evaluate as evaluate
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import evaluate as evaluate

@@ -7,8 +7,9 @@ ignored. If the JSON before the field is invalid, the field counts as missing.
 from __future__ import annotations
 
 import re
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final, TypeAlias
+
+from ...extensions import is_compiled
 
 #: A number (also of true and false), a string, null, or a list of these.
 Value: TypeAlias = "float | bytes | tuple[Value, ...] | None"
@@ -131,6 +132,5 @@ def field(text: bytes, name: bytes) -> tuple[Value] | None:
         return None
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import field as field
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import field as field

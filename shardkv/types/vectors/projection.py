@@ -6,11 +6,11 @@ Each output dimension is the dot product with a row of a Hadamard matrix.
 from __future__ import annotations
 
 from array import array
-from contextlib import suppress
 from math import sqrt
 from operator import mul
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from ...extensions import is_compiled
 from .codes import rounded_sum, single, singles
 
 if TYPE_CHECKING:
@@ -27,10 +27,8 @@ def project(weights: bytes, vector: Singles) -> Singles:
     return singles(rounded_sum(singles(map(mul, row, vector))) for row in rows)
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        # The same, compiled.
-        from .kernels import project as project
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import project as project
 
 
 class Projection(NamedTuple):

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
 from heapq import heappop, heappush, heappushpop
 from itertools import chain
 from operator import mul
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from ...extensions import is_compiled
 from .codes import TOP, Code, Coding, groups, rounded_sum, single, singles
 
 if TYPE_CHECKING:
@@ -156,10 +156,8 @@ def sound(links: Links) -> bool:
     return True
 
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        # The same, compiled.
-        from .kernels import choose as choose
-        from .kernels import distances as distances
-        from .kernels import search as search
-        from .kernels import sound as sound
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import choose as choose
+    from .kernels import distances as distances
+    from .kernels import search as search
+    from .kernels import sound as sound

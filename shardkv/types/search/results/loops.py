@@ -1,13 +1,12 @@
 """The inner loops of replies: compiled if possible, else in plain Python."""
 
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from ....extensions import is_compiled
 from . import plain_kernels as _chosen
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from . import kernels as _chosen
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from . import kernels as _chosen
 
 encode_rows = _chosen.encode_rows
 pick_fields = _chosen.pick_fields

@@ -1,13 +1,12 @@
 """The inner loops of search: compiled if possible, else in plain Python."""
 
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from ....extensions import is_compiled
 from . import plain_kernels as _chosen
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from . import kernels as _chosen
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from . import kernels as _chosen
 
 accumulate = _chosen.accumulate
 accumulate_term = _chosen.accumulate_term

@@ -8,11 +8,11 @@ from __future__ import annotations
 import math
 from array import array
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from heapq import heappop, heappush, heappushpop, nsmallest
 from operator import mul, sub
 from typing import TYPE_CHECKING, TypeAlias
 
+from ....extensions import is_compiled
 from .elements import ELEMENTS, METRICS, unpack
 
 #: A distance and a slot.
@@ -129,8 +129,7 @@ Space = PlainSpace
 #: Elements that are compared in about half a millisecond.
 ELEMENTS_PER_SLICE = 8_000
 
-if not TYPE_CHECKING:
-    with suppress(ImportError):
-        from .kernels import Space as Space
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import Space as Space
 
-        ELEMENTS_PER_SLICE = 1_000_000
+    ELEMENTS_PER_SLICE = 1_000_000
