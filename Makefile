@@ -6,15 +6,14 @@ SHELL := /bin/bash
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
-STAMP := $(VENV)/.installed
+PIP_INSTALL := PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore PIP_NO_INPUT=1 $(BIN)/python -m pip install -qq
 PYTEST := $(BIN)/python -m pytest -q
 # Wire tests mostly wait. Each test module runs on one worker, so that its servers start only once.
-WORKERS := -n 5 --dist loadfile --no-loadscope-reorder
-# The builds for other Pythons come first, to use the CPU time that the wire tests leave. Short tests come last, so
-# that all workers finish together. House tests are part of check.
-TESTS := $(addprefix tests/,pythons released wire faults compat bench support sim laws types modules unit spec)
-# These tests also run on nodes without the compiled data plane.
-PURE_TESTS := tests/wire/test_node_sockets.py tests/wire/test_node_clients.py
+SUITE := HYPOTHESIS_PROFILE=ci $(PYTEST) -n 5 --dist loadfile --no-loadscope-reorder --second-try
+# Short tests come last, so that all workers finish together. House tests are part of check.
+TESTS := $(addprefix tests/,released wire faults compat bench support sim laws types modules unit spec)
+# These tests also run without any compiled module.
+PURE_TESTS := tests/wire/test_node_sockets.py tests/wire/test_node_clients.py tests/spec
 # Allow bytecode caching: recompiling three hundred modules doubles a node's start-up time.
 export PYTHONDONTWRITEBYTECODE :=
 # Extra arguments for pytest or the bench: make unit ARGS="-k listpack -x"
@@ -26,41 +25,69 @@ help: ## list the targets
 
 ##: setting up
 
-.PHONY: setup
-setup: $(STAMP) ## create .venv and install shardkv with its test dependencies
-	@:
+# Sources of the extension modules.
+SOURCES := $(shell find shardkv nodes -name '*.pyx' -o -name '*.pxd' -o -name '*.pxi' -o -name '*.h')
+BUILD_REQUIRES := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"])
 
-# Sources that are compiled when the checkout is installed.
-COMPILED := $(shell find shardkv nodes -name '*.pyx' -o -name '*.pxd' -o -name '*.pxi' -o -name '*.h')
-
-$(STAMP): pyproject.toml hatch_build.py $(COMPILED)
+# The compiler runs in .venv and not under pip, which would hide its progress and start from scratch each time.
+$(VENV)/.installed: pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 	  { echo "shardkv needs Python 3.11 or later (make PYTHON=/path/to/python3.11 setup)" >&2; exit 1; }
+	@echo "installing into $(VENV)"
 	@$(BIN)/python -c '' 2>/dev/null || $(PYTHON) -m venv --clear $(VENV) || \
 	  { echo "python3 -m venv failed (Debian package: python3-venv)" >&2; exit 1; }
-	@echo "installing into $(VENV)"
-	@export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore PIP_NO_INPUT=1; \
-	  $(BIN)/python -m pip install -qq --upgrade 'pip>=25.1'; \
-	  $(BIN)/python -m pip install -qq --editable . --group test
-	@$(BIN)/python -c 'import shardkv.engine.lane.core' 2>/dev/null || \
-	  echo "the data plane is not compiled, so nodes are slower (SHARDKV_COMPILED=1 make -B setup says why)" >&2
+	@$(PIP_INSTALL) --no-compile editables $$($(BIN)/python -c '$(BUILD_REQUIRES)')
+	@SHARDKV_PURE=1 $(PIP_INSTALL) --no-compile --no-build-isolation --editable .
 	@touch $@
 
-# External programs for the tests and the bench: Redis's servers and tools, and a browser.
+$(VENV)/.compiled: hatch_build.py $(SOURCES) $(VENV)/.installed
+	@echo "compiling the data plane"
+	@$(BIN)/python hatch_build.py
+	@touch $@
+
+# A dependency group of pyproject.toml.
+$(VENV)/.group-%: $(VENV)/.installed
+	@echo "installing the packages for make $*"
+	@$(PIP_INSTALL) --no-compile 'pip>=25.1'
+	@$(PIP_INSTALL) --no-compile --group $*
+	@touch $@
+
+.PHONY: install
+install: $(VENV)/$(if $(filter-out 0,$(SHARDKV_PURE)),.installed,.compiled) ## create .venv, install and compile shardkv
+	@:
+
+.PHONY: setup
+setup: install $(VENV)/.group-test ## the same, with the packages for the tests
+	@:
+
+# Redis 7.0 with redis-cli and its other tools.
 .PHONY: tools
 tools: setup
 	@$(BIN)/python -m tests.support.redis_tools
+
+# Redis 8.2 and 8.8, and Valkey.
+.PHONY: servers
+servers: tools $(VENV)/.group-test-all
 	@$(BIN)/python -m tests.support.oracle
+
+.PHONY: browser
+browser: setup
 	@$(BIN)/python -m tests.support.browser_tools
 
 ##: quality
 
 .PHONY: check
 check: setup ## formatting, lint, types, layers, repository rules
+	@$(MAKE) --no-print-directory -j 2 types house
+
+.PHONY: types
+types:
+	$(BIN)/mypy --no-error-summary
+
+.PHONY: house
+house:
 	$(BIN)/ruff format --check --output-format=concise .
 	$(BIN)/ruff check --quiet .
-	$(BIN)/mypy --no-error-summary
-	@echo lint-imports; report=$$($(BIN)/lint-imports --no-cache) || { echo "$$report"; exit 1; }
 	$(PYTEST) tests/house $(ARGS)
 
 .PHONY: format
@@ -69,16 +96,27 @@ format: setup ## format the code
 	$(BIN)/ruff check --quiet --fix .
 
 .PHONY: test
-test: setup tools check ## everything that must pass before a commit lands
-	HYPOTHESIS_PROFILE=ci $(PYTEST) $(WORKERS) --second-try -m "not long" $(TESTS) $(ARGS)
-	SHARDKV_PURE=1 $(PYTEST) $(WORKERS) --second-try -m "not long" $(PURE_TESTS) $(ARGS)
+test: tools check ## all checks and tests that need no more than Redis 7.0
+	$(SUITE) -m "not long and not extended" $(TESTS) $(ARGS)
+	SHARDKV_PURE=1 $(SUITE) -m "not long and not extended" $(PURE_TESTS) $(ARGS)
+
+.PHONY: test-all
+test-all: test test-extended ## everything that must pass before a commit lands
+
+.PHONY: test-extended
+test-extended: servers browser ## the rest of it: other servers and Pythons, a wheel, the browser, sanitizers, slow scenarios
+	$(SUITE) -m "extended and not long" tests/pythons tests/sanitizers $(TESTS) $(ARGS)
+
+.PHONY: sanitize
+sanitize: tools ## command tests, laws, fuzzing and a node under load with ASan and UBSan (minutes)
+	$(PYTEST) -s -m long tests/sanitizers $(ARGS)
 
 .PHONY: pythons
-pythons: setup ## the data plane and its laws on the other Pythons (minutes)
+pythons: setup $(VENV)/.group-test-all ## the data plane and its laws on the other Pythons (minutes)
 	$(PYTEST) -n 2 tests/pythons/test_every_python.py $(ARGS)
 
 .PHONY: wheels
-wheels: setup tools ## build and test this machine's wheels, into dist; ARGS="-k 3.13" for one
+wheels: tools $(VENV)/.group-test-all ## build and test this machine's wheels, into dist; ARGS="-k 3.13" for one
 	$(PYTEST) tests/pythons/test_wheels.py $(ARGS)
 
 .PHONY: unit
@@ -94,34 +132,34 @@ sim: setup ## simulated clusters; NODES=1000 SEED=7 choose one
 	$(if $(SEED),SEED=$(SEED) )$(if $(NODES),NODES=$(NODES) )$(PYTEST) tests/sim $(ARGS)
 
 .PHONY: compat
-compat: setup tools ## compare with recorded replies and the real redis-server
+compat: servers ## compare with recorded replies and the real redis-server
 	$(PYTEST) -m "not long" tests/compat $(ARGS)
 
 .PHONY: laws
-laws: setup tools ## property-based tests with many examples (minutes)
+laws: tools ## property-based tests with many examples (minutes)
 	HYPOTHESIS_PROFILE=laws $(PYTEST) tests/laws $(ARGS)
 
 .PHONY: wire
-wire: setup tools ## real node processes and real clients
+wire: servers browser ## real node processes and real clients
 	$(PYTEST) -m "not long" tests/wire $(ARGS)
 
 .PHONY: wire-long
-wire-long: setup tools ## the wire tests that take minutes
+wire-long: servers ## the wire tests that take minutes
 	$(PYTEST) -m long tests/wire tests/released $(ARGS)
 
 .PHONY: faults
-faults: setup tools ## crash tests of file operations, and lost writes compared with Redis Cluster (minutes)
+faults: servers ## crash tests of file operations, and lost writes compared with Redis Cluster (minutes)
 	$(PYTEST) -m long tests/faults tests/unit $(ARGS)
 	$(BIN)/python -m tests.faults.boundaries
 	$(BIN)/python -m tests.faults
 	$(BIN)/python -m tests.faults.storm
 
 .PHONY: bench
-bench: setup tools ## side by side with redis-server: throughput and CPU, held to the budget
+bench: servers ## side by side with redis-server: throughput and CPU, held to the budget
 	$(BIN)/python -m tests.bench $(ARGS)
 
 .PHONY: projects
-projects: setup tools ## the test suites of eight public projects on redis-server, a node and in process (downloads; minutes)
+projects: servers ## the test suites of eight public projects on redis-server, a node and in process (downloads; minutes)
 	$(BIN)/python -m tests.projects $(ARGS)
 
 .PHONY: shape
@@ -137,11 +175,11 @@ docs: setup ## write the generated references: commands, options, metrics, redis
 	  write redis.conf shardkv.engine.reference conf; write metrics.md shardkv_node.metrics.reference
 
 .PHONY: cluster
-cluster: setup ## start a local cluster: three primaries, three replicas, ports 7000 to 7005
+cluster: install ## start a local cluster: three primaries, three replicas, ports 7000 to 7005
 	@$(BIN)/python -m shardkv_cli.local start --dir cluster --port 7000 $(ARGS)
 
 .PHONY: cluster-stop
-cluster-stop: setup ## stop the local cluster
+cluster-stop: $(VENV)/.installed ## stop the local cluster
 	@$(BIN)/python -m shardkv_cli.local stop --dir cluster
 
 .PHONY: clean

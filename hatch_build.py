@@ -1,42 +1,207 @@
-"""Compiles the data plane when a wheel is built or the checkout is installed.
+"""Compiles the data plane: as a build hook when a wheel is built or the checkout is installed, or as a program.
 
 Where there is no C compiler (or no header of Python's) the wheel is pure: everything works, more slowly.
 ``SHARDKV_PURE=1`` asks for that, ``SHARDKV_COMPILED=1`` fails instead.
+
+``python hatch_build.py`` compiles the modules whose sources have changed, and shows its progress.
 """
 
 from __future__ import annotations
 
+import argparse
+import gc
+import hashlib
 import os
+import shutil
+import subprocess
 import sys
-from contextlib import suppress
+from concurrent.futures import ProcessPoolExecutor, as_completed
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
-from typing import Any
+from typing import Any, Final, NamedTuple
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 #: Folders of the sources, and the packages that they hold.
-SOURCES = {"shardkv": "shardkv", "nodes/shardkv_node": "shardkv_node"}
+SOURCES: Final = {"shardkv": "shardkv", "nodes/shardkv_node": "shardkv_node"}
 #: The modules of this folder need epoll. On other systems Python reads the sockets and feeds the lane.
-LINUX_ONLY = Path("nodes/shardkv_node/clients")
+LINUX_ONLY: Final = Path("nodes/shardkv_node/clients")
 #: Folders of headers in C.
-HEADERS = ["shardkv/engine/lane", "shardkv/keyspace"]
+HEADERS: Final = ["shardkv/engine/lane", "shardkv/keyspace"]
+#: Generated C, compiled modules, and for each module a digest of what it was made from.
+OUTPUT: Final = Path("build/extensions")
+
+#: Cython's directives for all modules; the first line of a source may override them.
+DIRECTIVES: Final = {
+    "language_level": 3,
+    "annotation_typing": False,
+    "boundscheck": False,
+    "wraparound": False,
+    "initializedcheck": False,
+    "cdivision": True,
+    # Introspectable functions and pickling would add a third to the machine code, and to the time to compile it.
+    "binding": False,
+    "auto_pickle": False,
+}
 #: Products and sums are rounded one by one, as Python does it: results are the same to the last bit.
-#: Debug information would only make the build slower and the modules larger.
 #: A plain char is signed on x86-64, where the code is tested, and would be unsigned on Linux for arm64.
-FLAGS = ["-O2", "-g0", "-ffp-contract=off", "-fsigned-char"]
+#: Warnings about generated C would hide the progress.
+FLAGS: Final = ["-ffp-contract=off", "-fsigned-char", "-pipe", "-w"]
+#: These modules spend their time in Python's runtime, so -O1 is as fast for them, and compiles a quarter sooner.
+LIGHTLY_OPTIMIZED: Final = (
+    *(f"shardkv.engine.lane.{name}" for name in ("algebra", "geo", "objects", "pubsub", "scans", "scripts", "server")),
+    *(f"shardkv.types.search.{name}.kernels" for name in ("aggregate", "results", "tables")),
+    "shardkv.engine.lane.streams.",
+    "shardkv.keyspace.table.lookups",
+    "shardkv.resp.info_kernels",
+    "shardkv.types.timeseries.shortcut_kernels",
+)
+
+SANITIZER_DIRECTIVES: Final = {"boundscheck": True, "initializedcheck": True}
+SANITIZER_FLAGS: Final = ["-O0", "-g1", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"]
+
 #: Processes that compile side by side.
-JOBS = min(8, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1)
+JOBS: Final = min(8, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1)
 
 
-def show_to_user(text: str) -> None:
-    """Write to the installer's standard error, or else the terminal: pip hides the output of a build that succeeds."""
-    for place in (Path(f"/proc/{os.getppid()}/fd/2"), Path("/dev/tty")):
-        with suppress(OSError):
-            if place.is_fifo() or place.is_char_device():  # in a file, the installer would write over it
-                with open(os.open(place, os.O_WRONLY | os.O_NONBLOCK | os.O_NOCTTY), "w") as stream:
-                    stream.write(f"\nWARNING: {text}\n")
-                return
+class BuildError(Exception):
+    """A module could not be compiled."""
+
+
+class Module(NamedTuple):
+    """One extension module. Its paths are relative to the project's root."""
+
+    name: str
+    source: Path
+    sanitized: bool
+
+    @property
+    def directives(self) -> dict[str, Any]:
+        return DIRECTIVES | (SANITIZER_DIRECTIVES if self.sanitized else {})
+
+    @property
+    def flags(self) -> list[str]:
+        if self.sanitized:
+            return FLAGS + SANITIZER_FLAGS
+        # Debug information would only make the build slower and the modules larger.
+        return [*FLAGS, "-O1" if self.name.startswith(LIGHTLY_OPTIMIZED) else "-O2", "-g0"]
+
+    @property
+    def installed(self) -> Path:
+        """Where Python imports it from in a checkout."""
+        return self.source.with_suffix(EXTENSION_SUFFIXES[0])
+
+    @property
+    def in_wheel(self) -> Path:
+        return Path(*self.name.split(".")).with_suffix(EXTENSION_SUFFIXES[0])
+
+    @property
+    def generated(self) -> Path:
+        return OUTPUT / self.source.with_suffix(".c")
+
+    @property
+    def built(self) -> Path:
+        return OUTPUT / self.in_wheel
+
+    @property
+    def stamp(self) -> Path:
+        return self.built.with_suffix(".digest")
+
+
+def find_modules(*, sanitized: bool = False) -> list[Module]:
+    """The modules for this platform, the largest first, so that all processes finish together."""
+    modules = [
+        Module(".".join((package, *source.relative_to(folder).with_suffix("").parts)), source, sanitized)
+        for folder, package in SOURCES.items()
+        for source in sorted(Path(folder).rglob("*.pyx"))
+        if sys.platform == "linux" or not source.is_relative_to(LINUX_ONLY)
+    ]
+    return sorted(modules, key=lambda module: -module.source.stat().st_size)
+
+
+def digests_of(modules: list[Module]) -> dict[Module, str]:
+    """For each module, a hash of its sources and settings."""
+    import Cython
+    from Cython.Build.Dependencies import create_dependency_tree
+
+    tree = create_dependency_tree(quiet=True)
+    headers = sorted(path for folder in SOURCES for path in Path(folder).rglob("*.h"))
+    compiler = [os.environ.get(name) for name in ("CC", "CFLAGS", "LDFLAGS", "ARCHFLAGS")]
+    digests = {}
+    for module in modules:
+        settings = (
+            Cython.__version__,
+            sys.version,
+            compiler,
+            module.directives,
+            module.flags,
+        )
+        sources = [Path(path) for path in (*tree.all_dependencies(str(module.source)), *headers)]
+        contents = sorted(path.read_bytes() for path in sources)
+        digests[module] = hashlib.sha256(b"\0".join([repr(settings).encode(), *contents])).hexdigest()
+    return digests
+
+
+def compile_module(module: Module) -> None:
+    """Translate one module to C and compile it. Raises BuildError; the compilers print the details."""
+    from Cython.Compiler.Main import CompilationOptions, compile_single, default_options
+    from setuptools import Distribution, Extension
+    from setuptools.errors import BaseError, CCompilerError
+
+    gc.disable()  # collections would take a third of Cython's time
+    module.stamp.unlink(missing_ok=True)
+    module.generated.parent.mkdir(parents=True, exist_ok=True)
+    options = CompilationOptions(
+        default_options, output_file=str(module.generated), include_path=["."], compiler_directives=module.directives
+    )
+    if compile_single(str(module.source), options, module.name).num_errors:
+        raise BuildError(f"Cython could not translate {module.source}")
+    gc.collect(0)
+    extension = Extension(
+        module.name,
+        [str(module.generated)],
+        include_dirs=[str(module.source.parent), *HEADERS],
+        extra_compile_args=module.flags,
+        extra_link_args=module.flags,
+    )
+    command: Any = Distribution({"ext_modules": [extension]}).get_command_obj("build_ext")
+    command.build_lib, command.build_temp, command.force = str(OUTPUT), str(OUTPUT / "objects"), True
+    command.ensure_finalized()
+    try:
+        command.run()
+    except (BaseError, CCompilerError) as error:
+        raise BuildError(f"{module.source}: {error}") from None
+
+
+def install(module: Module) -> None:
+    """Put a module beside its source. The file is replaced, not overwritten, because a running node has it mapped."""
+    if not module.installed.exists() or module.installed.read_bytes() != module.built.read_bytes():
+        os.replace(shutil.copy(module.built, module.built.with_suffix(".new")), module.installed)
+
+
+def build(modules: list[Module]) -> None:
+    """Bring the modules up to date. After a BuildError none is installed: old ones may not fit the sources."""
+    digests = digests_of(modules)
+    outdated = [
+        module
+        for module, digest in digests.items()
+        if not (module.built.exists() and module.stamp.exists() and module.stamp.read_text() == digest)
+    ]
+    with ProcessPoolExecutor(JOBS) as pool:
+        jobs = {pool.submit(compile_module, module): module for module in outdated}
+        try:
+            for count, job in enumerate(as_completed(jobs), 1):
+                job.result()
+                jobs[job].stamp.write_text(digests[jobs[job]])
+                print(f"[{count}/{len(jobs)}] {jobs[job].name}", flush=True)
+        except BuildError:
+            for module in modules:
+                module.installed.unlink(missing_ok=True)
+            raise
+        finally:
+            pool.shutdown(cancel_futures=True)
+    for module in modules:
+        install(module)
 
 
 class CompiledDataPlane(BuildHookInterface[Any]):
@@ -46,68 +211,33 @@ class CompiledDataPlane(BuildHookInterface[Any]):
         """See BuildHookInterface."""
         if self.target_name != "wheel" or os.environ.get("SHARDKV_PURE"):
             return
-        try:
-            made = self._compile()
-        except (Exception, SystemExit) as error:  # setuptools leaves with SystemExit
-            self._forget()
-            if os.environ.get("SHARDKV_COMPILED"):
-                raise
-            warning = (
-                f"shardkv is installed without its compiled data plane, and slower for it: {error} "
-                "(a C compiler and Python's headers are needed; Debian packages: gcc python3-dev)"
-            )
-            self.app.display_warning(warning)
-            show_to_user(warning)
-            return
-        build_data["pure_python"] = False
-        build_data["infer_tag"] = True
+        os.chdir(self.root)
+        # As a program, because other processes cannot import a build hook.
+        subprocess.run([sys.executable, __file__], check=True)
+        modules = [module for module in find_modules() if module.installed.exists()]
+        if modules:
+            build_data["pure_python"] = False
+            build_data["infer_tag"] = True
         if version != "editable":
-            for path, target in made.items():
-                build_data["force_include"][str(path)] = target
+            build_data["force_include"] |= {str(module.installed): str(module.in_wheel) for module in modules}
 
-    def _forget(self) -> None:
-        """Remove what was compiled beside the sources before: it may not fit them any more."""
-        for folder in SOURCES:
-            for source in (Path(self.root) / folder).rglob("*.pyx"):
-                for suffix in EXTENSION_SUFFIXES:
-                    source.with_suffix(suffix).unlink(missing_ok=True)
 
-    def _compile(self) -> dict[Path, str]:
-        """Each extension module that was made, with its place in the wheel."""
-        from Cython.Build import cythonize  # only a build that compiles needs them
-        from setuptools import Distribution, Extension
-
-        root = Path(self.root)
-        os.chdir(root)
-        modules: dict[str, str] = {}
-        for folder, package in SOURCES.items():
-            for source in sorted(Path(folder).rglob("*.pyx")):
-                if sys.platform != "linux" and source.is_relative_to(LINUX_ONLY):
-                    continue
-                within = source.relative_to(folder).with_suffix("")
-                modules[".".join((package, *within.parts))] = str(source)
-        extensions = cythonize(
-            [
-                Extension(name, [source], include_dirs=HEADERS, extra_compile_args=FLAGS)
-                for name, source in modules.items()
-            ],
-            build_dir="build/c",
-            include_path=["."],
-            quiet=True,
-            nthreads=JOBS if JOBS > 1 else 0,
+def main() -> None:
+    """Compile what has changed below the current directory."""
+    parser = argparse.ArgumentParser(description="Compile the data plane of the checkout in this directory.")
+    parser.add_argument("--sanitize", action="store_true", help="with ASan, UBSan and bounds checks")
+    arguments = parser.parse_args()
+    try:
+        build(find_modules(sanitized=arguments.sanitize))
+    except BuildError as error:
+        if arguments.sanitize or os.environ.get("SHARDKV_COMPILED"):
+            sys.exit(str(error))
+        print(
+            f"WARNING: the data plane is not compiled, so shardkv is slower: {error} "
+            "(a C compiler and Python's headers are needed; Debian packages: gcc python3-dev)",
+            file=sys.stderr,
         )
-        packages = {package: folder for folder, package in SOURCES.items()}
-        distribution = Distribution(
-            {"name": "shardkv", "ext_modules": extensions, "packages": [], "py_modules": [], "package_dir": packages}
-        )
-        command: Any = distribution.get_command_obj("build_ext")
-        command.inplace = True
-        command.parallel = JOBS
-        command.build_temp = "build"
-        command.ensure_finalized()
-        command.run()
-        made: dict[Path, str] = {}
-        for name, source in modules.items():
-            built = command.get_ext_filename(name.rpartition(".")[2])
-            made[root / Path(source).parent / built] = str(Path(*name.split(".")[:-1]) / built)
-        return made
+
+
+if __name__ == "__main__":
+    main()

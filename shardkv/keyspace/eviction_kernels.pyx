@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The per-key loops of eviction: at the memory limit, writes are only as fast as keys are evicted."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize

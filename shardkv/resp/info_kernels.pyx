@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The compiled ``info_text.field_lines``."""
 
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_Resize

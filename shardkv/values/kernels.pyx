@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Inner loops of values, compiled. Each matches its Python version exactly."""
 
 from cpython.array cimport array

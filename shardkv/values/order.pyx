@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The compiled sorted list of ``(score, member)`` for large sorted sets.
 
 Entries are stored in blocks with parallel score and member arrays, so a search compares adjacent numbers and reads a

@@ -5,7 +5,6 @@ The C that ``make setup`` has generated is the same for all versions, so it is o
 
 from __future__ import annotations
 
-import json
 import os
 import tomllib
 from concurrent.futures import ThreadPoolExecutor
@@ -14,10 +13,13 @@ from typing import Final
 
 import pytest
 
+from hatch_build import FLAGS, HEADERS
 from tests.house.sources import ROOT
 from tests.support.processes import Node
 
 from .environments import CURRENT, VERSIONS, WHEEL_IN_CI, check_laws, interpreter, pip_install, run, run_nicely
+
+pytestmark = pytest.mark.extended
 
 WITH_WHEELS: Final = [version for version in VERSIONS if version not in (CURRENT, WHEEL_IN_CI)]
 #: The dependencies have no wheels for it, and to build them takes many minutes.
@@ -35,11 +37,9 @@ def compile_data_plane(python: Path, tree: Path, *flags: str) -> None:
     headers = run(python, "-c", "import sysconfig; print(sysconfig.get_path('include'))")
 
     def compile_module(source: Path) -> None:
-        generated = ROOT / "build/c" / source.with_suffix(".c")
-        assert generated.exists(), f"{generated} is missing: 'make -B setup' generates it"
-        metadata = generated.read_text().partition("BEGIN: Cython Metadata")[2].partition("END: Cython Metadata")[0]
-        settings = json.loads(metadata)["distutils"]
-        words = [*settings["extra_compile_args"], *(f"-I{folder}" for folder in (headers, *settings["include_dirs"]))]
+        generated = ROOT / "build/extensions" / source.with_suffix(".c")
+        assert generated.exists(), f"{generated} is missing: 'make setup' generates it"
+        words = [*FLAGS, *(f"-I{folder}" for folder in (headers, source.parent, *HEADERS))]
         words += ["-O0", "-fwrapv", "-DNDEBUG", "-shared", "-fPIC", *STRICT, *flags]
         run_nicely("cc", *words, generated, "-o", tree / source.with_suffix(".so"))
 

@@ -14,6 +14,8 @@ from tests.support.ports import free_run_of_ports
 
 from .environments import VERSIONS, WHEEL_IN_CI, check_laws, interpreter, pip_install, run, run_nicely
 
+pytestmark = pytest.mark.extended
+
 
 def build_wheel(python: Path, tree: Path) -> Path:
     """A wheel, tagged with the oldest glibc that it runs on."""

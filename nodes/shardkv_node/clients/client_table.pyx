@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The clients of the compiled rounds by descriptor, and which thread serves each socket.
 
 A client moves to an I/O thread when it is often ready together with others. It is *recalled* when it is served alone

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """I/O threads (``io-threads``): they poll, read and write client sockets, and never touch Python or the GIL.
 
 An attached socket has a *channel*: one buffer that its worker and the main thread pass back and forth. The worker reads

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The reactor's rounds, compiled: poll, read, run the lane, send.
 
 Clients that the lane accepts are served here in batches. For any other descriptor the reactor is called, in the order

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Prefetches the elements of large collections for a whole window of requests."""
 
 from cpython.object cimport PyObject

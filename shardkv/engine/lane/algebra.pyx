@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths for unions, intersections and differences of small sets and sorted sets.
 
 Large operands are left to the plain commands, whose time is measured for the slow log.

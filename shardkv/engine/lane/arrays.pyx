@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths of the lane for arrays that exist, with indexes below 2**63 (see ``values.arrays`` for the layout)."""
 
 from cpython.array cimport array

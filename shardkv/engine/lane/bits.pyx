@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Lane paths for bitmaps and bitfields. The first change of a string is left to Python (see ``parts``)."""
 
 from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_FromStringAndSize, PyByteArray_GET_SIZE

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """``Buckets`` in C, for large collections."""
 
 from cpython.object cimport PyObject

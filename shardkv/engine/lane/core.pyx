@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The lane: runs requests that no gate could refuse, from their bytes to the bytes of their replies.
 
 It parses a *window* of requests without creating objects for their words, prefetches their keys together, and answers
@@ -185,6 +184,10 @@ cdef class Lane(Keyspace):
         """Like ``add_path``, for a path that reads ``request.entry``: no object is made of an embedded value."""
         self.known_of(self.engine.commands.names.table[name]).reads_entries = True
         return self.add_path(name, path)
+
+    def paths(self):
+        """The names of the commands that have a path."""
+        return {command.name for command, known in self.known_by_command.items() if (<Known>known).path != NULL}
 
     def configure(self):
         """Copy the engine's current state and options."""

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Lane paths for counters: the INCR family and INCREX."""
 
 from cpython.object cimport PyObject

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Doubles in requests and replies, for the common cases of ``parse_float`` and ``format_double``."""
 
 from cpython.exc cimport PyErr_Clear

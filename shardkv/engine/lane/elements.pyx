@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Elements of collections, in whichever form a collection is held: a dict, ``Buckets``, or packed by msgpack."""
 
 from cpython cimport array

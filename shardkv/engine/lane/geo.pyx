@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths that read geographic indexes: positions, distances and searches (see ``values.geo``)."""
 
 from cpython.conversion cimport PyOS_double_to_string

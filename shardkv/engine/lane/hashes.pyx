@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Lane paths for hashes without field TTLs."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize

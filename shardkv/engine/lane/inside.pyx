@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Runs the commands of scripts and transactions through the lane's paths.
 
 Here ``redis.call`` is a Lua C function that reads the arguments in place and pushes the reply, without Python objects.

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The selected database, as paths read and change it."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths of the lane for lists: at their ends, and ranges."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize

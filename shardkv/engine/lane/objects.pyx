@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths that inspect, serialize, copy or rename a value as a whole."""
 
 from ...persist.rdb import opcodes

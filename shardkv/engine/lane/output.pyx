@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The lane's output buffers: replies, and writes for the AOF and the replicas."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Builds packed collections directly from a request's words (see ``values.packing``)."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize

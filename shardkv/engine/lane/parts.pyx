@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Lane paths for string ranges and APPEND.
 
 A partly modified string is a ``bytearray`` and changes in place; the first change is left to Python.

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The lane's PUBLISH, if there are no pattern subscriptions and no other node needs the message."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Parses requests without creating objects: words point into the input, and are valid as long as it is."""
 
 from cpython.mem cimport PyMem_Free, PyMem_Malloc

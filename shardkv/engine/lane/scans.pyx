@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths of SSCAN, HSCAN and ZSCAN, without MATCH."""
 
 from ...resp.numbers import format_double

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Starts cached scripts and functions through Lua's C API: ``Scripts._run`` and ``Sandbox.run`` without their overhead.
 
 A ``Launcher`` replaces the command's function rather than being a path, so timing, the slow log and propagation are

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths for commands without keys that report the state of the server or the connection."""
 
 from ...state.clients.client_info import flags_of

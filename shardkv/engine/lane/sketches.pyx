@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Lane paths for HyperLogLogs: a PFADD that changes no register of a dense one, and a cached PFCOUNT."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Transactions on the lane: MULTI, and what is queued until EXEC."""
 
 from cpython.object cimport PyObject

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False, binding=False, auto_pickle=False
 """The table of a slot with one block of memory per key (``entries.h``). ``plain`` documents the methods.
 
 The garbage collector does not traverse a table: that would touch every entry.

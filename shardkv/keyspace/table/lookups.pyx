@@ -1,4 +1,4 @@
-# cython: language_level=3, wraparound=False, annotation_typing=False
+# cython: boundscheck=True, cdivision=False
 """Looks up several keys together, so that their cache misses overlap."""
 
 from cpython.object cimport PyObject

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Compiled loading of keys from RDB bytes directly into a database.
 
 ``take_keys`` loads complete, valid keys of common types and stops before any other. ``reader``, which reads all keys in
@@ -28,7 +27,7 @@ from ...values.zsets import _NO_ORDER, _NO_SCORES, ZSetValue
 from .fields cimport offset_of, set_field
 
 if sys.byteorder != "little":
-    raise ImportError("this module requires a little-endian machine")
+    raise ModuleNotFoundError("this module requires a little-endian machine", name=__name__)
 
 cdef extern from "Python.h":
     ctypedef struct PyBytesObject:

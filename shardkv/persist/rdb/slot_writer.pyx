@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Compiled encoding of a slot's keys, byte for byte the same as ``plain_slot_writer``.
 
 Strings and small collections are written directly from their in-memory form. The Python codecs write the rest: field
@@ -29,7 +28,7 @@ from .fields cimport field_of, offset_of
 from .lzf import compress
 
 if sys.byteorder != "little":
-    raise ImportError("this module requires a little-endian machine")
+    raise ModuleNotFoundError("this module requires a little-endian machine", name=__name__)
 
 cdef extern from "Python.h":
     int Py_DTSF_ADD_DOT_0

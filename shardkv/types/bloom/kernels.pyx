@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Compiled versions of each type's ``loops.py``, which documents them, built as a single extension.
 
 Loaders validate every value. The kernels still derive their bounds from the sizes of the buffers that they are given.

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths of the lane for the frequent commands of the probabilistic types.
 
 They handle existing keys that need not grow. Everything else is left to the plain command, with nothing changed.

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Validates JSON and copies it without white space, several times faster than decoding and encoding it.
 
 Most tokens are in their compact form already; msgspec rewrites the others. At an error, a repeated name or anything

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The loops of ``scanning``, ``name_index``, ``access`` and ``editing``, compiled. Those modules describe them.
 
 Pages are valid compact JSON and are scanned without bounds checks. Texts from clients are not trusted.

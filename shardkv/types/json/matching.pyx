@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """``Query.walk`` for readers, compiled: runs a program (see ``programs``) over compact text and copies the matches.
 
 It cannot pause, so it leaves large values and costly paths to Python, long before ``Budget`` is spent.

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The aggregator of ``aggregation.py``, compiled. Its results are the same to the last bit."""
 
 from libc.float cimport DBL_MAX

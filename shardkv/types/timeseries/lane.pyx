@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths of the lane for time series: the last sample, and new samples that close no bucket of a compaction rule."""
 
 from cpython.mem cimport PyMem_Calloc, PyMem_Free

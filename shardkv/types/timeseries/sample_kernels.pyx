@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The loops of ``samples.py``, compiled. Each gives the same result as the plain function of its name."""
 
 from cpython.mem cimport PyMem_Free, PyMem_Malloc

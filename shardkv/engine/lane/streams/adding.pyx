@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The path of XADD. Starting a node and trimming are rare, and use the value's own methods."""
 
 from cpython.object cimport PyObject

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Stream IDs, and entries read in place from packed nodes (``values.stream_nodes``)."""
 
 from cpython.object cimport PyObject

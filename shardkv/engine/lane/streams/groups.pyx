@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """Paths for consumer groups: deliveries, acknowledgements and pending entries."""
 
 from cpython.object cimport PyObject, PyTypeObject

@@ -1,4 +1,4 @@
-# cython: language_level=3, wraparound=False, cdivision=True, annotation_typing=False
+# cython: boundscheck=True
 """plain_kernels.py, compiled."""
 
 cimport cython

@@ -1,4 +1,4 @@
-# cython: language_level=3, wraparound=False, annotation_typing=False
+# cython: boundscheck=True, cdivision=False
 """plain_kernels.py, compiled."""
 
 from cpython cimport array

@@ -1,4 +1,3 @@
-# cython: language_level=3, boundscheck=False, wraparound=False, cdivision=True, initializedcheck=False, annotation_typing=False
 """The inner loops of search, compiled. ``plain_kernels.py`` describes each function and the format of blocks."""
 
 from cpython cimport array
