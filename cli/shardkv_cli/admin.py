@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import click
 
+from shardkv import __version__
+
 from .cluster.backup import backup
 from .cluster.check import check
 from .cluster.create import create_cluster
@@ -25,7 +27,7 @@ SETTINGS = {"help_option_names": ["-h", "--help"], "auto_envvar_prefix": "SHARDK
 
 
 @click.group(context_settings=SETTINGS)
-@click.version_option(None, "--version", package_name="shardkv", prog_name="shardkv-admin")
+@click.version_option(__version__, "--version", prog_name="shardkv-admin")
 def main() -> None:
     """Create, check, monitor and change clusters of shardkv (or Redis) nodes, and inspect their files.
 

@@ -173,6 +173,7 @@ def nodes_table(nodes: Sequence[NodeReport], title: str | None = None) -> Fittin
     heads = {node.line.id: node for node in nodes if node.line.is_primary}
     durability = [durability_of(node, heads.get(node.line.primary or "")) for node in nodes]
     lines = [node.line for node in nodes]
+    versions = [node.version or "" for node in nodes]
     return FittingTable(
         [
             Column("node", [f"{'' if node.line.is_primary else '  '}{node.address}" for node in nodes]),
@@ -195,6 +196,8 @@ def nodes_table(nodes: Sequence[NodeReport], title: str | None = None) -> Fittin
             ),
             Column("lag", [lag_of(node, offsets.get(node.line.primary or "")) for node in nodes], rank=2, right=True),
             *([Column("durability", durability, rank=2)] if any(durability) else []),
+            # During an upgrade the versions are the last to be dropped from a narrow table.
+            Column("version", versions, rank=1 if len(set(versions) - {""}) > 1 else 2),
             Column("flags", [flags_of(line) for line in lines], rank=3),
             Column("state", [node.state for node in nodes]),
         ],
@@ -273,6 +276,7 @@ def node_document(node: NodeReport) -> dict[str, Any]:
         "ops_per_second": node.operations,
         "offset": node.offset,
         "link_up": node.linked,
+        "version": node.version,
         "data_plane": node.data_plane,
         "durability": node.durability,
         "in_sync": list(node.in_sync),

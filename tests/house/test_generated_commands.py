@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from hatchling.metadata.core import ProjectMetadata
+from hatchling.plugin.manager import PluginManager
+
 from shardkv.engine.reference import text
 from shardkv.state.versions import SHARDKV_VERSION
 from tests.support.command_tables import ALL_COMMANDS
@@ -23,4 +26,4 @@ def test_the_reference_has_every_command() -> None:
 
 
 def test_the_version_is_that_of_the_package() -> None:
-    assert f'\nversion = "{SHARDKV_VERSION}"\n' in (ROOT / "pyproject.toml").read_text()
+    assert ProjectMetadata(str(ROOT), PluginManager()).version == SHARDKV_VERSION

@@ -1,4 +1,4 @@
-"""The node of version 0.1.0, as users of that version run it: its source comes from the history of this repository."""
+"""Nodes of the earlier releases, which all call themselves 0.1.0, from the history of this repository."""
 
 from __future__ import annotations
 
@@ -20,10 +20,11 @@ import pytest
 from tests.support.processes import Node, OptionValue
 
 ROOT = Path(__file__).resolve().parents[2]
-#: What counts as 0.1.0.
+#: The first release.
 COMMIT = "c48429d22edaafa6ac0de3811591f9917f22af3e"
 #: The release after it.
 SECOND_COMMIT = "12a6948cb3e1f375f57a0f1277afc45e330e3e36"
+THIRD_COMMIT = "06737c1659f9ad0bfebea84abd8eae3fe9a2957d"
 
 
 @cache
@@ -61,7 +62,17 @@ class SecondReleasedNode(ReleasedNode):
     commit = SECOND_COMMIT
 
 
-#: Runs a test with the nodes of each release; the second only in ``make wire-long``.
+class ThirdReleasedNode(ReleasedNode):
+    """A node of the third release, the first with JSON, search, time series and filters; also not compiled."""
+
+    commit = THIRD_COMMIT
+
+
+#: The releases without those modules; the second runs only in ``make wire-long``.
+BEFORE_MODULES = [
+    pytest.param(ReleasedNode, marks=pytest.mark.extended),
+    pytest.param(SecondReleasedNode, marks=pytest.mark.long),
+]
 EACH_RELEASE = pytest.mark.parametrize(
-    "release", [ReleasedNode, pytest.param(SecondReleasedNode, marks=pytest.mark.long)]
+    "release", [*BEFORE_MODULES, pytest.param(ThirdReleasedNode, marks=pytest.mark.extended)]
 )

@@ -1,4 +1,4 @@
-"""What the released version has left on disk is opened by today's node, whole."""
+"""What earlier releases have left on disk is opened by today's node, whole."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.released.content import READS
+from tests.released.module_content import MODULE_READS, MODULE_WRITES
 from tests.released.routing import answered_by
 from tests.support.ports import free_port
 from tests.support.processes import Node, Server, wait_for
@@ -18,16 +19,24 @@ pytestmark = pytest.mark.wire
 
 DATA = Path(__file__).parent / "data"
 
+#: What must be read from the data of each release.
+CONTENTS = {"first": READS, "third": READS + MODULE_READS}
+
 Open = Callable[..., Node]
 
 
+@pytest.fixture(params=CONTENTS)
+def release(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
 @pytest.fixture
-def open_folder(tmp_path: Path) -> Iterator[Open]:
+def open_folder(release: str, tmp_path: Path) -> Iterator[Open]:
     """Starts a node on a copy of a data folder; it finds no fault with anything there."""
     with ExitStack() as stack:
 
         def start(name: str, prepare: Callable[[Path], None] | None = None, **options: str | int) -> Node:
-            folder = shutil.copytree(DATA / name, tmp_path / name)
+            folder = shutil.copytree(DATA / release / name, tmp_path / name)
             if prepare is not None:
                 prepare(folder)
             node = stack.enter_context(Node(dir=str(folder), **options))
@@ -38,24 +47,29 @@ def open_folder(tmp_path: Path) -> Iterator[Open]:
         yield start
 
 
-def holds_everything(*nodes: Server) -> None:
+def holds_everything(release: str, *nodes: Server) -> None:
     """Every key is there, with its value, its expiry time and what else belongs to it."""
-    found = {words: answered_by(nodes, words) for words, _ in READS}
-    assert found == dict(READS)
+    found = {words: answered_by(nodes, words) for words, _ in CONTENTS[release]}
+    assert found == dict(CONTENTS[release])
 
 
 @pytest.mark.parametrize(("kind", "options"), [("snapshot", {}), ("log", {"appendonly": "yes"})])
-def test_a_node_finds_every_key_of_the_released_version(open_folder: Open, kind: str, options: dict[str, str]) -> None:
+def test_a_node_finds_every_key_of_the_released_version(
+    release: str, open_folder: Open, kind: str, options: dict[str, str]
+) -> None:
     node = open_folder(kind, save="", **options)
-    holds_everything(node)
+    holds_everything(release, node)
     with node.client() as client:
-        assert client("DBSIZE") == len({words[1] for words, _ in READS if words[0] != "FCALL"} - {"gone"})
+        keys = {words[1] for words, _ in READS if words[0] != "FCALL"} - {"gone"}
+        if release == "third":
+            keys |= {words[1] for words in MODULE_WRITES if not words[0].startswith("FT.")}
+        assert client("DBSIZE") == len(keys)
         client.must("SELECT", 9)
         assert client("GET", "elsewhere") == b"yes"
 
 
-def test_three_nodes_of_a_cluster_find_each_other_and_every_key(open_folder: Open) -> None:
-    names = sorted(folder.name for folder in (DATA / "cluster").iterdir())
+def test_three_nodes_of_a_cluster_find_each_other_and_every_key(release: str, open_folder: Open) -> None:
+    names = sorted(folder.name for folder in (DATA / release / "cluster").iterdir())
     ports = {name: (free_port(), free_port()) for name in names}
 
     def elsewhere(folder: Path) -> None:
@@ -70,11 +84,11 @@ def test_three_nodes_of_a_cluster_find_each_other_and_every_key(open_folder: Ope
         for name, (port, bus) in ports.items()
     ]
     wait_for(lambda: all(b"cluster_state:ok" in answered_by([node], ("CLUSTER", "INFO")) for node in nodes), 30)
-    holds_everything(*nodes)
+    holds_everything(release, *nodes)
 
 
-def test_options_and_users_are_those_that_were_written(tmp_path: Path) -> None:
-    folder = shutil.copytree(DATA / "settings", tmp_path / "settings")
+def test_options_and_users_are_those_that_were_written(release: str, tmp_path: Path) -> None:
+    folder = shutil.copytree(DATA / release / "settings", tmp_path / "settings")
     node = Node(dir=str(folder))
     node.program = (*node.program, str(folder / "redis.conf"))
     with node, node.client() as client:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from shardkv.persist.rdb.payload import sealed
-from tests.released.released import EACH_RELEASE
+from tests.released.released import BEFORE_MODULES
 from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.wire
 OPTIONS = {**SETTINGS, "cluster_enabled": "yes", "repl_diskless_sync_delay": 0}
 
 
-@EACH_RELEASE
+@pytest.mark.parametrize("release", BEFORE_MODULES)
 def test_a_released_node_hands_its_slots_over_and_stays_a_true_replica(release: type[Node]) -> None:
     with release(**OPTIONS) as released, Node(**OPTIONS) as node, released.client() as old, node.client() as new:
         old.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)

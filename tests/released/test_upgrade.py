@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable
 
 import pytest
 
+from shardkv import __version__
 from tests.faults.load import Load
 from tests.faults.stories import restart_one_by_one
 from tests.faults.world import TAGS, World
 from tests.released.content import READS, WRITES
-from tests.released.released import EACH_RELEASE
+from tests.released.module_content import MODULE_READS, MODULE_WRITES
+from tests.released.released import BEFORE_MODULES, EACH_RELEASE, ThirdReleasedNode
 from tests.released.routing import answered_by
 from tests.support.processes import Node, Server, wait_for
 from tests.wire.test_cluster import admin, redis_cli
@@ -78,6 +81,12 @@ def upgrade(world: World, server: Server) -> None:
     wait_for(lambda: agree(world), 60, "it is back")
 
 
+def versions_in_status(world: World) -> set[str]:
+    """The versions that ``shardkv-admin status`` reports."""
+    status = json.loads(admin("status", f"127.0.0.1:{world.servers[0].port}", "--json"))
+    return {node["version"] for node in status["nodes"]}
+
+
 def versions_of(world: World, tag: str) -> list[str]:
     """What primary and replica of a shard run."""
     return ["new" if server.program == Node.program else "old" for server in shard_of(world, tag)]
@@ -110,10 +119,14 @@ def test_old_and_new_nodes_replicate_vote_and_move_slots_together(release: type[
             assert all_there(world.servers[0], KEYS)
 
 
-@EACH_RELEASE
+@pytest.mark.parametrize("release", [*BEFORE_MODULES, ThirdReleasedNode])
 def test_a_cluster_is_upgraded_node_by_node_and_no_write_is_lost(release: type[Node]) -> None:
     with World(release, cluster_node_timeout=NODE_TIMEOUT) as world:
         write_all(world.servers)
+        module_writes, module_reads = (MODULE_WRITES, MODULE_READS) if release is ThirdReleasedNode else ([], [])
+        for words in module_writes:
+            answered_by(world.servers, words)
+        assert versions_in_status(world) == {"0.1.0"}
         for server in world.servers:
             server.program = Node.program  # from its next start on
         with Load(world.addresses, TAGS) as load:
@@ -121,3 +134,5 @@ def test_a_cluster_is_upgraded_node_by_node_and_no_write_is_lost(release: type[N
         wait_for(lambda: agree(world), 60)
         assert sum(load.lost().values()) == 0
         assert holds_everything(world.servers)
+        assert {words: answered_by(world.servers, words) for words, _ in module_reads} == dict(module_reads)
+        assert versions_in_status(world) == {__version__}

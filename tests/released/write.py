@@ -1,6 +1,6 @@
-"""``python -m tests.released.write``: have the released version write the data folders anew.
+"""``python -m tests.released.write first`` (or ``third``): have a release write its data folders anew.
 
-They are in ``data``, one for each kind of thing that a user keeps:
+They are in ``data/first`` and ``data/third``, one for each kind of thing that a user keeps:
 
 =========== ===========================================================================
 ``snapshot`` ``dump.rdb``, with keys in databases 0 and 9
@@ -17,9 +17,11 @@ import subprocess
 import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import NamedTuple
 
-from tests.released.content import WRITES
-from tests.released.released import ReleasedNode
+from tests.released.content import WRITES, Words
+from tests.released.module_content import MODULE_WRITES
+from tests.released.released import ReleasedNode, ThirdReleasedNode
 from tests.released.routing import answered_by
 from tests.support.processes import wait_for
 
@@ -28,9 +30,22 @@ DATA = Path(__file__).parent / "data"
 PORTS = (21001, 21002, 21003)
 
 
-def keep(node: ReleasedNode, name: str, *files: str) -> None:
-    """Take files or folders that a node has left into ``data/name``."""
-    folder = DATA / name
+class Release(NamedTuple):
+    name: str
+    node: type[ReleasedNode]
+    writes: list[Words]
+
+
+RELEASES = {
+    "first": Release("first", ReleasedNode, WRITES),
+    # In this order both the base of the AOF and its commands have values of modules.
+    "third": Release("third", ThirdReleasedNode, [*MODULE_WRITES[:14], *WRITES, *MODULE_WRITES[14:]]),
+}
+
+
+def keep(release: Release, node: ReleasedNode, name: str, *files: str) -> None:
+    """Take files or folders that a node has left into the release's folder ``name``."""
+    folder = DATA / release.name / name
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     for file in files:
@@ -41,42 +56,42 @@ def keep(node: ReleasedNode, name: str, *files: str) -> None:
             shutil.copy(left, folder / file)
 
 
-def write_snapshot() -> None:
+def write_snapshot(release: Release) -> None:
     """Keys of all kinds, in two databases."""
-    with ReleasedNode(save="") as node, node.client() as client:
-        for words in WRITES:
+    with release.node(save="") as node, node.client() as client:
+        for words in release.writes:
             client.must(*words)
         client.must("SELECT", 9)
         client.must("SET", "elsewhere", "yes")
         client.must("SAVE")
-        keep(node, "snapshot", "dump.rdb")
+        keep(release, node, "snapshot", "dump.rdb")
 
 
-def write_log() -> None:
+def write_log(release: Release) -> None:
     """A half of the keys in the base, the others as commands."""
-    with ReleasedNode(save="", appendonly="yes") as node, node.client() as client:
-        half = len(WRITES) // 2
-        for words in WRITES[:half]:
+    with release.node(save="", appendonly="yes") as node, node.client() as client:
+        half = len(release.writes) // 2
+        for words in release.writes[:half]:
             client.must(*words)
         client.must("BGREWRITEAOF")
         wait_for(lambda: b"aof_rewrite_in_progress:0" in client.must("INFO", "persistence"))
-        for words in WRITES[half:]:
+        for words in release.writes[half:]:
             client.must(*words)
         client.must("SELECT", 9)
         client.must("SET", "elsewhere", "yes")
         node.terminate()
-        keep(node, "log", "appendonlydir")
+        keep(release, node, "log", "appendonlydir")
 
 
-def write_cluster() -> None:
+def write_cluster(release: Release) -> None:
     """Three primaries that share the keys."""
-    nodes = [ReleasedNode(port=port, cluster_enabled="yes", save="3600 1") for port in PORTS]
+    nodes = [release.node(port=port, cluster_enabled="yes", save="3600 1") for port in PORTS]
     try:
         for node in nodes:
             node.start()
         places = [f"127.0.0.1:{port}" for port in PORTS]
         subprocess.run([sys.executable, "-m", "shardkv_cli.admin", "create-cluster", *places, "--yes"], check=True)
-        for words in WRITES:
+        for words in release.writes:
             if words[0] == "FUNCTION":
                 for node in nodes:
                     with node.client() as client:
@@ -85,18 +100,18 @@ def write_cluster() -> None:
                 answered_by(nodes, words)
         for node in nodes:
             node.terminate()
-            keep(node, f"cluster/{node.port}", "nodes.conf", "dump.rdb")
+            keep(release, node, f"cluster/{node.port}", "nodes.conf", "dump.rdb")
     finally:
         for node in nodes:
             node.stop()
 
 
-def write_settings() -> None:
+def write_settings(release: Release) -> None:
     """Options that were changed while the node ran, and users."""
     with TemporaryDirectory() as folder:
         Path(folder, "redis.conf").write_text("# Mine.\nmaxclients 200\nsave 900 1\naclfile users.acl\n")
         Path(folder, "users.acl").write_text("")
-        node = ReleasedNode(dir=folder)
+        node = release.node(dir=folder)
         node.program = (*node.program, f"{folder}/redis.conf")
         with node, node.client() as client:
             client.must("CONFIG", "SET", "maxmemory", "100mb", "maxmemory-policy", "allkeys-lru")
@@ -105,11 +120,9 @@ def write_settings() -> None:
             client.must("CONFIG", "REWRITE")
             client.must("ACL", "SETUSER", "ada", "on", ">lovelace", "~ada:*", "%R~all:*", "&news", "+@all", "-flushall")
             client.must("ACL", "SAVE")
-            keep(node, "settings", "redis.conf", "users.acl")
+            keep(release, node, "settings", "redis.conf", "users.acl")
 
 
 if __name__ == "__main__":
-    write_snapshot()
-    write_log()
-    write_cluster()
-    write_settings()
+    for write in (write_snapshot, write_log, write_cluster, write_settings):
+        write(RELEASES[sys.argv[1]])

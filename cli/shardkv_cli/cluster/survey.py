@@ -38,6 +38,7 @@ class NodeReport:
     durability: str | None = None
     in_sync: tuple[str, ...] = ()
     modules: frozenset[str] = frozenset()
+    version: str | None = None  #: shardkv's, or else the server's name and version
 
     @property
     def own(self) -> NodeLine | None:
@@ -97,6 +98,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     durability=facts.get("durability_state"),
                     in_sync=tuple(awaited_in(facts)),
                     modules=frozenset(re.findall(r"^module:name=([^,]+)", text, re.MULTILINE)),
+                    version=version_in(facts),
                 )
         except Failure as failure:
             return NodeReport(line, place, failure=failure.message)
@@ -105,6 +107,12 @@ async def survey(address: Address, access: Access) -> Survey:
     # Drop flags that depend on which node was queried, to keep the output stable.
     bare = [replace(r, line=replace(r.line, flags=tuple(f for f in r.line.flags if f != "myself"))) for r in reports]
     return Survey(address, tuple(in_order(bare)))
+
+
+def version_in(facts: Mapping[str, str]) -> str | None:
+    """A node's version, from its INFO."""
+    others = (f"{name} {facts[f'{name}_version']}" for name in ("valkey", "redis") if f"{name}_version" in facts)
+    return facts.get("shardkv_version") or next(others, None)
 
 
 def awaited_in(facts: Mapping[str, str]) -> Iterator[str]:
