@@ -10,7 +10,7 @@ from contextlib import ExitStack
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.support.oracle import SETTINGS, Redis, Redis88, Valkey, redis_servers
+from tests.support.oracle import SETTINGS, Additional, Redis, Redis88, Valkey, redis_servers
 from tests.support.processes import Node, OptionValue, Server, start_nodes
 
 # A busy machine with two cores makes every deadline a coin toss, so none of the profiles has one.
@@ -26,6 +26,33 @@ _drawn = os.environ.setdefault("SHARDKV_DRAWN_SEED", str(random.SystemRandom().r
 SEED = int(os.environ.get("SHARDKV_SEED") or _drawn)
 
 pytest_plugins = ["tests.support.failures"]
+
+
+#: Fixtures that need what ``make test`` does not install.
+EXTENDED_FIXTURES = {"_valkey_process", "valkey_process", "_redis88_process", "_browser"}
+
+
+def _is_additional_server(value: object) -> bool:
+    """Whether a test's parameter names such a server: by class, version or profile."""
+    if isinstance(value, tuple | list):
+        return any(map(_is_additional_server, value))
+    kind = redis_servers().get(value) if isinstance(value, str) else getattr(value, "server", value)
+    return isinstance(kind, type) and issubclass(kind, Additional)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
+    """Mark the tests whose fixtures or parameters ask for a browser or an additional server."""
+    for item in items:
+        parameters = list(item.callspec.params.values()) if hasattr(item, "callspec") else []
+        if EXTENDED_FIXTURES.intersection(item.fixturenames) or _is_additional_server(parameters):
+            item.add_marker(pytest.mark.extended)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    Additional.forbidden = not any(map(item.get_closest_marker, ("extended", "long")))
+    Node.forked = not item.get_closest_marker("unforked")
 
 
 def pytest_report_header() -> str:

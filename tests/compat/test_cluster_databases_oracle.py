@@ -9,7 +9,7 @@ import pytest
 from tests.support.cluster_sides import Side, agree, one_of_each, two_of_each
 from tests.support.oracle import Valkey
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 
 @pytest.fixture(scope="module")

@@ -11,7 +11,7 @@ from tests.support.cluster_sides import Side, agree, two_of_each
 from tests.support.oracle import Valkey
 from tests.support.wire import Client
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 
 @pytest.fixture(scope="module")

@@ -11,6 +11,8 @@ from tests.support.processes import Node, Server
 from tests.support.wire import Client, Word
 from tests.support.wire_replies import Refusal
 
+pytestmark = pytest.mark.extended
+
 MEGABYTE = 2**20
 Story = Callable[[Client, Client], None]
 Noted = tuple[int, list[bytes]]  #: a size and the words

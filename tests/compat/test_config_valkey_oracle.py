@@ -9,6 +9,8 @@ from shardkv.config.conffile import words_of
 from shardkv.config.quoting import quote, to_text
 from tests.support.oracle import SETTINGS, Valkey
 
+pytestmark = pytest.mark.extended
+
 #: Switches for Valkey's own tests, which config files do not contain.
 OF_ITS_TESTS = {"enable-debug-assert"}
 

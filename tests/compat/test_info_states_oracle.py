@@ -270,6 +270,7 @@ def test_the_same_story_makes_the_same_numbers(redis_kind: type[Redis]) -> None:
     assert ours[2] == theirs[2]
 
 
+@pytest.mark.extended
 def test_the_newer_fields_of_clients_are_those_of_valkey() -> None:
     wanted = (
         *("connected_clients", "blocked_clients", "tracking_clients", "pubsub_clients", "watching_clients"),
@@ -295,6 +296,7 @@ def test_the_newer_fields_of_clients_are_those_of_valkey() -> None:
     assert counted(Node) == counted(Valkey)
 
 
+@pytest.mark.extended
 def test_the_listeners_are_those_of_valkey(tmp_path: Path) -> None:
     path = tmp_path / "socket"
 

@@ -15,6 +15,8 @@ from tests.support.differential import agree, requests_of, server_time
 from tests.support.engine_client import EngineClient
 from tests.support.oracle import RedisOfWheel
 
+pytestmark = pytest.mark.extended
+
 EDGES = r"""
 XDELEX nokey IDS 2 1-0 2-0
 XDELEX nokey IDS 1 bad

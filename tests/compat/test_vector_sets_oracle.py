@@ -18,6 +18,8 @@ from tests.support.engine_client import EngineClient, Word, decode
 from tests.support.oracle import RedisOfWheel
 from tests.support.wire import Client
 
+pytestmark = pytest.mark.extended
+
 EDGES = r"""
 SET s x
 VADD

@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.support.engine_client import EngineClient
+from tests.support.engine_client import EngineClient, LaneClient
 
 from . import lane_comparison as common
-from .test_lane import REQUEST, STEP, LaneClient, named
+from .test_lane import REQUEST, STEP, named
 
 #: The second gives a script's words in the forms that Lua has for them.
 SCRIPTS = st.sampled_from(

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import Any
 
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.engine.lane import make_lane
 from shardkv.resp.parser import RequestParser
-from shardkv.resp.request_bytes import pack_request
-from tests.support.engine_client import EngineClient, Word, encode_words
+from tests.support.engine_client import EngineClient, LaneClient
 
 from . import lane_comparison as common
 
@@ -157,29 +154,6 @@ REQUEST = st.one_of(
     STREAM_REQUEST,
 )
 STEP = st.one_of(common.STEP, REQUEST.map(lambda one: [one]), st.lists(st.one_of(REQUEST, common.REQUEST), max_size=40))
-
-
-class LaneClient(EngineClient):
-    """A client whose requests come to the lane as bytes; what that leaves goes the usual way."""
-
-    def __init__(self, **options: Any) -> None:
-        super().__init__(**options)
-        lane = make_lane(self.engine, None, self.engine.time.stopwatch)
-        assert lane is not None, "the data plane is not compiled (make setup compiles it)"
-        self._lane = lane
-        self._parser = RequestParser()
-
-    def pipeline(self, *requests: Iterable[Word]) -> bytes:
-        """See EngineClient."""
-        return self.feed(b"".join(pack_request(tuple(encode_words(words))) for words in requests))
-
-    def feed(self, data: bytes) -> bytes:
-        """What comes over the wire, and what is answered."""
-        rest = self._lane.feed(self.session, data)
-        if rest:
-            self.engine.run(self.session, self._parser.feed(rest))
-        self.settle()
-        return self.taken()
 
 
 @given(

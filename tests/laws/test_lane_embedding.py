@@ -7,10 +7,9 @@ from random import Random
 import pytest
 
 from shardkv.engine.packing import NewCollections
-from tests.support.engine_client import EngineClient
+from tests.support.engine_client import EngineClient, LaneClient
 
 from . import lane_comparison as common
-from .test_lane import LaneClient
 
 
 def a_request(rng: Random) -> list[bytes]:

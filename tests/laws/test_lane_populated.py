@@ -6,8 +6,9 @@ from random import Random
 
 import pytest
 
+from tests.support.engine_client import LaneClient
+
 from .lane_comparison import compare
-from .test_lane import LaneClient
 
 #: In a template, ``$name`` is one of these, ``a|b`` one of the alternatives, and a comma separates words.
 CHOICES = {

@@ -7,9 +7,7 @@ from itertools import product
 import pytest
 
 from shardkv.config import Config
-from tests.support.engine_client import EngineClient
-
-from .test_lane import LaneClient
+from tests.support.engine_client import EngineClient, LaneClient
 
 SWITCHES = [
     "CLIENT REPLY SKIP",

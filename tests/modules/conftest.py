@@ -6,8 +6,7 @@ import pytest
 
 from shardkv.config import cmdline
 from shardkv.engine.modules.tables import load_config
-from tests.laws.test_lane import LaneClient
-from tests.support.engine_client import EngineClient, Word
+from tests.support.engine_client import EngineClient, LaneClient, Word
 
 
 class _OnTheLane(LaneClient):

@@ -4,7 +4,19 @@ from __future__ import annotations
 
 import pytest
 
+from shardkv.extensions import PURE
 from tests.support.engine_client import EngineClient
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Run each test on the commands' Python functions, and again with the compiled lane in front of them."""
+    python_only = PURE or metafunc.definition.get_closest_marker("python_only")
+    metafunc.parametrize("implementation", ["python"] if python_only else ["python", "lane"], indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def implementation(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(EngineClient, "uses_lane", request.param == "lane")
 
 
 @pytest.fixture

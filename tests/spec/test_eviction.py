@@ -11,8 +11,7 @@ from shardkv.config import Config
 from shardkv.engine.packing import NewCollections
 from shardkv.persist.loading import LoadProgress
 from shardkv.state.keys import maxmemory
-from tests.laws.test_lane import LaneClient
-from tests.support.engine_client import EngineClient, decode_all, refused
+from tests.support.engine_client import EngineClient, LaneClient, decode_all, refused
 
 OUT = "OOM command not allowed when used memory > 'maxmemory'."
 #: More than an empty node uses.
@@ -424,6 +423,7 @@ def test_a_pipeline_is_booked_as_its_requests_would_be(counted: EngineClient) ->
     assert books_are_true(counted)
 
 
+@pytest.mark.python_only("the lane edits a packed hash without unpacking it")
 def test_a_collection_that_is_packed_weighs_less(counted: EngineClient) -> None:
     counted("HSET", "h", *(word for number in range(100) for word in (f"field:{number}", f"value:{number}")))
     counted("HSET", "h", "field:1", "another")

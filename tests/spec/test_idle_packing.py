@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from sys import getsizeof
 
+import pytest
+
 from shardkv.engine.packing import BUSY, IDLE, QUEUED_MAX, IdlePacking, NewCollections
 from shardkv.values.zsets import ZSetValue
 from tests.support.engine_client import EngineClient
+
+HASH_OBJECTS = pytest.mark.python_only("the lane edits small hashes in their entries, so there is nothing to pack")
 
 
 def rest(kv: EngineClient, resting: IdlePacking) -> int:
@@ -30,6 +34,7 @@ def fill(kv: EngineClient, key: str) -> None:
     kv("HSET", key, 0, 1)
 
 
+@HASH_OBJECTS
 def test_what_is_idle_is_packed_and_keeps_what_it_has(kv: EngineClient) -> None:
     resting = IdlePacking(kv.engine)
     fill(kv, "hash")
@@ -51,6 +56,7 @@ def test_what_is_idle_is_packed_and_keeps_what_it_has(kv: EngineClient) -> None:
     assert [kv(*words) for words in asked] == before
 
 
+@HASH_OBJECTS
 def test_what_is_used_again_rests_again(kv: EngineClient) -> None:
     resting = IdlePacking(kv.engine)
     fill(kv, "hash")
@@ -76,6 +82,7 @@ def test_what_lies_beside_a_busy_key_is_packed_in_the_end(kv: EngineClient) -> N
     assert packed(kv, "{slot}quiet")
 
 
+@HASH_OBJECTS
 def test_a_walk_over_many_is_done_in_steps(kv: EngineClient) -> None:
     resting = IdlePacking(kv.engine)
     for number in range(200):
@@ -102,6 +109,7 @@ def test_nothing_is_walked_when_nothing_has_happened(kv: EngineClient) -> None:
     assert looked == []
 
 
+@HASH_OBJECTS
 def test_what_came_element_by_element_is_packed_a_moment_later(kv: EngineClient) -> None:
     new_collections = NewCollections(kv.engine)
     for field in range(5):
@@ -132,6 +140,7 @@ def test_a_bulk_load_leaves_only_its_newest_collections_unpacked(kv: EngineClien
     )
 
 
+@HASH_OBJECTS
 def test_a_packed_hash_that_is_written_to_is_packed_again(kv: EngineClient) -> None:
     new_collections = NewCollections(kv.engine)
     kv("HSET", "hash", "a", 1, "b", 2)

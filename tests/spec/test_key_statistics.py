@@ -5,8 +5,7 @@ from __future__ import annotations
 import pytest
 
 from shardkv.observation.hot_keys import CAPACITY, Metric
-from tests.laws.test_lane import LaneClient
-from tests.support.engine_client import EngineClient
+from tests.support.engine_client import EngineClient, LaneClient
 
 
 @pytest.mark.parametrize("kind", [EngineClient, LaneClient])

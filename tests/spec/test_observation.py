@@ -6,6 +6,8 @@ import pytest
 
 from tests.support.engine_client import BEGIN, EngineClient, refused
 
+TIMED_SINGLY = pytest.mark.python_only("the lane times a run of short calls together")
+
 
 class SlowClock:
     """A stopwatch that advances by a configurable amount at each reading."""
@@ -30,7 +32,8 @@ def clock(kv: EngineClient) -> SlowClock:
 # ---- the slow log
 
 
-def test_the_slow_log_has_every_command_if_the_threshold_is_0(kv: EngineClient) -> None:
+def test_the_slow_log_has_every_command_if_the_threshold_is_0(kv: EngineClient, clock: SlowClock) -> None:
+    clock.each = 0.0001
     kv("CONFIG", "SET", "slowlog-log-slower-than", 0)
     kv("SLOWLOG", "RESET")
     kv("CLIENT", "SETNAME", "me")
@@ -42,6 +45,7 @@ def test_the_slow_log_has_every_command_if_the_threshold_is_0(kv: EngineClient) 
     assert entries[0][5] == "me"
 
 
+@TIMED_SINGLY
 def test_the_slow_log_has_what_took_long_and_nothing_else(kv: EngineClient, clock: SlowClock) -> None:
     kv("SET", "a", "1")
     clock.each = 0.02
@@ -56,7 +60,8 @@ def test_the_slow_log_has_what_took_long_and_nothing_else(kv: EngineClient, cloc
     assert kv("SLOWLOG", "LEN") == 2
 
 
-def test_a_command_that_waits_is_in_the_slow_log_when_it_has_ended(kv: EngineClient) -> None:
+def test_a_command_that_waits_is_in_the_slow_log_when_it_has_ended(kv: EngineClient, clock: SlowClock) -> None:
+    clock.each = 0.0001
     kv("CONFIG", "SET", "slowlog-log-slower-than", 0)
     other = kv.other()
     other.send("BLPOP", "tasks", 0)
@@ -117,6 +122,7 @@ def test_a_transaction_is_remembered_command_by_command(kv: EngineClient) -> Non
 # ---- the latency monitor
 
 
+@TIMED_SINGLY
 def test_slow_moments_are_reported_by_event(kv: EngineClient, clock: SlowClock) -> None:
     kv("CONFIG", "SET", "latency-monitor-threshold", 100)
     clock.each = 0.15
@@ -177,6 +183,7 @@ def test_the_doctor_reports_what_was_slow(kv: EngineClient) -> None:
 # ---- durations
 
 
+@TIMED_SINGLY
 def test_a_histogram_counts_calls_up_to_each_duration(kv: EngineClient, clock: SlowClock) -> None:
     kv("CONFIG", "RESETSTAT")
     for each, calls in ((3e-6, 3), (30e-6, 2), (5e-3, 1)):
@@ -191,6 +198,7 @@ def test_a_histogram_counts_calls_up_to_each_duration(kv: EngineClient, clock: S
     assert kv("LATENCY", "HISTOGRAM", "nosuch") == []
 
 
+@TIMED_SINGLY
 def test_percentiles_stand_in_info(kv: EngineClient, clock: SlowClock) -> None:
     kv("CONFIG", "RESETSTAT")
     clock.each = 10e-6

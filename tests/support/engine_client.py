@@ -18,9 +18,13 @@ import pytest
 from shardkv.commands.keys.migrate import Outcome, Shipment
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
+from shardkv.engine.lane import make_lane
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
+from shardkv.resp.parser import RequestParser
+from shardkv.resp.request_bytes import pack_request
 from shardkv.scripting.debugger import Conversation
+from shardkv.state.observers.interests import Interest
 from shardkv.state.session import Session
 from shardkv.state.world import Facts
 
@@ -44,6 +48,7 @@ class FakeWorld:
         self.users_file: str | None = None
         self.meanwhile: Callable[[], None] = lambda: None
         self.known: Facts = some_facts(BEGIN)
+        self.serving_others = False
         self.disk_full = False
         self.woken_at = 0  #: when the last sleep ended, in Unix milliseconds
 
@@ -121,7 +126,11 @@ class FakeWorld:
 
     def serve_others(self) -> None:
         """Called during a long script; runs ``meanwhile`` in place of other clients."""
-        self.meanwhile()
+        self.serving_others = True
+        try:
+            self.meanwhile()
+        finally:
+            self.serving_others = False
 
     talk: Conversation | None = None
 
@@ -193,6 +202,9 @@ class Stopwatch:
 class EngineClient:
     """One client of an engine in this process. ``other()`` connects a second one to the same engine."""
 
+    #: Whether requests come as bytes to the compiled lane first, as on a node. ``tests/spec`` runs both ways.
+    uses_lane = False
+
     def __init__(self, engine: Engine | None = None, *, resp3: bool = False, config: Config | None = None) -> None:
         if engine is None:
             world = FakeWorld()
@@ -202,6 +214,13 @@ class EngineClient:
         self.engine = engine
         self.session = engine.clients.open()
         self.session.resp3 = resp3
+        self.lane = None
+        if self.uses_lane:
+            self.lane = engine.lane or make_lane(engine, None, self._read_stopwatch)
+            assert self.lane is not None, "the data plane is not compiled (make setup compiles it)"
+
+    def _read_stopwatch(self) -> float:
+        return self.engine.time.stopwatch()  # a test may have replaced it
 
     # ---- requests
 
@@ -216,14 +235,19 @@ class EngineClient:
 
     def send(self, *words: Word) -> None:
         """One request; the reply stays in the session."""
-        self.engine.run(self.session, [encode_words(words)])
-        self.settle()
+        self._run([encode_words(words)])
 
     def pipeline(self, *requests: Iterable[Word]) -> bytes:
         """Several requests in one batch, and all the bytes they are answered with."""
-        self.engine.run(self.session, [encode_words(words) for words in requests])
-        self.settle()
+        self._run([encode_words(words) for words in requests])
         return self.taken()
+
+    def _run(self, requests: list[list[bytes]]) -> None:
+        if self.lane is None or self.world.serving_others:  # the lane is in use during a long script
+            self.engine.run(self.session, requests)
+        elif rest := self.lane.feed(self.session, b"".join(pack_request(tuple(words)) for words in requests)):
+            self.engine.run(self.session, RequestParser().feed(rest))
+        self.settle()
 
     def taken(self) -> bytes:
         """Remove and return this client's pending output."""
@@ -280,11 +304,29 @@ class EngineClient:
     def events(self) -> list[tuple[str, str]]:
         """From now on keyspace events are appended to the list returned, as pairs of event and key."""
         told: list[tuple[str, str]] = []
-        # A watcher makes the engine report key changes.
+        # A watcher makes the engine report key changes; the lane leaves them to Python if messages are wanted.
         self.engine.clients.transactions.watch(Session(id=-1, db=self.db, created=0), [b""])
+        self.engine.observers.interests.declare(Interest.MESSAGES, True)
         engine: Any = self.engine
         engine.observers.notice = lambda database, key, event: told.append((event, key.decode()))
         return told
+
+
+class LaneClient(EngineClient):
+    """A client that always uses the lane."""
+
+    uses_lane = True
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self._parser = RequestParser()
+
+    def feed(self, data: bytes) -> bytes:
+        """Send bytes; returns the replies."""
+        if rest := self.lane.feed(self.session, data):
+            self.engine.run(self.session, self._parser.feed(rest))
+        self.settle()
+        return self.taken()
 
 
 def encode_words(words: Iterable[Word]) -> list[bytes]:

@@ -14,6 +14,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self, TypeAlias
 
+from .forks import ForkedProgram, can_fork
 from .ports import free_port
 from .wire import Client
 from .wire_replies import Refusal
@@ -30,6 +31,15 @@ _CRASH_CODES = (-signal.SIGSEGV, -signal.SIGBUS, -signal.SIGABRT, -signal.SIGILL
 def shows_crash(log: str) -> bool:
     """Whether a node's log has an uncaught exception or a fatal signal."""
     return "Traceback (most recent call last)" in log or "Fatal Python error" in log
+
+
+def _is_stopped(pid: int) -> bool:
+    """Whether all threads of a process are stopped."""
+    try:
+        states = [path.read_text().rpartition(")")[2].split()[0] for path in Path(f"/proc/{pid}/task").glob("*/stat")]
+    except OSError:  # a thread has ended meanwhile
+        return False
+    return set(states) <= {"T"}
 
 
 def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str = "") -> None:
@@ -70,7 +80,7 @@ class Server:
         self.log_path = self.directory / f"{self.port}.log"
         self.options: dict[str, OptionValue] = {name.replace("_", "-"): value for name, value in options.items()}
         self.options |= {"port": self.port, "dir": str(self.directory)}
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: subprocess.Popen[bytes] | ForkedProgram | None = None
 
     @property
     def command_line(self) -> list[str]:
@@ -83,15 +93,7 @@ class Server:
 
     def start(self) -> Self:
         """Starts the process and returns once it answers PING. Raises RuntimeError with its log if it doesn't."""
-        with self.log_path.open("ab") as log:
-            self.process = subprocess.Popen(
-                self.command_line,
-                cwd=self.directory,
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=subprocess.STDOUT,
-                env=os.environ | {"PYTHONDONTWRITEBYTECODE": ""},  # else each start compiles every module anew
-            )
+        self.process = self._launch()
         try:
             wait_for(lambda: self.process_ended() or self.answers(), READY_WITHIN, "an answer to PING")
         except AssertionError as failure:
@@ -101,6 +103,17 @@ class Server:
             self._note_crash()
             raise RuntimeError(f"{self.program} ended with {self.process.returncode}:\n{self.log()}")
         return self
+
+    def _launch(self) -> subprocess.Popen[bytes] | ForkedProgram:
+        with self.log_path.open("ab") as log:
+            return subprocess.Popen(
+                self.command_line,
+                cwd=self.directory,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=subprocess.STDOUT,
+                env=os.environ | {"PYTHONDONTWRITEBYTECODE": ""},  # else each start compiles every module anew
+            )
 
     def answers(self) -> bool:
         """Whether it is ready for clients: PING is answered, or refused with NOAUTH."""
@@ -141,7 +154,7 @@ class Server:
         if not self.process_ended():
             os.kill(self.pid, number)
             if number == signal.SIGSTOP:  # it runs on until one of its threads handles the signal
-                os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+                wait_for(lambda: self.process_ended() or _is_stopped(self.pid))
 
     def kill(self) -> None:
         """Kills it with SIGKILL, like a crash."""
@@ -190,6 +203,15 @@ class Node(Server):
     """A ``shardkv-node``."""
 
     program: Sequence[str] = (sys.executable, "-m", "shardkv_cli.node")
+    #: Whether it is forked from a process that has imported everything. Set by ``conftest.py``; benchmarks do not.
+    forked = False
+
+    def _launch(self) -> subprocess.Popen[bytes] | ForkedProgram:
+        if self.forked and tuple(self.program[:3]) == Node.program and can_fork():
+            return ForkedProgram(
+                "shardkv_cli.node", self.command_line[3:], self.directory, self.log_path, self.log_path
+            )
+        return super()._launch()
 
 
 def start_nodes(count: int, **options: OptionValue) -> list[Node]:

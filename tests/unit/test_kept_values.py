@@ -21,8 +21,7 @@ from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
 from shardkv.values.streams import StreamValue
 from shardkv.values.zsets import ZSetValue
-from tests.laws.test_lane import LaneClient
-from tests.support.engine_client import BEGIN, EngineClient, Word
+from tests.support.engine_client import BEGIN, EngineClient, LaneClient, Word
 
 WORDS = [b"a", b"1", b"b", b"2.5", b"c", b"-7"]
 BLOB = listpack.encode(WORDS)

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.laws.test_lane import LaneClient
-from tests.support.engine_client import EngineClient, decode_all
+from tests.support.engine_client import EngineClient, LaneClient, decode_all
 
 
 @pytest.fixture

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import socket
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+
+from tests.support.forks import run_admin
 
 pytestmark = [
     pytest.mark.wire,
@@ -73,15 +73,7 @@ def wait_for(port: int) -> None:
 
 def admin(*words: str | int, **environment: str) -> subprocess.CompletedProcess[str]:
     """Runs shardkv-admin to completion, without input."""
-    return subprocess.run(
-        [sys.executable, "-m", "shardkv_cli.admin", *map(str, words)],
-        capture_output=True,
-        text=True,
-        stdin=subprocess.DEVNULL,
-        env={**os.environ, "PYTHONWARNINGS": "error", **environment},
-        timeout=60,
-        check=False,
-    )
+    return run_admin(*words, timeout=60, **environment)
 
 
 def ask(port: int, *words: str) -> str:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 import subprocess
-import sys
 
 import pytest
 
+from tests.support.forks import run_admin
 from tests.support.processes import Node, wait_for
 from tests.support.replication import link_is_up, replication
 from tests.wire.test_cluster import Start, addresses
@@ -17,8 +17,7 @@ pytestmark = pytest.mark.wire
 
 def admin(*words: str | int) -> subprocess.CompletedProcess[str]:
     """Runs shardkv-admin to its end, with the password of the nodes."""
-    command = [sys.executable, "-m", "shardkv_cli.admin", *map(str, words), "-a", "pw"]
-    return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    return run_admin(*words, "-a", "pw")
 
 
 def problems(node: Node) -> dict[str, str]:

@@ -23,6 +23,7 @@ def reach(client: Client, state: bytes) -> None:
 
 
 @pytest.mark.parametrize("appendonly", ["no", "yes"])
+@pytest.mark.extended
 def test_a_backup_restores_the_moment_of_its_seal(start_node: Start, appendonly: str, tmp_path: Path) -> None:
     with start_node(appendonly=appendonly, enable_debug_command="yes").client() as client:
         fill(client, 0, 10)

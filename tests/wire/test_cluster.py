@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import subprocess
-import sys
 import time
 from collections.abc import Callable
 
@@ -12,6 +11,7 @@ import pytest
 from redis import Redis
 from redis.cluster import RedisCluster
 
+from tests.support.forks import run_admin
 from tests.support.processes import Node, wait_for
 
 pytestmark = pytest.mark.wire
@@ -30,8 +30,7 @@ def redis_cli(*words: object, expect: int = 0) -> str:
 
 def admin(*words: object, expect: int = 0) -> str:
     """Runs shardkv-admin and returns its output."""
-    command = [sys.executable, "-m", "shardkv_cli.admin", *map(str, words)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    done = run_admin(*words, timeout=60)
     assert done.returncode == expect, done.stdout + done.stderr
     return done.stdout + done.stderr
 

@@ -12,7 +12,7 @@ from shardkv_testing.ports import BUS_OFFSET
 
 from tests.support.processes import Node, wait_for
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.unforked]
 
 #: Random bytes, and bytes that begin like what the port expects.
 garbage = st.one_of(

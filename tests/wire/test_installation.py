@@ -13,11 +13,15 @@ from urllib.request import ProxyHandler, build_opener
 import pytest
 from shardkv_node.process.pinned_files import PINNED
 
+from tests.house.sources import ROOT, project_files
+from tests.released.content import WRITES
+from tests.released.module_content import MODULE_READS, MODULE_WRITES
 from tests.support.ports import free_port
 from tests.support.processes import Node
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.unforked]
 
+SOURCES = {ROOT / path for path in project_files() if path.suffix == ".pyx"}
 IMPORT_ALL = """
 import importlib, pathlib, shutil, sys
 import shardkv_node.app
@@ -78,6 +82,32 @@ def test_the_log_warns_of_a_data_plane_that_is_not_compiled(site: Path, start_no
     for path in site.glob("shardkv*/**/*.so"):
         path.unlink()
     assert "WARNING The data plane is not compiled" in start_node(loglevel="warning").log()
+
+
+def test_an_extension_that_cannot_be_loaded_stops_the_start_with_its_name(site: Path) -> None:
+    [extension] = site.glob("shardkv/values/order.*.so")
+    extension.write_text("not a library")
+    done = subprocess.run(
+        [*Node.program, "--port", str(free_port())], cwd=site, capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 1
+    [line] = done.stderr.splitlines()
+    assert line.startswith("shardkv-node: the compiled module shardkv.values.order cannot be loaded: ")
+
+
+def test_a_pure_node_loads_no_extension(start_node: Callable[..., Node], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SHARDKV_PURE", "1")
+    node = start_node()
+    with node.client() as client:
+        for words in (*WRITES, *MODULE_WRITES, ("EVAL", "return redis.call('get', 'text')", 0), ("SAVE",)):
+            client.must(*words)
+        assert {words: client(*words) for words, _ in MODULE_READS} == dict(MODULE_READS)
+        assert b"shardkv_data_plane:pure" in client.must("INFO", "server")
+    mappings = [line.split() for line in Path(f"/proc/{node.pid}/maps").read_text().splitlines()]
+    executable = [Path(mapping[-1]) for mapping in mappings if "x" in mapping[1]]
+    assert any("lupa" in path.parts for path in executable)
+    assert [path for path in executable if path.with_name(f"{path.name.split('.')[0]}.pyx") in SOURCES] == []
+    assert "WARNING" not in node.log()
 
 
 def test_commands_are_described_where_python_drops_docstrings(

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 import signal
 import subprocess
 import sys
@@ -16,12 +15,13 @@ from random import Random
 
 import pytest
 
+from tests.support.forks import run_admin
 from tests.support.oracle import RedisOfWheel
 from tests.support.processes import Node, OptionValue, Server, wait_for
 from tests.support.wire import Client
 from tests.support.writers import Writers
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 SETTINGS: dict[str, OptionValue] = {
     "save": "",
@@ -42,8 +42,7 @@ def place(server: Server) -> str:
 
 def admin(*words: str | Path, **more: str) -> subprocess.CompletedProcess[str]:
     """Runs shardkv-admin to its end."""
-    command = [sys.executable, "-m", "shardkv_cli.admin", *map(str, words)]
-    return subprocess.run(command, check=False, capture_output=True, text=True, timeout=240, env=os.environ | more)
+    return run_admin(*words, timeout=240, **more)
 
 
 def bring(old: Server, new: Server, position: Path, *options: str, **more: str) -> subprocess.CompletedProcess[str]:

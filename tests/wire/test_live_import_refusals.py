@@ -20,7 +20,7 @@ from tests.support.oracle import Redis, RedisOfWheel, Valkey
 from tests.support.ports import free_port
 from tests.support.processes import Node, Server
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 #: What docs/moving.md says that a user of the source needs.
 RIGHTS = (

@@ -66,6 +66,7 @@ def test_a_replica_logs_as_one(start_node: Start) -> None:
     assert replica.log().splitlines()[-1].startswith(f"{replica.pid}:M ")
 
 
+@pytest.mark.extended
 def test_a_line_of_json_is_that_of_valkey() -> None:
     def said(make: Callable[..., Server]) -> str:
         with make(log_format="json", enable_debug_command="yes", save="") as server, server.client() as client:

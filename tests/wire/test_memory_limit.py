@@ -11,7 +11,7 @@ from tests.support.processes import Node, Server, wait_for
 from tests.support.replication import digests_agree, link_to, replication
 from tests.support.wire import Client
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.unforked]
 
 VALUE = "x" * 300
 LIMIT = 6 * 2**20

@@ -20,7 +20,7 @@ from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.unforked]
 
 Start = Callable[..., Node]
 NODE = (sys.executable, "-m", "shardkv_cli.node")

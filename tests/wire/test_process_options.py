@@ -14,7 +14,7 @@ from tests.support.ports import free_port
 from tests.support.processes import Node, Server, wait_for
 from tests.support.wire_replies import Refusal
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.unforked]
 
 Start = Callable[..., Node]
 Cluster = Callable[..., list[Node]]

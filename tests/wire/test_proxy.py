@@ -16,7 +16,7 @@ from shardkv_testing.keys import slot_of
 
 from shardkv.resp.request_bytes import pack_request
 from tests.support.differential import requests_of
-from tests.support.oracle import SETTINGS, Redis, redis_servers
+from tests.support.oracle import SETTINGS, Redis, RedisOfWheel
 from tests.support.processes import wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import NULL_ARRAY, Refusal, Reply
@@ -36,8 +36,8 @@ def cluster() -> Iterator[Cluster]:
 
 @pytest.fixture(scope="module")
 def single() -> Iterator[Redis]:
-    """The newest redis-server, alone."""
-    with list(redis_servers().values())[-1](**SETTINGS) as server:
+    """Redis 8.2, alone."""
+    with RedisOfWheel(**SETTINGS) as server:
         yield server
 
 
@@ -210,6 +210,7 @@ ECHO hello
 
 @pytest.mark.parametrize("resp3", [False, True])
 @pytest.mark.parametrize("number", [0, 1, 2])
+@pytest.mark.extended
 def test_one_node_answers_as_one_redis_does(cluster: Cluster, single: Redis, number: int, resp3: bool) -> None:
     assert compare(cluster.nodes[number], single, SCRIPT, resp3) == []
 
@@ -450,6 +451,7 @@ LMOVE a two LEFT LEFT
 
 
 @pytest.mark.parametrize("resp3", [False, True])
+@pytest.mark.extended
 def test_cross_slot_transactions_and_moves_work_when_enabled(cluster: Cluster, single: Redis, resp3: bool) -> None:
     node = cluster.nodes[0]
     node.request("CONFIG", "SET", "cluster-proxy-cross-slot", "yes")

@@ -17,7 +17,7 @@ from tests.support.processes import Node, Server, wait_for
 from tests.support.replication import fill, link_to, replication
 from tests.support.wire import Client
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 OPTIONS = {**SETTINGS, "repl_diskless_sync_delay": 0}
 PAIRS = pytest.mark.parametrize(("old", "new"), [(Redis88, Node), (Node, Redis88), (Valkey, Node), (Node, Valkey)])

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.processes import Node, OptionValue
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.unforked]
 
 
 def test_a_client_that_was_blocked_is_not_idle_afterwards(start_node: Callable[..., Node]) -> None:

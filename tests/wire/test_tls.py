@@ -6,7 +6,6 @@ import socket
 import ssl
 import struct
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -14,6 +13,7 @@ import pytest
 from redis import Redis
 
 from tests.support.certificates import Authority
+from tests.support.forks import run_admin
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client, request
@@ -286,14 +286,7 @@ def test_without_its_files_a_node_does_not_start(authority: Authority, left_out:
 
 def admin(authority: Authority, *words: str) -> str:
     """What shardkv-admin says."""
-    done = subprocess.run(
-        [sys.executable, "-m", "shardkv_cli.admin", *words],
-        cwd=authority.folder,
-        capture_output=True,
-        text=True,
-        timeout=60,
-        check=False,
-    )
+    done = run_admin(*words, folder=authority.folder, timeout=60)
     return done.stdout + done.stderr
 
 

@@ -1,0 +1,49 @@
+"""Every compiled path answers an ordinary request itself: one that always declined would pass all comparisons."""
+
+import sys
+
+import pytest
+
+from tests.support.engine_client import EngineClient, LaneClient
+
+from .path_requests import REQUESTS, fill
+
+#: Their compiled versions replace the command's function instead of being paths.
+LAUNCHERS = {"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"}
+
+
+def command_of(kv, words):
+    table = kv.engine.commands.names.table
+    return table.get(f"{words[0]}|{words[1]}".lower() if words[1:] else "") or table[words[0].lower()]
+
+
+def calls_the_python_function(kv, words, may_fail=False):
+    code, calls = command_of(kv, words).run.__code__, []
+    sys.setprofile(lambda frame, event, _: calls.append(event) if frame.f_code is code else None)
+    try:
+        reply = kv.raw(*words)
+    finally:
+        sys.setprofile(None)
+    assert may_fail or not reply.startswith(b"-"), reply
+    return bool(calls)
+
+
+def test_every_path_has_a_request_here():
+    kv = LaneClient()
+    assert {command_of(kv, words).name for words in REQUESTS} == kv.lane.paths() | LAUNCHERS
+
+
+@pytest.mark.parametrize("words", REQUESTS, ids=lambda words: " ".join(map(str, words[:2])))
+def test_the_path_answers_without_the_python_function(words):
+    kv = LaneClient()
+    if words[:2] == ["OBJECT", "FREQ"]:
+        kv("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
+    fill(kv, large=any(str(word).startswith("large-") for word in words))
+    assert not calls_the_python_function(kv, words)
+
+
+def test_without_the_lane_every_request_calls_its_python_function():
+    kv = EngineClient()
+    for words in REQUESTS:
+        kv.raw("DISCARD")
+        assert calls_the_python_function(kv, words, may_fail=True), words
