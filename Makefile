@@ -151,6 +151,7 @@ wire-long: servers ## the wire tests that take minutes
 faults: servers ## crash tests of file operations, and lost writes compared with Redis Cluster (minutes)
 	$(PYTEST) -m long tests/faults tests/unit $(ARGS)
 	$(BIN)/python -m tests.faults.boundaries
+	$(BIN)/python -m tests.faults.crossings
 	$(BIN)/python -m tests.faults
 	$(BIN)/python -m tests.faults.storm
 

@@ -1,0 +1,116 @@
+"""The random writes, as templates.
+
+Requests are separated by ``; ``. ``$k`` and ``$o`` are two keys of one kind and slot, ``$w`` and ``$v`` words, ``$n`` a
+number, ``$t`` a timestamp that grows, ``$late`` an earlier one, and ``$far`` a time that no run reaches. A request may
+fail, as long as it fails in the model too.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from string import Template
+
+TAGS = [f"t{number}" for number in range(6)]
+WORDS = ["alpha", "bravo", "delta", "echo", "kilo", "lima"]
+FAR = 4_000_000_000_000
+
+
+@dataclass(frozen=True)
+class Kind:
+    """``replacements`` delete or replace whole keys. ``reads`` show what DEBUG DIGEST-VALUE leaves out."""
+
+    writes: tuple[str, ...]
+    replacements: tuple[str, ...] = ()
+    reads: tuple[str, ...] = ()
+
+
+KINDS = {
+    "string": Kind(("SET $k $n", "APPEND $k $w", "INCRBY $k $n", "SETRANGE $k 1020 $w", "MSET $k $w $o $v")),
+    "bits": Kind(("SETBIT $k $n 1", "BITOP OR $o $k $o")),
+    "hll": Kind(("PFADD $k $w $n", "PFMERGE $o $k")),
+    "hash": Kind(
+        ("HSET $k title $w tag $v n $n", "HDEL $k tag", "HINCRBY $k n 1", "HPEXPIREAT $k $far FIELDS 1 title"),
+        reads=("HPEXPIRETIME $k FIELDS 1 title",),
+    ),
+    "list": Kind(("RPUSH $k $w $v", "LPOP $k", "LMOVE $k $o LEFT RIGHT", "SORT $k ALPHA STORE $o")),
+    "set": Kind(("SADD $k $w $n", "SREM $k $w", "SMOVE $k $o $w", "SUNIONSTORE $o $k $o")),
+    "zset": Kind(("ZINCRBY $k $n $w", "ZPOPMIN $k", "ZUNIONSTORE $o 2 $k $o", "GEOADD $k $n 10 $v")),
+    "stream": Kind(
+        (
+            "XADD $k $t-1 f $w; XGROUP CREATE $k g 0",
+            "XREADGROUP GROUP g $w COUNT 2 STREAMS $k >",
+            "XAUTOCLAIM $k g $w 0 0 COUNT 1 JUSTID",
+        ),
+        reads=("XPENDING $k g",),
+    ),
+    "array": Kind(("ARSET $k $n $w $v", "ARINSERT $k $w", "ARDELRANGE $k $n 99"), reads=("ARNEXT $k",)),
+    "json": Kind(
+        (
+            'JSON.SET $k $$ {"title":"$w","tags":["$v"],"n":$n}',
+            "JSON.NUMINCRBY $k $$.n 1",
+            'JSON.ARRAPPEND $k $$.tags "$w"',
+        )
+    ),
+    "series": Kind(
+        ("TS.MADD $k $t $n", "TS.MADD $k $t $n $o $t 1", "TS.MADD $k $late $n", "TS.DEL $k $late $t"),
+        (
+            "DEL $k $k:sums; TS.CREATE $k DUPLICATE_POLICY LAST LABELS all yes; TS.CREATE $k:sums LABELS all yes; "
+            "TS.CREATERULE $k $k:sums AGGREGATION sum 50",
+        )
+        * 8
+        + ("RENAME $k:sums $o:sums", "DEL $k:sums", "TS.DELETERULE $k $k:sums"),
+        reads=("TS.GET $k LATEST",),
+    ),
+    "bloom": Kind(("BF.MADD $k $w $n",)),
+    "cuckoo": Kind(("CF.ADDNX $k $w$n", "CF.DEL $k $w$n")),
+    "sketch": Kind(("CMS.INITBYDIM $k 20 3; CMS.INCRBY $k $w $n",)),
+    "topk": Kind(("TOPK.RESERVE $k 3 4 2 0.9; TOPK.ADD $k $w $v",)),
+    "digest": Kind(("TDIGEST.CREATE $k; TDIGEST.ADD $k $n 1",)),
+    "vectors": Kind(("VADD $k VALUES 2 $n 1 $w NOQUANT", "VREM $k $w", 'VSETATTR $k $w {"n":$n}')),
+    "suggestions": Kind(("FT.SUGADD $k $w 1 PAYLOAD $v", "FT.SUGDEL $k $w")),
+}
+#: Replacements for every kind.
+GENERIC = ("DEL $k", "UNLINK $k", "RENAME $k $o", "COPY $k $o REPLACE", "PEXPIREAT $k $far", "PERSIST $k")
+#: Changes of the state that all shards share.
+DEFINITIONS = (
+    "FT.CREATE hashes ON HASH PREFIX 1 hash: SCHEMA title TEXT tag TAG n NUMERIC",
+    "FT.CREATE documents ON JSON PREFIX 1 json: SCHEMA $$.title AS title TEXT $$.tags[*] AS tag TAG $$.n AS n NUMERIC",
+    "FT.DROPINDEX hashes",
+    "FT.SYNUPDATE documents group $w $v",
+    "FT.DICTADD words $w",
+    "FT.DICTDEL words $w",
+)
+#: Requests to the whole cluster whose replies are compared regardless of order.
+QUERIES = (
+    "FT._LIST",
+    "FT.DICTDUMP words",
+    "FT.SEARCH hashes * NOCONTENT LIMIT 0 999",
+    "FT.SEARCH hashes @tag:{$w} NOCONTENT LIMIT 0 999",
+    "FT.SEARCH documents $w NOCONTENT LIMIT 0 999",
+    "TS.MRANGE - + FILTER all=yes",
+)
+
+
+class Workload:
+    """Fills in templates."""
+
+    def __init__(self, rng):
+        self._rng = rng
+        self._time = 1000
+
+    def requests(self, template, key="", other=""):
+        """The requests of a template."""
+        rng = self._rng
+        self._time += rng.randint(1, 5)
+        word, second = rng.sample(WORDS, 2)
+        values = {"k": key, "o": other, "w": word, "v": second, "n": rng.randrange(100), "far": FAR}
+        text = Template(template).substitute(values, t=self._time, late=self._time - rng.randrange(300))
+        return [request.split() for request in text.split("; ")]
+
+    def write(self, tag, *, replaces=True):
+        """The requests of a random write to the slot of a tag."""
+        rng = self._rng
+        name = rng.choice([*KINDS, "hash", "json", *["series"] * 6])
+        kind, keys = KINDS[name], [f"{name}:{{{tag}}}:{number}" for number in rng.sample(range(2), 2)]
+        templates = kind.replacements + GENERIC if replaces and rng.random() < 0.25 else kind.writes
+        return self.requests(rng.choice(templates), *keys)
