@@ -218,3 +218,15 @@ def test_a_blocked_move_waits_for_its_destination(kv, other):
     assert other.taken() == b"$3\r\nnew\r\n"
     kv.taken()
     assert kv("LRANGE", "done", 0, -1) == ["new"]
+
+
+@pytest.mark.parametrize(
+    "requests", [[("COPY", "b", "a", "DB", 0, "REPLACE")], [("MULTI",), ("SELECT", 0), ("SET", "a", 2), ("EXEC",)]]
+)
+def test_a_write_from_another_database_waits_too(kv, other, requests):
+    kv("SET", "a", 1)
+    other.pipeline(("SELECT", 1), ("SET", "b", 2))
+    assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
+    other.pipeline(*requests)
+    land(kv, Outcome(errors=(None,)))
+    assert kv.other()("GET", "a") == "2"

@@ -156,3 +156,18 @@ def test_the_replica_of_a_lost_target_drops_the_import(loss):
         ask(source, "DEL {b}1")
         cluster.reshard("b", heir)
         assert ask(heir, "KEYS *") == ["{b}2"]
+
+
+def test_an_import_ends_when_its_frozen_source_is_replaced():
+    with shardkv.Cluster(shards=2, replicas=1, cluster_node_timeout=30_000) as cluster:
+        source, target = sides(cluster, "b")
+        [heir] = cluster.replicas_of(source)
+        ask(source, "SET b 1; WAIT 1 10000")
+        slot = begin(source, target, "b")
+        source.pause()
+        ask(heir, "CLUSTER FAILOVER TAKEOVER")
+        wait_for(lambda: state(target) == "failed" and heir.has_taken(slot))
+        ask(heir, f"CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {target.id}")
+        finish(heir)
+        assert ask(target, "GET b") == "1"
+        source.kill()

@@ -450,8 +450,8 @@ class SlotJobs:
     # ---- the target
 
     def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
-        """Start an import. An earlier import of these slots from the same node is replaced: the source has abandoned
-        it, and its connection's end has not been noticed yet. Raises ReplyError."""
+        """Start an import. An earlier import of these slots is replaced: its source has abandoned it or has been
+        replaced, and its connection's end has not been noticed yet. Raises ReplyError."""
         view = self._node.machine.view
         giver = view.nodes.get(source)
         if view.me.is_replica or giver is None or slots & ~giver.slots:
@@ -459,7 +459,7 @@ class SlotJobs:
         if any(slots >> slot & 1 for slot in view.importing):
             raise ReplyError("ERR one of these slots is in importing state here: its keys are being moved one by one")
         former = [job for job in self.jobs if job.slots & slots and (not job.over or job.session is not None)]
-        if any(not job.over and (job.operation, job.source) != ("IMPORT", source) for job in former):
+        if any(not job.over and job.operation != "IMPORT" for job in former):
             raise ReplyError("ERR these slots are already being migrated")
         for job in former:
             self._clear_away(job, "The source restarted the migration")
@@ -490,9 +490,14 @@ class SlotJobs:
         self._listen()
 
     def look(self) -> None:
-        """Clean up imports whose connection has closed. Called periodically."""
+        """Clean up imports whose connection has closed, or whose source has lost the slots. Called periodically."""
         for job in self.jobs:
-            if job.operation == "IMPORT" and job.session is not None and (job.session.closed or job.over):
+            if job.operation != "IMPORT" or job.session is None:
+                continue
+            source = self._node.machine.view.nodes.get(job.source)
+            if source is None or job.slots & ~source.slots:
+                self._fail(job, "The slots are no longer the source's")
+            if job.session.closed or job.over:
                 self._clear_away(job, "The source closed the connection")
                 self._listen()
 

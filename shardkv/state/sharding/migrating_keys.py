@@ -141,9 +141,9 @@ class MigratingKeys:
             session.refresh()
             self._world.wake(session)
 
-    def touched_by(self, session: Session, keys: Sequence[bytes]) -> bool:
+    def touched_by(self, session: Session, keys: Sequence[bytes], *, in_any_database: bool = False) -> bool:
         """Whether one of these keys is migrating, or its slot is being handed over."""
-        if any(database is session.db and not moving.isdisjoint(keys) for database, moving in self._moving):
+        if any((in_any_database or db is session.db) and not moving.isdisjoint(keys) for db, moving in self._moving):
             return True
         return bool(self._shut) and any(key_slot(key) in self._shut for key in keys)
 

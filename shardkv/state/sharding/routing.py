@@ -89,7 +89,8 @@ class Routes:
             return False
         if command.runs_script and self._sharding.cluster is not None:
             return migrating.in_slot(key_slot(keys[0]))
-        return migrating.touched_by(session, keys)
+        # A transaction may select another database first.
+        return migrating.touched_by(session, keys, in_any_database=command.name == "copy" or bool(session.queue))
 
     def may_reach_migrating(self, session: Session, command: Command, words: list[bytes]) -> bool:
         """Whether a request may write a key of a guarded transfer without naming it."""
