@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 import click
+from click.types import convert_type
 
 from shardkv.config import Config
 from shardkv.errors import ReplyError
@@ -25,6 +26,7 @@ from ..access import Access
 from ..address import Address, address_word
 from ..client import Client, connect, each
 from ..exits import Failure, run
+from ..files.point_in_time import restore_folders, unix_seconds
 from ..files.rdb_walk import readable
 from ..module_data import requests_for
 from ..render import Progress, errors_as_json
@@ -137,17 +139,38 @@ class Sender:
 
 
 @click.command("restore")
-@click.argument("address", type=address_word, metavar="HOST:PORT")
-@click.argument("folder", type=click.Path(path_type=Path, file_okay=False, exists=True))
+@click.argument("places", nargs=-1, required=True, metavar="HOST:PORT FOLDER | --at TIME FOLDER...")
 @click.option("--replace", is_flag=True, help="Overwrite existing keys and functions instead of keeping them.")
+@click.option(
+    "--at", type=unix_seconds, metavar="TIME", help="Bring AOFs back to this second: Unix seconds or ISO 8601."
+)
 @changing_options
 def restore(
-    address: Address, folder: Path, replace: bool, yes: bool, dry_run: bool, access: Access, as_json: bool
+    places: tuple[str, ...], replace: bool, at: int | None, yes: bool, dry_run: bool, access: Access, as_json: bool
 ) -> None:
     """Load the functions and keys of all snapshots (*.rdb) in FOLDER into the cluster of HOST:PORT.
 
     To resume after an interruption, run it again. Keys already restored are kept, or overwritten with --replace.
+
+    With --at, remove the later writes from all AOFs below the folders of stopped nodes, and keep backups.
     """
+    if at is None and len(places) != 2:
+        raise click.UsageError("give HOST:PORT and FOLDER, or --at TIME and the folders of stopped nodes")
+    if at is not None and (replace or not all(Path(place).exists() or ":" not in place for place in places)):
+        raise click.UsageError("--at works on the folders of stopped nodes, without HOST:PORT or --replace")
+    as_folder = click.Path(path_type=Path, file_okay=False, exists=True)
+    if at is None:
+        address = convert_type(address_word)(places[0])
+        load_backup(address, as_folder(places[1]), replace, yes, dry_run, access, as_json)
+        return
+    with errors_as_json(as_json, command="restore", result="failed"):
+        restore_folders(list(map(as_folder, places)), at, yes=yes, dry_run=dry_run, as_json=as_json)
+
+
+def load_backup(
+    address: Address, folder: Path, replace: bool, yes: bool, dry_run: bool, access: Access, as_json: bool
+) -> None:
+    """Load the snapshots of a folder into a running cluster."""
     with errors_as_json(as_json, command="restore", result="failed"):
         seen = run(lambda: look(address, access))
         files = sorted(folder.glob("*.rdb"))

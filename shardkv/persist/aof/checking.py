@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from ...config import Config
+from ..rdb.events import Aux
 from ..rdb.faults import RdbFault
 from ..rdb.reader import RdbReader
 from .reader import AofFault, AofReader, Run
@@ -34,6 +35,8 @@ class FileCheck:
         self.commands = 0
         self.snapshot = False
         self.damage: Damage | None = None
+        self.created: int | None = None  #: the Unix time of the RDB preamble
+        self.timestamps: list[tuple[int, int]] = []  #: each Unix time, with the length of the file before it
         self._refuses = refuses
         self._first = b""
         self._rdb: RdbReader | None = None
@@ -95,6 +98,8 @@ class FileCheck:
             try:
                 for event in rdb.feed(chunk):
                     self.keys += isinstance(event, tuple)
+                    if isinstance(event, Aux) and event.name == b"ctime" and event.text.isdigit():
+                        self.created = int(event.text[:19])
             except RdbFault as fault:
                 self.damage = Damage(fault.offset, f"the snapshot: {fault.reason}", torn=False)
                 return
@@ -126,6 +131,8 @@ class FileCheck:
                 elif name == b"EXEC":
                     self._transaction_at = None
             self._settle(run.place(len(run.commands)) if run.commands else run.offset)
+            if run.seconds is not None:
+                self.timestamps.append((run.seconds, self.sound))
 
     def _settle(self, offset: int) -> None:
         """Advance the valid length to ``offset``, or to the start of an open transaction."""

@@ -10,6 +10,7 @@ to the end. Then its length is corrupt, and the damage is in the middle of the f
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
@@ -17,7 +18,7 @@ from typing import Final
 from hiredis import HiredisError, Reader
 
 from ...resp.sizes import request_size
-from .records import encode
+from .records import TIMESTAMP, encode
 
 #: A header line is no longer than this.
 HEADER_MAX: Final = 32
@@ -25,6 +26,7 @@ HEADER_MAX: Final = 32
 WORDS_MAX: Final = 1 << 20
 BULK_MAX: Final = 512 << 20
 
+_TIMESTAMP: Final = re.compile(TIMESTAMP + rb"(\d{1,19})\r?\n")
 _COMMENT: Final = ord("#")
 _STAR: Final = ord("*")
 _DOLLAR: Final = ord("$")
@@ -50,10 +52,11 @@ class AofFault(ValueError):
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """Consecutive commands, the first at ``offset``."""
+    """Consecutive commands, the first at ``offset``; or no commands, for an annotation."""
 
     offset: int
     commands: list[list[bytes]]
+    seconds: int | None = None  #: of a timestamp annotation
 
     def place(self, index: int) -> int:
         """The offset of the command at this index."""
@@ -100,7 +103,8 @@ class AofReader:
                     self._fault = AofFault(self.offset + fault.offset, fault.reason)
                     break
                 commands, size = [words] if words else [], end - at
-            runs.append(Run(self.offset + at, commands))
+            stamp = None if commands else _TIMESTAMP.match(rest, at)
+            runs.append(Run(self.offset + at, commands, int(stamp[1]) if stamp else None))
             at += size
         self._rest = rest[at:]
         self.offset += at

@@ -111,7 +111,7 @@ class Recorder:
 
     def begin_file(self) -> None:
         """Reset the state for the start of a new file."""
-        self._selected = -1
+        self._selected, self._stamped = -1, 0
 
     def _close(self) -> None:
         if self._commands:

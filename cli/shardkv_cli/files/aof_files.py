@@ -1,0 +1,126 @@
+"""Reads the files of an AOF for the tools, and truncates them."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from shardkv.engine.modules.tables import tables_with
+from shardkv.persist.aof import manifest as manifests
+from shardkv.persist.aof.checking import Damage, FileCheck
+from shardkv.persist.aof.manifest import ManifestFault
+
+from ..exits import Failure
+
+CHUNK: Final = 1 << 18
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """The result for one file. ``last``: it is the last file, so it may be truncated."""
+
+    path: Path
+    size: int
+    sound: int
+    keys: int
+    commands: int
+    snapshot: bool
+    damage: Damage | None
+    last: bool
+    created: int | None = None
+    timestamps: Sequence[tuple[int, int]] = ()
+
+    def document(self) -> dict[str, Any]:
+        """The report as a JSON document."""
+        return {
+            "file": str(self.path),
+            "size": self.size,
+            "sound_up_to": self.sound,
+            "keys": self.keys,
+            "commands": self.commands,
+            "error": None
+            if self.damage is None
+            else {"offset": self.damage.offset, "reason": self.damage.reason, "torn": self.damage.torn},
+        }
+
+    def line(self) -> str:
+        """The report as a line of text."""
+        holds = f"{self.keys} keys in a snapshot, " if self.snapshot else ""
+        text = f"{self.path}: {self.size} bytes, {holds}{self.commands} commands"
+        if self.damage is None:
+            return f"{text}: sound"
+        return (
+            f"{text}, valid up to byte {self.sound} ({self.size - self.sound} bytes after it); at byte "
+            f"{self.damage.offset}: {self.damage.reason}"
+        )
+
+
+def refuses(words: list[bytes]) -> str | None:
+    """Why a node would reject a command, judging by its name."""
+    if words[0].decode("latin-1").lower() in tables_with().commands:
+        return None
+    return f"there is no command '{words[0][:64].decode('utf-8', 'backslashreplace')}'"
+
+
+def files_of(path: Path) -> list[Path]:
+    """The files to check: those that a manifest lists, in order, or the file itself. Raises Failure."""
+    if not path.name.endswith(".manifest"):
+        return [path]
+    try:
+        manifest = manifests.read(path.read_bytes(), path.name.removesuffix(".manifest"))
+    except OSError as error:
+        raise Failure(f"{path}: {error.strerror or error}") from error
+    except ManifestFault as fault:
+        raise Failure(f"{path} is not a valid manifest: {fault}") from None
+    return [path.parent / part.name for part in manifest.parts]
+
+
+def examine(path: Path, *, last: bool, any_command: bool = False) -> Report:
+    """Read a file to its end. ``any_command``: one of a module is no damage. Raises Failure."""
+    check = FileCheck() if any_command else FileCheck(refuses)
+    try:
+        with path.open("rb") as file:
+            while chunk := file.read(CHUNK):
+                check.feed(chunk)
+    except OSError as error:
+        raise Failure(f"{path}: {error.strerror or error}") from error
+    check.finish()
+    return Report(
+        path,
+        check.size,
+        check.sound,
+        check.keys,
+        check.commands,
+        check.snapshot,
+        check.damage,
+        last,
+        check.created,
+        check.timestamps,
+    )
+
+
+def backup_of(path: Path) -> Path:
+    """An unused name for a backup next to the file."""
+    number = 0
+    while (copy := path.with_name(f"{path.name}.backup{f'-{number}' if number else ''}")).exists():
+        number += 1
+    return copy
+
+
+def cut(report: Report, length: int | None = None) -> Path:
+    """Back up a file and truncate it, by default to its valid part. Returns the backup's path. Raises Failure."""
+    copy = backup_of(report.path)
+    try:
+        shutil.copy2(report.path, copy)
+        with copy.open("rb") as file:
+            os.fsync(file.fileno())
+        with report.path.open("r+b") as file:
+            file.truncate(report.sound if length is None else length)
+            os.fsync(file.fileno())
+    except OSError as error:
+        raise Failure(f"{report.path}: {error.strerror or error}") from error
+    return copy

@@ -1,0 +1,140 @@
+"""Brings AOFs back to an earlier second, for ``check-aof --truncate-to-timestamp`` and ``restore --at``."""
+
+from __future__ import annotations
+
+import fcntl
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+import click
+
+from shardkv.cluster import nodesconf
+
+from ..cluster.change_options import confirmed, print_lines
+from ..cluster.members import finish
+from ..exits import Failure
+from .aof_files import Report, cut, examine, files_of
+
+
+class BeforeTheLog(Failure):
+    """The AOF was rewritten after the time that is asked for."""
+
+
+@dataclass(frozen=True, slots=True)
+class Cut:
+    """A file and the length that it had at a time."""
+
+    report: Report
+    length: int
+
+    def line(self) -> str:
+        return f"{self.report.path}: from {self.report.size} to {self.length} bytes"
+
+    def apply(self) -> dict[str, Any]:
+        """Truncate the file, and keep a backup. Returns a JSON document. Raises Failure."""
+        return {"file": str(self.report.path), "size": self.length, "backup": str(cut(self.report, self.length))}
+
+
+def unix_seconds(text: str) -> int:
+    """A time on the command line: Unix seconds or ISO 8601, which is local time unless it has a zone."""
+    try:
+        seconds = int(text) if text.isdecimal() else int(datetime.fromisoformat(text).timestamp())
+        shown_time(seconds)
+    except (ValueError, OverflowError, OSError):
+        raise click.BadParameter(f"{text!r} is neither Unix seconds nor a time such as '2030-01-31 14:05:00'") from None
+    return seconds
+
+
+def shown_time(seconds: int) -> str:
+    return f"{datetime.fromtimestamp(seconds).astimezone().isoformat(' ')} ({seconds})"
+
+
+def cuts_of(file: Path, seconds: int) -> list[Cut]:
+    """What removes the commands after this second from a manifest's files, or from one file. Later files come first, so
+    that an interruption leaves a valid AOF. Raises Failure."""
+    paths = files_of(file)
+    reports = [examine(path, last=path == paths[-1], any_command=True) for path in paths]
+    if not reports:
+        raise Failure(f"{file} lists no files")
+    first = reports[0]
+    begins = first.created
+    if begins is None and ".base." in first.path.name and first.timestamps:
+        begins = first.timestamps[0][0]
+    if begins is not None and begins > seconds:
+        raise BeforeTheLog(f"{file} begins at {shown_time(begins)}, when it was last rewritten; it has nothing earlier")
+    if any(report.commands for report in reports) and not any(report.timestamps for report in reports):
+        raise Failure(f"{file} has no timestamps: it was written without aof-timestamp-enabled yes")
+    for place, report in enumerate(reports):
+        length = next((length for stamped, length in report.timestamps if stamped > seconds), None)
+        if length is not None:
+            return [*(Cut(later, 0) for later in reports[:place:-1] if later.size), Cut(report, length)]
+        if report.damage is not None and not (report.last and report.damage.torn):
+            raise Failure(report.line())
+    return []
+
+
+def refuse_running(file: Path) -> None:
+    """Raise Failure if a node seems to use this AOF: it holds the lock of its nodes.conf, or has a file of it open."""
+    in_use = False
+    for lock in file.absolute().parent.parent.glob("*.lock") if file.name.endswith(".manifest") else ():
+        with suppress(PermissionError), lock.open("rb") as held:
+            try:
+                fcntl.flock(held, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            except BlockingIOError:
+                in_use = True
+    last = files_of(file)[-1:]
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):
+            in_use = in_use or any(_is_link_to(link, path) for link in (process / "fd").iterdir() for path in last)
+    if in_use:
+        raise Failure(f"{file} is in use: stop its node first (nothing was changed)")
+
+
+def _is_link_to(link: Path, path: Path) -> bool:
+    try:
+        return link.readlink().name == path.name and link.samefile(path)
+    except OSError:
+        return False
+
+
+def _is_of_replica(manifest: Path) -> bool:
+    try:
+        view = nodesconf.load((manifest.parent.parent / "nodes.conf").read_text(errors="replace"))
+    except (OSError, nodesconf.NodesConfFault):
+        return False
+    return view is not None and view.me.is_replica
+
+
+def restore_folders(folders: Sequence[Path], seconds: int, *, yes: bool, dry_run: bool, as_json: bool) -> None:
+    """Truncate every AOF below these folders, after all have been checked. Raises Failure."""
+    manifests: dict[Path, None] = {}
+    for folder in folders:
+        found = sorted(path for path in folder.resolve().rglob("*.manifest") if not path.name.startswith("temp-"))
+        if not found:
+            raise Failure(f"there is no AOF (*.manifest) below {folder}")
+        manifests |= dict.fromkeys(found)
+    cuts: list[Cut] = []
+    for manifest in manifests:
+        refuse_running(manifest)
+        try:
+            cuts += cuts_of(manifest, seconds)
+        except BeforeTheLog as refusal:
+            if not _is_of_replica(manifest):
+                raise
+            raise Failure(
+                f"{refusal.message}. It is a replica's: move {manifest.parent} and the replica's snapshot out of the "
+                "folder, and it will copy its primary (nothing was changed)"
+            ) from None
+    print_lines(as_json, *(f"  {one.line()}" for one in cuts))
+    if dry_run:
+        finish("restore", "planned", as_json, "Nothing was changed (--dry-run).", at=seconds, files=len(cuts))
+        return
+    if cuts:
+        confirmed(f"Remove the writes after {shown_time(seconds)} from {len(cuts)} file(s)?", yes=yes)
+    done = [one.apply() for one in cuts]
+    line = f"{len(manifests)} AOF(s) end at {shown_time(seconds)}. Start the nodes with appendonly yes."
+    finish("restore", "done", as_json, line + " The originals are kept as *.backup." * bool(done), at=seconds, cut=done)

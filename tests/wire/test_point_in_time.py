@@ -1,0 +1,29 @@
+"""Undoing FLUSHALL with the AOF of a real node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+from click.testing import CliRunner
+from shardkv_cli.cluster.restore import restore
+
+from tests.support.processes import Node, wait_for
+
+pytestmark = pytest.mark.wire
+
+
+def test_a_flushall_is_undone_once_the_node_has_stopped(start_node: Callable[..., Node]) -> None:
+    node = start_node(appendonly="yes", aof_timestamp_enabled="yes", save=(3600, 1))
+    with node.client() as client:
+        client.must("MSET", "a", 1, "b", 2)
+        at = int(client("TIME")[0])
+        wait_for(lambda: int(client("TIME")[0]) > at)
+        client.must("FLUSHALL")
+    words = [str(node.directory), "--yes", "--at"]
+    assert "is in use" in CliRunner().invoke(restore, [*words, str(at)]).output
+    node.terminate()
+    assert "nothing earlier" in CliRunner().invoke(restore, [*words, str(at - 3600)]).output
+    assert CliRunner().invoke(restore, [*words, str(at)]).exit_code == 0
+    with node.start().client() as client:
+        assert client("MGET", "a", "b") == [b"1", b"2"]
