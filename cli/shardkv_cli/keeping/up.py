@@ -15,9 +15,10 @@ from ..access import Access, access_options, json_option
 from ..address import HIGHEST_PORT, Address, address_word
 from ..cluster.plan import FEWEST_PRIMARIES
 from ..exits import run
-from ..launcher.launch import NODE_COMMAND, start
+from ..launcher.launch import NODE_COMMAND, LaunchPlan, start
 from ..numbers import FloatRange
 from ..render import errors_as_json
+from . import kept_options
 from .companion import Companion, require_cluster, run_keeper_only
 from .dry_run import show_dry_run
 from .forming import form
@@ -107,8 +108,8 @@ def up(
 
     With --keep the cluster is maintained: a lost node is replaced by a spare, replicas and primaries are spread over
     the hosts, and slots move away from primaries with too much load or memory. Each step is logged with the command
-    that undoes it. --password also becomes the nodes' password; every other --OPTION VALUE is passed to each node.
-    SIGINT and SIGTERM stop the nodes gracefully.
+    that undoes it. --password also becomes the nodes' password; every other --OPTION VALUE is passed to each node,
+    also in later runs in the same folder. SIGINT and SIGTERM stop the nodes gracefully.
     """
     if seed is not None and not spares and not keeping.on:
         raise click.UsageError("with --seed there is nothing to do without --spares or --keep")
@@ -119,8 +120,9 @@ def up(
     with errors_as_json(as_json, command="up", result="failed"):
         if seed is not None:
             run(lambda: require_cluster(seed, access))
+        shared, remarks = kept_options.merged(folder, options, password=access.password is not None)
         try:
-            words = [*options_of(host, access, options), *(COUNTING if keeping.on else ()), *options]
+            words = [*options_of(host, access, shared), *(COUNTING if keeping.on else ()), *shared]
             home = plan_home(shape, port, folder.absolute(), words, command, joins=seed is not None)
         except ValueError as error:
             raise click.UsageError(str(error)) from None
@@ -129,16 +131,18 @@ def up(
             wants = partial(default_goal, shards=shards, replicas=replicas, tolerance=keeping.tolerance)
             return Keeper(places, access, keeping.limits, wants, own)
 
+        def prepare(plan: LaunchPlan) -> None:
+            create_files(plan, home, access, seed)
+            kept_options.keep(plan.folder, shared)
+
+        for remark in remarks if home.roles else ():
+            click.echo(remark, err=True)
         if dry_run:
             show_dry_run(home, None if seed is None else keeper_of([seed], list), as_json)
         elif home.roles:
             gather = partial(form, shape=shape, patience=wait, access=access) if hosts > 1 else None
             companion = Companion(keeper_of, gather, seed, home.plan.folder, keeping.on, as_json)
-            sys.exit(
-                start(
-                    home.plan, as_json, partial(create_files, home=home, access=access, seed=seed), companion.go_along
-                )
-            )
+            sys.exit(start(home.plan, as_json, prepare, companion.go_along))
         elif seed is not None:
             run(lambda: run_keeper_only(keeper_of([seed], list), as_json))
 

@@ -53,6 +53,6 @@ def write_private(path: Path, text: str) -> None:
     """Atomically writes a file that is never readable by other users."""
     fresh = path.with_name(path.name + ".new")
     fresh.unlink(missing_ok=True)
-    with os.fdopen(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
+    with os.fdopen(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", errors="surrogateescape") as file:
         file.write(text)
     fresh.replace(path)
