@@ -142,8 +142,13 @@ class EngineHost:
     @property
     def has_logins(self) -> bool:
         """Whether a password or a user has been configured."""
+        return not self.engine.clients.access.users.default.is_passwordless or self.has_users
+
+    @property
+    def has_users(self) -> bool:
+        """Whether there is a user other than the default one."""
         users = self.engine.clients.access.users
-        return not users.default.is_passwordless or any(user is not users.default for user in users)
+        return any(user is not users.default for user in users)
 
     def set_reachable(self, reachable: bool) -> None:
         """End an outage, or begin one, which closes all connections."""

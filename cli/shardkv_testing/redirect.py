@@ -80,6 +80,8 @@ def _patch_redis() -> None:
     _wrap(asynchronous.Connection, "_connect", _connect_async)
     _wrap(asynchronous.UnixDomainSocketConnection, "_connect", _connect_async)
     _wrap(asynchronous.AbstractConnection, "__del__", _finalize)
+    for base, wrapper in ((plain.AbstractConnection, _greet), (asynchronous.AbstractConnection, _greet_async)):
+        _wrap(base, "on_connect_check_health" if hasattr(base, "on_connect_check_health") else "on_connect", wrapper)
 
 
 def _wrap(owner: type, name: str, wrapper: Callable[..., Any]) -> None:
@@ -97,6 +99,34 @@ def _connect(original: Callable[..., Any], connection: Any) -> Any:
 async def _connect_async(original: Callable[..., Any], connection: Any) -> None:
     host = _target(connection)
     await (original(connection) if host is None else open_stream(host, connection))
+
+
+@contextmanager
+def _fitting_login(connection: Any) -> Iterator[None]:
+    """An application's settings hold the login for its real server. During the handshake, leave out all of it if the
+    engine has no logins, and the user's name if the engine has only a password."""
+    host = _target(connection)
+    unused: tuple[str, ...] = ()
+    if host is not None and not host.has_users:
+        unused = ("username",) if host.has_logins else ("username", "password", "credential_provider")
+    own = {name: getattr(connection, name) for name in unused if hasattr(connection, name)}
+    for name in own:
+        setattr(connection, name, None)
+    try:
+        yield
+    finally:
+        for name, value in own.items():
+            setattr(connection, name, value)
+
+
+def _greet(original: Callable[..., Any], connection: Any, *args: Any, **kwargs: Any) -> None:
+    with _fitting_login(connection):
+        original(connection, *args, **kwargs)
+
+
+async def _greet_async(original: Callable[..., Any], connection: Any, *args: Any, **kwargs: Any) -> None:
+    with _fitting_login(connection):
+        await original(connection, *args, **kwargs)
 
 
 def _can_read(original: Callable[..., Any], connection: Any, timeout: float | None = 0) -> bool:

@@ -77,3 +77,16 @@ def test_nothing_is_larger_than_the_window(width: int, height: int, hot: bool, r
     assert len(shown) <= height
     assert max(map(len, shown)) <= width
     assert "\x1b" not in "".join(shown)
+
+
+def test_the_observers_own_requests_are_left_out() -> None:
+    def look(at: float, polls: int, others: int) -> ClusterSample:
+        calls = polls + others
+        info = {"total_commands_processed": str(calls)}
+        own = {"INFO": polls, "SLOWLOG GET": polls}  # the second is not permitted, and the node does not count it
+        reading = Reading(at, info, {"INFO": (calls, 10 * calls)}, polls=own)
+        return ClusterSample((Node(Address("10.0.0.1", 7000), None, reading),))
+
+    idle, used = overview(look(1, 2, 0), look(2, 4, 0)), overview(look(1, 2, 0), look(2, 4, 5))
+    assert (idle.nodes[0].operations, idle.commands) == (0, ())
+    assert (used.nodes[0].operations, used.commands[0].calls, used.commands[0].each) == (5, 5, 10)

@@ -213,3 +213,22 @@ def test_modules_have_two_spellings() -> None:
     assert node_options({"modules": "a"}) == node_options({"loadmodule": ["a"]}) == {"loadmodule": ["a"]}
     assert node_options({"loadmodule": "a", "modules": ("b", "a")}) == {"loadmodule": ["a", "b"]}
     assert node_options({"modules": []}) == {}
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+@pytest.mark.parametrize("login", [":secret", "app:secret"])
+@pytest.mark.parametrize("options", [{}, {"requirepass": "secret"}])
+def test_a_redirected_url_may_name_a_user(options: dict[str, str], login: str, protocol: int) -> None:
+    url = f"redis://{login}@127.0.0.1:1?protocol={protocol}"
+
+    async def ping() -> object:
+        async with redis.asyncio.Redis.from_url(url) as client:
+            return await client.ping()
+
+    server = shardkv.InProcess(**options)
+    with server.redirect():
+        assert redis.Redis.from_url(url).ping()
+        assert asyncio.run(ping())
+        server.client(password=options.get("requirepass")).acl_setuser("app", enabled=True, passwords="+other")
+        with pytest.raises(redis.AuthenticationError):
+            redis.Redis.from_url("redis://app:secret@127.0.0.1:1").ping()

@@ -6,6 +6,7 @@ import ssl
 from pathlib import Path
 
 import pytest
+import trustme
 from shardkv_node.clients.pem import trouble
 
 from tests.support.certificates import Authority
@@ -19,6 +20,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
     certificate, _ = authority.issue("node")
     authority.issue("other")
     authority.issue("locked", "right")
+    trustme.CA(key_type=trustme.KeyType.RSA).private_key_pem.write_to_path(folder / "rsa.key")
     text = certificate.read_text()
     (folder / "binary.pem").write_bytes(
         ssl.PEM_cert_to_DER_cert(text.partition("-----END CERTIFICATE-----")[0] + ssl.PEM_FOOTER)
@@ -35,6 +37,7 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
         ("locked.pem", "locked.key", "wrong", "locked.key: bad decrypt, the password is wrong"),
         ("locked.pem", "locked.key", "", "locked.key: bad decrypt, the key needs its password"),
         ("node.pem", "other.key", "", "other.key is the key of another certificate than "),
+        ("node.pem", "rsa.key", "", "do not belong together"),
         ("binary.pem", "node.key", "", "binary.pem is not PEM but binary (DER or PKCS#12)"),
         ("notepad.pem", "node.key", "", "save it as plain text, without a byte order mark"),
         ("empty.pem", "node.key", "", "empty.pem is not PEM: no start line of a certificate"),

@@ -4,9 +4,10 @@ recorded as a Failure and retried at the next poll."""
 from __future__ import annotations
 
 import math
-from collections.abc import Awaitable, Callable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 import trio
@@ -45,10 +46,11 @@ class Reading:
     slow: tuple[SlowCommand, ...] = ()
     jobs: tuple[Job, ...] = ()
     own: NodeLine | None = None
+    polls: Mapping[str, int] = field(default_factory=dict)  #: the observer's own requests so far, by command
 
-    def number(self, field: str) -> float:
+    def number(self, name: str) -> float:
         """A field of INFO; 0 where it has none."""
-        return float(self.info.get(field, "0"))
+        return float(self.info.get(name, "0"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +80,7 @@ class Observer:
         self._patience = min(patience, access.timeout)
         self._clients: dict[Address, tuple[Client, AsyncExitStack]] = {}
         self._lines: dict[Address, NodeLine | None] = {address: None}
+        self._polls: defaultdict[Address, Counter[str]] = defaultdict(Counter)
 
     async def look(self) -> ClusterSample:
         """Poll all nodes. Raises Failure if none of them answers."""
@@ -111,6 +114,7 @@ class Observer:
         raise first
 
     async def _learn(self, client: Client) -> str:
+        self._polls[client.address]["CLUSTER INFO"] += 1
         try:
             state = parse_info(await client.text("CLUSTER", "INFO")).get("cluster_state", "")
         except Refused as refused:
@@ -118,6 +122,7 @@ class Observer:
                 raise
             self._lines = {client.address: None}
             return ""
+        self._polls[client.address]["CLUSTER NODES"] += 1
         lines = [line for line in await read_view(client) if line.joined]
         if len(lines) == 1 < len(self._lines) and not lines[0].slots:
             raise Failure(f"{client.address} has left the cluster")
@@ -137,6 +142,9 @@ class Observer:
         if 1 < len(self._lines) <= OPEN_SLOTS_MAX:
             requests.append(("CLUSTER", "NODES"))
         info, commands, slow, jobs, *nodes = await client.many(requests)
+        polls = self._polls[client.address]
+        before = dict(polls)  # INFO does not count itself yet
+        polls.update("INFO" if words[0] == "INFO" else f"{words[0]} {words[1]}" for words in requests)
         if not isinstance(info, bytes):
             raise Failure(f"{client.address} answered INFO with: {getattr(info, 'text', info)}")
         return Reading(
@@ -146,6 +154,7 @@ class Observer:
             _slow(slow),
             tuple(job for job in jobs_in(jobs) if job.state not in ENDED),
             next((line for text in nodes for line in _lines(text) if line.myself), None),
+            before,
         )
 
     async def _bounded(self, address: Address, work: Callable[[Client], Awaitable[T]]) -> T:

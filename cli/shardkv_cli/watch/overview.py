@@ -106,9 +106,10 @@ def _rates(node: Node, before: Reading | Failure | None, offsets: dict[str, int]
         passed = sum(polled.number(field) - before.number(field) for field in fields)
         return max(0.0, passed / (polled.at - before.at))  # below 0 after CONFIG RESETSTAT
 
+    own = 0.0 if before is None else sum(_own_calls(before, polled).values()) / (polled.at - before.at)
     return NodeRates(
         node,
-        rate("total_commands_processed"),
+        max(0.0, rate("total_commands_processed") - own),
         rate("used_cpu_user", "used_cpu_sys"),
         int(polled.number("used_memory")),
         int(polled.number("maxmemory")),
@@ -119,6 +120,15 @@ def _rates(node: Node, before: Reading | Failure | None, offsets: dict[str, int]
         _lag(node, polled, offsets),
         _trouble(node, polled),
     )
+
+
+def _own_calls(before: Reading, now: Reading) -> dict[str, int]:
+    """The observer's requests between two readings, as far as the node has counted them."""
+    return {
+        name: max(0, min(count - before.polls.get(name, 0), calls[0] - before.commands.get(name, (0, 0))[0]))
+        for name, count in now.polls.items()
+        if (calls := now.commands.get(name))
+    }
 
 
 def _trouble(node: Node, polled: Reading) -> str:
@@ -165,11 +175,12 @@ def _commands(earlier: Mapping[Address, Reading | Failure], now: ClusterSample) 
             continue  # replicated commands are counted on the primary
         if not isinstance(node.polled, Reading) or not isinstance(before, Reading) or before.at >= node.polled.at:
             continue
+        own, seconds = _own_calls(before, node.polled), node.polled.at - before.at
         for name, (count, microseconds) in node.polled.commands.items():
             count_before, microseconds_before = before.commands.get(name, (0, 0))
-            if count > count_before:
-                calls[name] += (count - count_before) / (node.polled.at - before.at)
-                spent[name] += (microseconds - microseconds_before) / (node.polled.at - before.at)
+            if (others := count - count_before - own.get(name, 0)) > 0:
+                calls[name] += others / seconds
+                spent[name] += (microseconds - microseconds_before) * others / (count - count_before) / seconds
     total = sum(spent.values()) or 1.0
     found = [CommandRates(name, count, spent[name] / count, spent[name] / total) for name, count in calls.items()]
     return sorted(found, key=lambda command: (-command.share, command.name))

@@ -30,6 +30,10 @@ def trouble(certificate: str, key: str | None, error: OSError, *, password: bool
     assert key is not None
     if getattr(error, "reason", None) == "KEY_VALUES_MISMATCH":
         return f"{key} is the key of another certificate than {certificate}"
+    if getattr(error, "reason", None) in ("KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"):
+        return (
+            f"{key} and {certificate} do not belong together: their keys are of different kinds, such as RSA and ECDSA"
+        )
     if _LOCKED.search(Path(key).read_bytes()):
         return f"{key}: bad decrypt, {'the password is wrong' if password else 'the key needs its password'}"
     return f"{certificate} or {key} is damaged: {why(error)}"
