@@ -47,6 +47,7 @@ from .process.service_jobs import ServiceJobs
 from .process.supervision import Supervisor
 from .process.timers import (
     adapt_databases,
+    count_key_sizes,
     expire_keys,
     free_values,
     pack_values,
@@ -330,7 +331,7 @@ class Node:
     async def serve(self) -> int:
         """Serve until a signal or SHUTDOWN; the exit code."""
         process.tune_collector()
-        self.world.startup_memory = process.resident_bytes()
+        self.world.note_startup_memory()
         with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT, signal.SIGHUP) as signals:
             self.log("notice", "Server initialized")
             try:
@@ -386,6 +387,7 @@ class Node:
         side_task("Freeing values", free_values, self.engine, self.reactor)
         side_task("Packing values", pack_values, self.engine)
         side_task("Adapting databases", adapt_databases, self.engine)
+        side_task("Counting key sizes", count_key_sizes, self.engine)
         side_task("Detecting idleness", slow_down_when_idle, self.engine)
         side_task("Running services", self._service_jobs.run, self.reactor)
         side_task("Starting a snapshot", self.snapshots.run)

@@ -8,7 +8,16 @@ from typing import Final
 HIDDEN: Final = b"(redacted)"
 #: Options whose value is a secret.
 SECRET_OPTIONS: Final = frozenset(
-    {b"requirepass", b"masterauth", b"tls-key-file-pass", b"tls-client-key-file-pass", b"cluster-auth-secret"}
+    {
+        b"requirepass",
+        b"masterauth",
+        b"primaryauth",
+        b"masteruser",
+        b"primaryuser",
+        b"tls-key-file-pass",
+        b"tls-client-key-file-pass",
+        b"cluster-auth-secret",
+    }
 )
 
 

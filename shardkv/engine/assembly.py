@@ -27,6 +27,7 @@ from ..state.keys.databases import Databases
 from ..state.keys.eviction import Evicting
 from ..state.keys.expiration import Expiring
 from ..state.keys.footprint import Footprint
+from ..state.keys.key_sizes import KeySizes
 from ..state.keys.keys import Keys
 from ..state.keys.maxmemory import MemoryLimit
 from ..state.modules.keyspace import Keyspace
@@ -111,7 +112,7 @@ def assemble(
     memory = MemoryLimit(config, rng, readiness, time, databases, interests, evicting, footprint)
     keyspace = partial(Keyspace, config, world, time, sharding, databases, commands, expiring, memory)
     services = Services(world, readiness, time, databases, interests, keyspace)
-    ctx.keys = keys = Keys(sessions, databases, observers, expiring, memory, services)
+    ctx.keys = keys = Keys(sessions, databases, observers, expiring, memory, services, KeySizes(databases, time))
 
     downstream = Downstream(
         config, world, rng, readiness, time, stats, sessions, history, primary, sharding, propagation

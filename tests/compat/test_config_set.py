@@ -69,6 +69,9 @@ def test_each_change_is_taken_or_refused_as_by_redis(redis: Redis) -> None:
                 ours = "OK"
             except ReplyError as error:
                 ours = error.text.replace("volatile-lrm, ", "").replace("allkeys-lrm, ", "")  # came with 8.6
+            if change == "cluster-announce-ip=a b":  # Redis writes it into nodes.conf, and cannot read that again
+                assert ours.endswith("argument must be an IP address or a host name")
+                continue
             assert (change, ours) == (change, theirs)
             for name in (name.lower() for name, _ in pairs if name.lower() in Config.names):
                 if name not in ("dir", "port"):

@@ -92,4 +92,4 @@ def test_fields_that_redis_always_has_are_those_of_no_state() -> None:
 
 
 def test_every_section_of_redis_is_there() -> None:
-    assert {row["section"] for row in ROWS} - {"Sentinel"} == set(SECTIONS) - {"Hotkeys"}
+    assert {row["section"] for row in ROWS} - {"Sentinel"} == set(SECTIONS) - {"Hotkeys", "Keysizes"}

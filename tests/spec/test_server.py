@@ -154,7 +154,7 @@ def test_info_leaves_out_the_long_sections_unless_asked(kv: EngineClient) -> Non
         "Keyspace",
     ]
     assert titles(kv) == titles(kv, "default") == usual
-    assert set(titles(kv, "all")) - set(usual) == {"Commandstats", "Latencystats"}
+    assert set(titles(kv, "all")) - set(usual) == {"Commandstats", "Latencystats", "Keysizes"}
     assert titles(kv, "everything") == titles(kv, "all")
 
 

@@ -113,6 +113,16 @@ async def adapt_databases(engine: Engine) -> None:
                 break
 
 
+async def count_key_sizes(engine: Engine) -> None:
+    """Continue the count that INFO keysizes has begun, in a tenth of the time."""
+    sizes = engine.keys.sizes
+    sizes.in_background = True
+    while True:
+        if not sizes.step(_spent_in(TIDY_STEP_SECONDS)):
+            await poll(REST_SECONDS, lambda: sizes.counting)
+        await trio.sleep(9 * TIDY_STEP_SECONDS)
+
+
 async def sweep_clients(reactor: Reactor) -> None:
     """Idle clients and output limits, ten times a second."""
     await repeat(BEAT_SECONDS, reactor.sweep)

@@ -49,7 +49,7 @@ def move(ctx: Context, source: bytes, destination: bytes, *, from_left: bool, to
             target.push_left((element,), fill)
         else:
             target.push_right((element,), fill)
-    ctx.touch(destination, "lpush" if to_left else "rpush")
+    ctx.touch(destination, "lpush" if to_left else "rpush", 0)  # the move counts once, with the pop
     taken(ctx, source, held, "lpop" if from_left else "rpop")
     return element
 

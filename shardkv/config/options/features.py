@@ -38,7 +38,7 @@ class Observation(Table, title="slow log, latency and events"):
         False,
         "Whether INFO keysizes includes memory histograms.",
         mutable=IMMUTABLE,
-        no_effect="INFO has no keysizes section; shardkv-admin bigkeys finds large keys",
+        no_effect="INFO keysizes counts lengths only; shardkv-admin bigkeys finds large keys",
     )
     commandlog_request_larger_than = Option(
         Integer(-1, LONG_MAX), 2**20, "Size threshold for the large-request log, in bytes. -1: log none; 0: log all."

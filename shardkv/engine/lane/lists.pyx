@@ -259,7 +259,7 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
                 add_collection(lane, &other, target)
             add_end(lane, <PyObject *>target, element, to_left)
         used(lane, &other)
-        lane.changed(request, 2)
+        lane.changed(request, 1)
         if not length(request.value):
             (<object>lane.db).remove(<object>request.key)
         return add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>element), PyBytes_GET_SIZE(<PyObject *>element))

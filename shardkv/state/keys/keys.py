@@ -11,6 +11,7 @@ from ..modules.services import Services
 from ..observers.observers import Observers
 from .databases import Databases
 from .expiration import Expiring
+from .key_sizes import KeySizes
 from .maxmemory import MemoryLimit
 
 
@@ -25,6 +26,7 @@ class Keys:
         expiring: Expiring,
         memory: MemoryLimit,
         services: Services,
+        sizes: KeySizes,
     ) -> None:
         self._sessions = sessions
         self._observers = observers
@@ -32,6 +34,7 @@ class Keys:
         self.expiring = expiring
         self.memory = memory
         self.services = services
+        self.sizes = sizes
         self.collation: Callable[[bytes], Any] | None = None  #: the sort key for SORT ALPHA; None compares bytes
         databases.on_open += [memory.adopt, expiring.opened]
 

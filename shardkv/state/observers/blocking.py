@@ -154,11 +154,14 @@ class Waiting:
         if blocked.keys and not self._by_key:
             self._interests.declare(Interest.BLOCKED_CLIENTS, bool(self._by_key))
 
-    def end(self, session: Session, reply: Any) -> None:
-        """Unblock a client with a reply, and resume its waiting requests."""
+    def end(self, session: Session, reply: Any, *, rejected: bool = False) -> None:
+        """Unblock a client with a reply, and resume its waiting requests. ``rejected``: it counts as not called."""
         blocked = session.blocked
         self.remove(session)
-        if blocked is not None:
+        if blocked is not None and rejected:
+            self._statistics.stats.by_command[blocked.command.name].rejected += 1
+            self._statistics.stats.error(reply.code)
+        elif blocked is not None:
             if isinstance(reply, ReplyError):
                 self._statistics.stats.by_command[blocked.command.name].failed += 1
                 self._statistics.stats.error(reply.code)
@@ -235,9 +238,11 @@ class Waiting:
         self._messages.begin_serving(session)
         started = self._time.stopwatch()
         reply: Any
+        refusal = None
         try:
             # Permissions may have changed while the client was blocked.
-            reply = self._access.refuse(session, blocked.command, blocked.words) or blocked.attempt(ctx)
+            refusal = self._access.refuse(session, blocked.command, blocked.words)
+            reply = refusal or blocked.attempt(ctx)
         except ReplyError as error:
             reply = error.as_reply()
         except FAULTS as error:  # it concerns this client, not the one whose write is being served
@@ -249,7 +254,7 @@ class Waiting:
         blocked.spent += seconds
         if reply is not None:
             self._statistics.instruments.held_up("command-unblocking", seconds)
-            self.end(session, reply)
+            self.end(session, reply, rejected=refusal is not None)
             self._messages.remember_read(session, blocked.command, blocked.words)
         else:
             ctx.dirty = 0

@@ -225,6 +225,20 @@ def _keyspace(ctx: Context, facts: Facts) -> Fields:
             )
 
 
+def _keysizes(ctx: Context, facts: Facts) -> Fields:
+    histograms, age = ctx.keys.sizes.latest()
+    for (index, kind), counts in histograms.items():
+        yield f"db{index}_distrib_{kind}", ",".join(f"{_least_size(bits)}={counts[bits]}" for bits in sorted(counts))
+    if age:
+        yield "keysizes_age_seconds", age
+
+
+def _least_size(bits: int) -> str:
+    """The least size of this bit length: 0, 1, 2, 4 ... 512, 1K, 2K ..."""
+    unit, power = divmod(bits - 1, 10)
+    return f"{1 << power}{('', 'K', 'M', 'G', 'T')[unit]}" if bits else "0"
+
+
 #: All sections in their order.
 SECTIONS: Final[dict[str, Section]] = {
     "Server": _server,
@@ -241,9 +255,10 @@ SECTIONS: Final[dict[str, Section]] = {
     "Latencystats": _latencystats,
     "Cluster": _cluster,
     "Keyspace": _keyspace,
+    "Keysizes": _keysizes,
 }
 #: Sections that are not in the default output.
-_EXTRA: Final = ("commandstats", "latencystats")
+_EXTRA: Final = ("commandstats", "latencystats", "keysizes")
 _ALL: Final = tuple(title.lower() for title in SECTIONS)
 _GROUPS: Final = {
     "default": tuple(name for name in _ALL if name not in _EXTRA),

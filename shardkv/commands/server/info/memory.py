@@ -1,7 +1,7 @@
 """INFO memory.
 
 ``used_memory`` excludes the interpreter and the program, so it can be compared with ``maxmemory``. It comes from the
-memory accounting while that is on, and otherwise from the growth of the process since its start.
+memory accounting while that is on, and otherwise from what the process has allocated since its start.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def human(size: int) -> str:
 def memory(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
     """The fields of the section."""
     rss, startup = facts["rss"], facts["rss_startup"]
-    used, dataset, overhead = in_use(ctx, rss - startup)
+    used, dataset, overhead = in_use(ctx, facts)
     peak = max(facts["rss_peak"] - startup, used)
     yield "used_memory", used
     yield "used_memory_human", human(used)
@@ -81,11 +81,12 @@ def memory(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
     yield "lazyfreed_objects", sum(database.freeing.freed for database in ctx.keys.databases.opened)
 
 
-def in_use(ctx: Context, grown: int) -> tuple[int, int, int]:
-    """The used memory, split into data set and overhead. ``grown`` is the growth of the process since its start."""
+def in_use(ctx: Context, facts: Facts) -> tuple[int, int, int]:
+    """The used memory, split into data set and overhead."""
     ctx.keys.memory.measure()
     accounting, footprint = ctx.keys.memory.accounting, ctx.keys.memory.footprint
     if accounting is None:
+        grown = facts["allocated"]() if "allocated" in facts else facts["rss"] - facts["rss_startup"]
         used = STARTUP + max(0, grown)
         overhead = min(used, footprint.beside)
     else:

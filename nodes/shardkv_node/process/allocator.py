@@ -1,0 +1,75 @@
+"""The bytes that the process has allocated, from the statistics of Python's allocator and of glibc's.
+
+Resident memory hardly falls when keys are deleted, because the freed blocks lie between used ones. Where there are no
+such statistics (other C libraries, free-threaded Python), it has to stand in all the same.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import re
+from contextlib import suppress
+from functools import cache
+from math import inf
+from time import thread_time
+from typing import Final
+
+from . import clock
+
+#: A measurement walks the allocators' free lists. The next one waits this many times as long as it took, and ten times
+#: longer if it took more than _SLOW_SECONDS.
+_PAUSE_FACTOR: Final = 50
+_SLOW_SECONDS: Final = 0.01
+_SMALL_BLOCKS: Final = re.compile(rb"# bytes in allocated blocks += +([\d,]+)")
+_REPORT_BYTES: Final = 1 << 14
+
+
+class _MallocInfo(ctypes.Structure):
+    """``struct mallinfo2``."""
+
+    _fields_ = (
+        ("before", ctypes.c_size_t * 4),
+        ("hblkhd", ctypes.c_size_t),  # in mappings of their own
+        ("between", ctypes.c_size_t * 2),
+        ("uordblks", ctypes.c_size_t),  # in the heap
+        ("after", ctypes.c_size_t * 2),
+    )
+
+
+@cache
+def _libc() -> ctypes.PyDLL:
+    libc = ctypes.PyDLL(None)
+    libc.mallinfo2.restype, libc.fmemopen.restype = _MallocInfo, ctypes.c_void_p
+    return libc
+
+
+def _allocated_bytes() -> int | None:
+    with suppress(OSError, AttributeError):
+        libc = _libc()
+        write_report, large = ctypes.pythonapi._PyObject_DebugMallocStats, libc.mallinfo2()
+        report = ctypes.create_string_buffer(_REPORT_BYTES)
+        stream = ctypes.c_void_p(libc.fmemopen(report, ctypes.c_size_t(_REPORT_BYTES - 1), b"w"))
+        if stream:
+            write_report(stream)
+            libc.fclose(stream)
+            if small := _SMALL_BLOCKS.search(report.value):
+                return int(large.uordblks + large.hblkhd + int(small[1].replace(b",", b"")))
+    return None
+
+
+class Allocations:
+    """The growth of the allocated memory since this object was made."""
+
+    def __init__(self, resident: int) -> None:
+        self._at_start = _allocated_bytes()
+        self._grown, self._resident = 0, resident  #: at the last measurement
+        self._due = inf if self._at_start is None else -inf
+
+    def grown(self, resident: int) -> int:
+        """Between two measurements it follows ``resident``, the resident memory now."""
+        now, started = clock.stopwatch(), thread_time()
+        if now >= self._due and self._at_start is not None and (allocated := _allocated_bytes()) is not None:
+            self._grown, self._resident = allocated - self._at_start, resident
+            seconds = thread_time() - started
+            self._due = now + seconds * _PAUSE_FACTOR * (10 if seconds > _SLOW_SECONDS else 1)
+        return self._grown + resident - self._resident
