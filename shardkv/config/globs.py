@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from functools import lru_cache
 from typing import Final
 
 from ..errors import ReplyError
 
-MAX_PATTERN: Final = 256
+MAX_PATTERNS: Final = 1024
 
 # An unclosed class runs to the end of the pattern, as in Redis.
 _TOKEN: Final = re.compile(r"\*+|\?|\[(\^?)((?:\\.|[^\]\\])*)\\?(?:\]|\Z)|\\(.)|(.)", re.DOTALL)
@@ -20,16 +21,16 @@ def is_pattern(word: str) -> bool:
     return "*" in word or "?" in word or "[" in word
 
 
-def matcher(pattern: str) -> re.Pattern[str]:
-    """Compile the glob to a case-insensitive pattern for ``fullmatch``. Raises ReplyError if it is too long."""
-    if len(pattern) > MAX_PATTERN:
-        raise ReplyError(f"ERR a pattern for option names may have at most {MAX_PATTERN} characters")
-    return _compiled(pattern)
+def refuse_long(patterns: Iterable[str]) -> None:
+    """Raise ReplyError if compiling these would take long."""
+    if sum(len(pattern) for pattern in patterns if is_pattern(pattern)) > MAX_PATTERNS:
+        raise ReplyError(f"ERR the patterns for option names may have at most {MAX_PATTERNS} characters in all")
 
 
 @lru_cache(maxsize=64)
-def _compiled(pattern: str) -> re.Pattern[str]:
-    """The part between two stars matches as far left as it can and is not reconsidered, which bounds the work."""
+def matcher(pattern: str) -> re.Pattern[str]:
+    """Compile the glob to a case-insensitive pattern for ``fullmatch``. The part between two stars matches as far left
+    as it can and is not reconsidered, which bounds the work."""
     runs = [""]
     for token in _TOKEN.finditer(pattern):
         if token[0].startswith("*"):
@@ -37,7 +38,7 @@ def _compiled(pattern: str) -> re.Pattern[str]:
         else:
             runs[-1] += _translate(token)
     parts = [runs[0], *(f"(?>.*?{run})" for run in runs[1:-1]), *(f".*{run}" for run in runs[1:][-1:])]
-    return re.compile("".join(parts), re.IGNORECASE | re.DOTALL)
+    return re.compile("".join(parts), re.IGNORECASE | re.ASCII | re.DOTALL)
 
 
 def _translate(token: re.Match[str]) -> str:

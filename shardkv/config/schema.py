@@ -8,7 +8,7 @@ from enum import Enum
 from typing import Any, ClassVar, Final, Generic, TypeVar, overload
 
 from ..errors import ReplyError
-from .globs import is_pattern, matcher
+from .globs import is_pattern, matcher, refuse_long
 from .hints import hint
 from .kinds import BadValue, Kind
 from .quoting import split_words, to_text
@@ -174,7 +174,9 @@ class Table:
         """
         found: dict[str, str] = {}
         seen: set[str] = set()
-        for pattern in map(to_text, patterns):
+        texts = dict.fromkeys(map(to_text, patterns))
+        refuse_long(texts)
+        for pattern in texts:
             if is_pattern(pattern):
                 match = matcher(pattern).fullmatch
                 spellings = [name for name, option in self.names.items() if not option.hidden and match(name)]

@@ -246,8 +246,18 @@ def _refuse_mismatch(held: Tracking | None, requested: Tracking, prefixes: Seque
 
 
 def _refuse_overlap(held: Tracking | None, prefixes: Sequence[bytes]) -> None:
+    existing = sorted(held.prefixes) if held is not None else []
+    ordered = sorted([*existing, *prefixes])
+    involved: set[bytes] = set()
+    shortest = None  # in order, the prefixes that begin with one follow it directly
+    for prefix in ordered:
+        if shortest is not None and prefix.startswith(shortest):
+            involved |= {shortest, prefix}
+        else:
+            shortest = prefix
+    existing, prefixes = ([prefix for prefix in given if prefix in involved] for given in (existing, prefixes))
     for place, prefix in enumerate(prefixes):
-        for other in sorted(held.prefixes) if held is not None else ():
+        for other in existing:
             if _overlap(prefix, other):
                 raise _overlapping(prefix, "an existing prefix", other)
         for other in prefixes[place + 1 :]:

@@ -419,6 +419,13 @@ class Context(Call):
         each ``yield``, so keys may change there: write after the last one."""
         return self.stepped(steps).advance(self)
 
+    def check_slot(self) -> None:
+        """In ``run_steps``, before keys are read again: raise MOVED or ASK if their slot has moved during a pause."""
+        if self.session.blocked is not None and self.sharding.routing:
+            refusal = self.commands.routes.refusal(self.session, self.command, self.words)
+            if refusal is not None:
+                raise ReplyError(refusal.text)
+
     def reserve(self, size: int) -> None:
         """Raise the OOM error if ``size`` more bytes cannot be held under ``maxmemory``."""
         if not self.obeying and not self.keys.memory.has_room(size):

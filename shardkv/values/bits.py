@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from enum import Enum
-from functools import reduce
 from operator import and_, or_, xor
 from typing import TYPE_CHECKING, Final, TypeAlias
 
@@ -100,44 +99,51 @@ def _first_in(byte: int, mask: int, place: int) -> int | None:
 # ---- BITOP
 
 
-def _only_one(numbers: Sequence[int]) -> int:
-    once = twice = 0
-    for number in numbers:
-        twice |= once & number
-        once |= number
-    return once & ~twice
-
-
-def _others(numbers: Sequence[int]) -> int:
-    return reduce(or_, numbers[1:], 0)
-
-
-_COMBINE: Final = {
-    "AND": lambda numbers: reduce(and_, numbers),
-    "OR": lambda numbers: reduce(or_, numbers),
-    "XOR": lambda numbers: reduce(xor, numbers),
-    "DIFF": lambda numbers: numbers[0] & ~_others(numbers),
-    "DIFF1": lambda numbers: _others(numbers) & ~numbers[0],
-    "ANDOR": lambda numbers: numbers[0] & _others(numbers),
-    "ONE": _only_one,
-}
+#: The steps of ``fold``; ``kernels.pyx`` has the same numbers.
+_AND, _OR, _XOR, _AND_NOT = range(4)
+_FOLDS: Final = (and_, or_, xor, lambda one, other: one & ~other)
+#: The step that adds each further string to the first.
+_STEPS: Final = {"AND": _AND, "OR": _OR, "XOR": _XOR, "DIFF": _AND_NOT}
+#: The step that adds the first string to the union of the others.
+_LAST_STEPS: Final = {"DIFF1": _AND_NOT, "ANDOR": _AND}
 _INVERTED: Final = bytes(range(255, -1, -1))
 
 #: The names of the operations.
-OPERATIONS: Final = frozenset(_COMBINE) | {"NOT"}
+OPERATIONS: Final = frozenset({*_STEPS, *_LAST_STEPS, "ONE", "NOT"})
+
+
+def fold(step: int, made: bytearray, text: Text) -> None:
+    """Combine ``made`` in place with a string that is not longer."""
+    for at in range(0, len(made) if step == _AND else len(text), CHUNK):
+        # Little-endian, so that a shorter string needs no padding.
+        one, other = (int.from_bytes(whole[at : at + CHUNK], "little") for whole in (made, text))
+        made[at : at + CHUNK] = _FOLDS[step](one, other).to_bytes(min(CHUNK, len(made) - at), "little")
+
+
+def _folded(step: int, texts: Sequence[Text], length: int) -> bytearray:
+    made = bytearray(texts[0] if texts else b"")
+    made += bytes(length - len(made))
+    for text in texts[1:]:
+        fold(step, made, text)
+    return made
 
 
 def combine(operation: str, texts: Sequence[Text]) -> bytearray:
     """The strings combined bit by bit, as long as the longest. ``NOT`` takes one string, others one or more."""
     if operation == "NOT":
         return bytearray(texts[0].translate(_INVERTED))
-    function = _COMBINE[operation]
     length = max(map(len, texts))
-    made = bytearray()
-    for at in range(0, length, CHUNK):
-        # Little-endian, so that a shorter string needs no padding.
-        numbers = [int.from_bytes(text[at : at + CHUNK], "little") for text in texts]
-        made += function(numbers).to_bytes(min(CHUNK, length - at), "little")
+    if operation in _STEPS:
+        return _folded(_STEPS[operation], texts, length)
+    if operation in _LAST_STEPS:
+        made = _folded(_OR, texts[1:], length)
+        fold(_LAST_STEPS[operation], made, texts[0])
+        return made
+    made, twice = bytearray(length), bytearray(length)
+    for text in texts:
+        fold(_OR, twice, _folded(_AND, (made[: len(text)], text), len(text)))
+        fold(_OR, made, text)
+    fold(_AND_NOT, made, twice)
     return made
 
 
@@ -164,6 +170,7 @@ def set_field(data: bytearray, offset: int, width: int, number: int) -> None:
 
 if not TYPE_CHECKING and is_compiled(".kernels", __package__):
     from .kernels import count_in_bytes as count_in_bytes
+    from .kernels import fold as fold
     from .kernels import get_field as get_field
     from .kernels import set_field as set_field
 

@@ -7,7 +7,7 @@ hashes that belong to it; Ertl's estimator turns the registers into a cardinalit
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from itertools import chain
 from math import floor, inf, sqrt
 from typing import TYPE_CHECKING, Final, TypeAlias
@@ -127,6 +127,18 @@ def registers_of(text: Text) -> bytes:
     return unpack_dense(bytes(text[_HEADER:]))
 
 
+def unite(registers: bytearray, text: Text) -> None:
+    """Raise registers (one byte each) to those of a sketch. Raises CorruptSketch."""
+    if raise_registers is None or not raise_registers(registers, text, _HEADER, is_sparse(text)):
+        registers[:] = greatest(bytes(registers), registers_of(text))
+
+
+#: Compiled. Returns False for a corrupt sketch.
+raise_registers: Callable[[bytearray, Text, int, bool], bool] | None = None
+if not TYPE_CHECKING and is_compiled(".kernels", __package__):
+    from .kernels import raise_registers
+
+
 def decoded(text: Text) -> str:
     """The opcodes of a sparse one, for PFDEBUG DECODE."""
     return " ".join(opcodes(text, _HEADER))
@@ -226,4 +238,5 @@ __all__ = [
     "new_sketch",
     "pattern",
     "registers_of",
+    "unite",
 ]

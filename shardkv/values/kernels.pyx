@@ -5,7 +5,7 @@ from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_CheckExact, Py
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.math cimport INFINITY, asin, cos, fabs, floor, isfinite, signbit, sin, sqrt
 from libc.stdlib cimport free, malloc
-from libc.string cimport memcpy
+from libc.string cimport memcpy, memset
 
 ctypedef unsigned long long uint64
 ctypedef const unsigned char *Text
@@ -572,3 +572,78 @@ cdef class Automaton:
                         left += 1
             at += 1
         return count
+
+
+# ---- BITOP (bits.py)
+
+cdef enum:
+    AND, OR, XOR, AND_NOT
+
+
+cdef inline uint64 folded(int step, uint64 one, uint64 other) noexcept:
+    return one & other if step == AND else one | other if step == OR else one ^ other if step == XOR else one & ~other
+
+
+cdef inline void fold_words(int step, char *out, const char *text, Py_ssize_t size) noexcept:
+    cdef uint64 one, other
+    cdef Py_ssize_t at
+    for at in range(size // 8):
+        memcpy(&one, out + 8 * at, 8)
+        memcpy(&other, text + 8 * at, 8)
+        one = folded(step, one, other)
+        memcpy(out + 8 * at, &one, 8)
+    for at in range(size - size % 8, size):
+        out[at] = <char>folded(step, out[at], text[at])
+
+
+def fold(int step, bytearray made not None, text):
+    cdef const char *source = text
+    cdef char *out = PyByteArray_AS_STRING(made)
+    cdef Py_ssize_t size = min(len(text), len(made))
+    if step == AND:  # a constant step gives each operation its own loop
+        fold_words(AND, out, source, size)
+        memset(out + size, 0, len(made) - size)
+    elif step == OR:
+        fold_words(OR, out, source, size)
+    elif step == XOR:
+        fold_words(XOR, out, source, size)
+    else:
+        fold_words(AND_NOT, out, source, size)
+
+
+# ---- unions of HyperLogLogs (hyperloglog.py)
+
+cdef enum:
+    REGISTER_COUNT = 16384
+
+
+def raise_registers(bytearray registers not None, text, Py_ssize_t start, bint sparse):
+    cdef const char *source = text
+    cdef Text at = <Text>source + start, end = <Text>source + len(text)
+    cdef unsigned char *out = <unsigned char *>PyByteArray_AS_STRING(registers)
+    cdef Py_ssize_t index = 0, span
+    cdef unsigned int four, value
+    if len(registers) != REGISTER_COUNT or (not sparse and end - at != REGISTER_COUNT * 6 // 8):
+        return False
+    while at < end and not sparse:
+        four = at[0] | at[1] << 8 | at[2] << 16
+        for span in range(4):
+            out[index + span] = max(out[index + span], four >> 6 * span & 63)
+        at, index = at + 3, index + 4
+    while at < end:
+        if at[0] & 0x80:
+            span, value = (at[0] & 3) + 1, (at[0] >> 2 & 31) + 1
+            if index + span > REGISTER_COUNT:
+                return False
+            for _ in range(span):
+                out[index] = max(out[index], value)
+                index += 1
+        elif at[0] & 0x40:
+            if at + 1 == end:
+                return False
+            index += ((at[0] & 0x3F) << 8 | at[1]) + 1
+            at += 1
+        else:
+            index += at[0] + 1
+        at += 1
+    return index == REGISTER_COUNT

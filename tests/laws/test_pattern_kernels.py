@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import sys
+from contextlib import suppress
 from importlib.util import find_spec, module_from_spec
 from random import Random
 from types import ModuleType
 from typing import Any
 from unittest.mock import patch
 
+from shardkv.errors import ReplyError
 from shardkv.resp import info_text
 from shardkv.types.vectors import filters, json_fields
-from shardkv.values import globs, regex_search
+from shardkv.values import bits, globs, hyperloglog, regex_search
 
 
 def in_python(module: ModuleType) -> Any:
@@ -91,3 +93,22 @@ def test_a_list_of_a_filter_has_what_equals_one_of_its_items() -> None:
 def test_info_lines_are_the_same() -> None:
     fields = [(text, text) for text in ("a", "a:b\r\n", "\xe9\x85\u2028:", "\udce9\0", -1, 2**70, 1.5)]
     assert info_text.field_lines(fields) == in_python(info_text).field_lines(fields)
+
+
+def test_bits_and_registers_are_combined_alike(seed: int) -> None:
+    rng, plain_bits, plain_sketches = Random(seed), in_python(bits), in_python(hyperloglog)
+    for operation in sorted(bits.OPERATIONS) * 20:
+        texts = [rng.choice((bytes, bytearray))(rng.randbytes(rng.randrange(30))) for _ in range(rng.randrange(2, 5))]
+        assert bits.combine(operation, texts) == plain_bits.combine(operation, texts)
+    for sparse_max in (0, 3000) * 20:
+        sketch = hyperloglog.new_sketch()
+        hyperloglog.add(sketch, [rng.randbytes(4) for _ in range(rng.randrange(60))], sparse_max)
+        if rng.random() < 0.5:
+            sketch[rng.randrange(16, len(sketch))] = rng.randrange(256)
+        start, found = rng.randbytes(16384).translate(bytes(range(4)) * 64), []
+        for module in (hyperloglog, plain_sketches):
+            registers = bytearray(start)
+            with suppress(ReplyError):
+                module.unite(registers, sketch)
+                found.append(registers)
+        assert not found or found[0] == found[1]

@@ -76,8 +76,8 @@ def test_long_filters_and_patterns_are_refused(kv: EngineClient) -> None:
     with refused("ERR the lists of a FILTER expression may have at most 100000 items"):
         kv("VSIM", "v", "ELE", "a", "FILTER", f".n in {[1] * 200_000}")
     assert kv("CONFIG", "GET", "*?" * 100 + "!") == []
-    with refused("ERR a pattern for option names may have at most 256 characters"):
-        kv("CONFIG", "GET", "*" * 257)
+    with refused("ERR the patterns for option names may have at most 1024 characters in all"):
+        kv("CONFIG", "GET", "*" * 1000, "?" * 25)
 
 
 def test_claiming_one_entry_looks_up_few(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -127,3 +127,18 @@ def test_a_busy_script_serves_others_by_time_and_not_by_call(kv: EngineClient) -
     kv("EVAL", "for number = 1, 5000 do redis.call('OBJECT', 'ENCODING', 'k') end", 0)
     assert turns[0].startswith(b"-BUSY")
     assert len(turns) < 1000
+
+
+@pytest.mark.parametrize("option", ["TRUTH", "NOTHREAD"])
+def test_a_long_filter_pauses_and_finds_what_a_short_one_finds(
+    kv: EngineClient, other: EngineClient, monkeypatch: pytest.MonkeyPatch, option: str
+) -> None:
+    kv.pipeline(*(["VADD", "v", "VALUES", 2, n, 300, n, "NOQUANT", "SETATTR", f'{{"n":{n}}}'] for n in range(600)))
+    wanted = range(0, 600, 20)
+    request = ["VSIM", "v", "VALUES", 2, 1, 1, "COUNT", 20, option, "FILTER"]
+    in_slices(kv, monkeypatch)
+    assert kv.raw(*request, " or ".join(f".n == {n}" for n in wanted)) == b""
+    other("VREM", "v", 300)
+    found = finished(kv)
+    assert len(found) == 20
+    assert found == kv(*request, f".n in {list(wanted)}")

@@ -159,10 +159,7 @@ def argrep(ctx: Context, words: list[bytes]) -> Any:
 
 def _grep(ctx: Context, name: bytes, bounds: list[int | None], search: _Search) -> Generator[None, None, Any]:
     yield from search.compile()
-    if ctx.session.blocked is not None and ctx.sharding.routing:  # the slot may have moved during a pause
-        refusal = ctx.commands.routes.refusal(ctx.session, ctx.command, ctx.words)
-        if refusal is not None:
-            return refusal
+    ctx.check_slot()
     held = read_array(ctx, name)
     start, end = (held.length - 1 if bound is None else bound for bound in bounds)
     found = yield from search.find(held, start, end)

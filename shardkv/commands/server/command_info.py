@@ -142,8 +142,9 @@ def command_info(ctx: Context, *names: bytes) -> list[Any]:
     """Returns details of some commands, or of all."""
     if not names:
         return command_(ctx)
-    found = [_named(ctx, name) for name in names]
-    return [None if entry is None else info_entry(entry) for entry in found]
+    found = {name: _named(ctx, name) for name in names}
+    shown = {name: None if entry is None else info_entry(entry) for name, entry in found.items()}
+    return [shown[name] for name in names]
 
 
 # ---- COMMAND DOCS
@@ -209,7 +210,7 @@ def _arguments(args: tuple[Arg, ...], specs: int, seen: list[int]) -> list[dict[
 )
 def command_docs(ctx: Context, *names: bytes) -> dict[bytes, Any]:
     """Returns the documentation of some commands, or of all."""
-    found = [_named(ctx, name) for name in names] if names else ctx.commands.names.table.top
+    found = [_named(ctx, name) for name in dict.fromkeys(names)] if names else ctx.commands.names.table.top
     return {entry.name.encode(): docs_entry(entry) for entry in found if entry is not None}
 
 

@@ -73,7 +73,7 @@ def latency_doctor(ctx: Context) -> Verbatim:
 def latency_histogram(ctx: Context, *names: bytes) -> dict[bytes, Any]:
     """Returns the latency histograms of the given commands, or of all that were called, in microseconds."""
     table, counted = ctx.commands.names.table, ctx.statistics.stats.by_command
-    asked = [found for name in names for found in _with_subcommands(table.get(_name(name).lower()))]
+    asked = [found for name in dict.fromkeys(names) for found in _with_subcommands(table.get(_name(name).lower()))]
     shown: dict[bytes, Any] = {}
     for found in asked if names else table.values():
         durations = counted[found.name].durations

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 #: Default and maximum numbers of columns, rows and shards.
 _USUAL: Final = (66, 18, 6)
-_MOST: Final = (200, 100, 26)
+_MOST: Final = (120, 40, 16)
 #: A letter on a terminal is about twice as high as it is wide.
 _TALL: Final = 2
 _SHADES: Final = ".:-=+*#%@oxsvnzuc~^<>(){}/"

@@ -20,13 +20,13 @@ from ...values.hyperloglog import (
     cardinality,
     decoded,
     forget_cardinality,
-    greatest,
     is_sketch,
     is_sparse,
     keep_cardinality,
     merge,
     new_sketch,
     registers_of,
+    unite,
 )
 from .strings import held_string
 
@@ -114,13 +114,13 @@ def pfcount(ctx: Context, name: bytes, *names: bytes) -> int:
 
 def _united(ctx: Context, names: tuple[bytes, ...]) -> tuple[bytes, bool]:
     """The maximum of each register over several keys (one byte each), and whether any key was dense."""
-    registers, dense = NO_REGISTERS, False
+    registers, dense = bytearray(NO_REGISTERS), False
     for name in names:  # in order, since each key may raise an error
         text = _read(ctx, name)
         if text is not None:
             dense = dense or not is_sparse(text)
-            registers = greatest(registers, registers_of(text))
-    return registers, dense
+            unite(registers, text)
+    return bytes(registers), dense
 
 
 @command(

@@ -117,7 +117,7 @@ class _List(tuple[Value, ...]):
 def _in(one: Value, other: Value) -> bool:
     if isinstance(other, _List):
         return other.has(one)
-    if isinstance(other, tuple) and isinstance(one, bytes) and {bytes}.issuperset(map(type, other)):
+    if isinstance(other, tuple) and isinstance(one, bytes | float) and {type(one)}.issuperset(map(type, other)):
         return one in other
     if isinstance(other, tuple):
         return any(_equal(one, item) for item in other)
@@ -311,6 +311,11 @@ class Filter:
         self._fields = list(fields)
         self._codes = bytes(code for code, _ in steps)
         self._arguments = [argument for _, argument in steps]
+
+    @property
+    def terms(self) -> int:
+        """The steps of one evaluation."""
+        return len(self._codes)
 
     def __call__(self, attributes: bytes | None) -> bool:
         """Whether an element with these attributes matches."""

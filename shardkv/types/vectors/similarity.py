@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
@@ -14,6 +15,7 @@ from .codes import single
 from .declaration import module
 from .filters import BadFilter, Filter
 from .given import KEY, read_vector
+from .sliced_filter import AT_ONCE_TERMS, with_pauses
 from .value import VectorSet
 
 if TYPE_CHECKING:
@@ -140,8 +142,22 @@ def vsim(ctx: Context, words: list[bytes]) -> Any:
         return []
     vector, end = _query(held, words)
     options = _options(words, end)
+    if options.wanted is None or options.wanted.terms <= AT_ONCE_TERMS:
+        return _similar(ctx, held, vector, options, options.wanted)
+
+    def run(wanted: Callable[[bytes | None], bool]) -> Any:
+        ctx.check_slot()
+        held = ctx.peek(words[1])
+        return _similar(ctx, held, _query(held, words)[0], options, wanted) if isinstance(held, VectorSet) else []
+
+    return ctx.run_steps(with_pauses(options.wanted, run))
+
+
+def _similar(
+    ctx: Context, held: VectorSet, vector: Singles, options: _Options, wanted: Callable[[bytes | None], bool] | None
+) -> Any:
     width = max(options.width, options.count)
-    found = held.similar(vector, width, options.wanted, options.effort, exactly=options.exactly)[: options.count]
+    found = held.similar(vector, width, wanted, options.effort, exactly=options.exactly)[: options.count]
     near = [(name, 1.0 - distance / 2) for distance, name in found if distance / 2 <= options.most]
     if not options.attributes:
         return dict(near) if options.scores else [name for name, _ in near]
