@@ -7,16 +7,19 @@ are one case, and reading a key twice is harmless.
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+
+from .prefixes import Prefixes
 
 
 class ChangeFeed:
     """The changed keys of all databases of an engine. ``wake`` is called when the first key is recorded."""
 
-    __slots__ = ("_pending", "prefixes", "types", "wake")
+    __slots__ = ("_pending", "_tables", "prefixes", "types", "wake")
 
     def __init__(self) -> None:
-        self.prefixes: tuple[bytes, ...] = ()  #: every change of a key with one of these is recorded
+        self._tables: list[Prefixes] = []
+        self.prefixes: tuple[bytes, ...] = ()  #: a key without one of these need not be passed to ``changed``
         self.types: frozenset[type] = frozenset()  #: keys are recorded when a value of such a type is stored
         self._pending: OrderedDict[tuple[int, bytes], None] = OrderedDict()  #: in the order of their last change
         self.wake: Callable[[], None] = lambda: None  #: called for the first pending key
@@ -24,10 +27,18 @@ class ChangeFeed:
     def __len__(self) -> int:
         return len(self._pending)
 
+    def follow(self, tables: Iterable[Prefixes]) -> None:
+        """Record every change of the keys that these cover. Call it again when one of them has changed."""
+        self._tables = [table for table in tables if table.sieve]
+        self.prefixes = tuple(dict.fromkeys(prefix for table in self._tables for prefix in table.sieve))
+
     def changed(self, db: int, key: bytes) -> None:
         """Record a key if its prefix is followed."""
         if key.startswith(self.prefixes):
-            self.add(db, key)
+            for table in self._tables:
+                if table.covers(key):
+                    self.add(db, key)
+                    return
 
     def add(self, db: int, key: bytes) -> None:
         """Record a key."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
@@ -12,6 +12,7 @@ from ...config import Config
 from ...config.schema import Table
 from ...errors import ReplyError
 from ...extensions import is_compiled
+from ...keyspace.prefixes import Prefixes
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ..batch_time import BatchTime
@@ -45,8 +46,8 @@ class Keyspace:
         "_sharding",
         "_time",
         "_world",
+        "followed",
         "jobs",
-        "prefixes",
         "types",
     )
 
@@ -73,7 +74,7 @@ class Keyspace:
         self._memory = memory
         self._on_follow = on_follow
         self._on_job = on_job
-        self.prefixes: tuple[bytes, ...] = ()
+        self.followed = Prefixes()
         self.types: frozenset[type] = frozenset()
         self.jobs: deque[Iterator[object]] = deque()
 
@@ -84,8 +85,25 @@ class Keyspace:
         prefixes = tuple(dict.fromkeys(prefixes))
         if any(type(prefix) is not bytes for prefix in prefixes):
             raise TypeError("follow takes a list of prefixes as bytes")
-        self.prefixes = prefixes
+        self.followed = Prefixes()
+        self.follow_for(None, prefixes)
+
+    def follow_for(self, owner: Hashable, prefixes: Iterable[bytes]) -> None:
+        """Follow further prefixes. ``followed.owners_of(key)`` tells for whom a key is followed."""
+        for prefix in prefixes:
+            self.followed.add(prefix, owner)
         self._on_follow()
+
+    def unfollow_for(self, owner: Hashable, prefixes: Iterable[bytes]) -> None:
+        """Undo ``follow_for``."""
+        for prefix in prefixes:
+            self.followed.discard(prefix, owner)
+        self._on_follow()
+
+    @property
+    def prefixes(self) -> tuple[bytes, ...]:
+        """All that are followed."""
+        return tuple(self.followed)
 
     def follow_type(self, kind: type) -> None:
         """Report the keys at which a value of this type is stored. Changes in place and deletions are not reported."""

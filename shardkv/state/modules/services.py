@@ -110,10 +110,10 @@ class Services:
         """Follow what the services ask for; nothing while data are being loaded, since ``loaded`` comes after that."""
         asked = [] if self._readiness.loading else [service.keyspace for service in self._running.values()]
         self.feed.types = frozenset(kind for keyspace in asked for kind in keyspace.types)
-        prefixes = tuple(dict.fromkeys(prefix for keyspace in asked for prefix in keyspace.prefixes))
-        if prefixes != self.feed.prefixes:
-            self.feed.prefixes = prefixes
-            self._interests.declare(Interest.SERVICES, bool(prefixes))
+        before = self.feed.prefixes
+        self.feed.follow(keyspace.followed for keyspace in asked)
+        if self.feed.prefixes != before:
+            self._interests.declare(Interest.SERVICES, bool(self.feed.prefixes))
             self._readiness.update_lane()
 
     def _deliver(self, count: int) -> None:
@@ -217,9 +217,9 @@ class Services:
 def _report(service: Service, changed: dict[int, list[bytes]]) -> None:
     """Pass a service the changed keys that it follows."""
     keyspace = service.keyspace
-    prefixes, types = keyspace.prefixes, keyspace.types
+    covers, types = keyspace.followed.covers, keyspace.types
     for db, keys in changed.items():
-        followed = [key for key in keys if key.startswith(prefixes) or (types and type(keyspace.get(db, key)) in types)]
+        followed = [key for key in keys if covers(key) or (types and type(keyspace.get(db, key)) in types)]
         if followed:
             service.changed(db, followed)
 

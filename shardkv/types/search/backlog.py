@@ -28,8 +28,12 @@ def slice_seconds(behind: bool) -> float:
 class Backlog:
     """Works through keys in the background. A query first finishes the writes that came before it."""
 
-    def __init__(self, keyspace: Keyspace, prefixes: tuple[bytes, ...], update: Update) -> None:
+    def __init__(
+        self, keyspace: Keyspace, prefixes: tuple[bytes, ...], update: Update, worked: Callable[[], None]
+    ) -> None:
+        """``worked`` is called after the index or the progress may have changed."""
         self._keyspace = keyspace
+        self._worked = worked
         self._prefixes = prefixes
         self._update: Update | None = update
         self._written: dict[bytes, None] = {}  #: in the order of their last write; they follow the queue
@@ -61,12 +65,11 @@ class Backlog:
         return not (self._written or self._queue or self._rest or self._scan)
 
     def note(self, keys: Iterable[bytes]) -> None:
-        """These keys may have changed."""
+        """These keys, which have one of the prefixes, may have changed."""
         written = self._written
         for key in keys:
-            if key.startswith(self._prefixes):
-                written.pop(key, None)
-                written[key] = None
+            written.pop(key, None)
+            written[key] = None
         self.resume()
 
     def start_scan(self, *, awaited: bool = False) -> None:
@@ -76,6 +79,7 @@ class Backlog:
         )
         self._scan = iter(self._keyspace.scan(0)) if self._keyspace.size(0) else None
         self._scanned = 0
+        self._worked()
         self.resume()
 
     def resume(self) -> None:
@@ -87,6 +91,7 @@ class Backlog:
     def close(self) -> None:
         """Forget all work."""
         self._scan = self._update = self._rest = None
+        self._worked = lambda: None
         self._prefixes = ()
         self._written.clear()
         self._queue.clear()
@@ -100,7 +105,8 @@ class Backlog:
         yield from self._drain()
 
     def _has_work(self) -> bool:
-        return bool(self._written or self._queue or self._rest) or (self.scanning and not self.paused)
+        pending = bool(self._written or self._queue or self._rest) and self._update is not None
+        return pending or (self.scanning and not self.paused)
 
     def _work(self) -> Iterator[None]:
         try:
@@ -116,6 +122,7 @@ class Backlog:
         keys = None if self._scan is None else next(self._scan, None)
         if keys is None:
             self._scan = None
+            self._worked()
         else:
             self._scanned += len(keys)
             self._queue.extend(key for key in keys if key.startswith(self._prefixes))
@@ -137,4 +144,5 @@ class Backlog:
                     self._rest = None
                 now = stopwatch()
             self.seconds += now - started
+            self._worked()
             yield

@@ -42,8 +42,13 @@ _FIELD_INDEXES: Final[dict[str, Callable[[Field, bool], FieldIndex]]] = {
     "GEOSHAPE": ShapeIndex,
     "VECTOR": VectorIndex,
 }
-#: Removed documents are swept when they exceed this number plus a quarter of the live ones.
+#: Removed documents are swept when they exceed this number plus a quarter of the live ones,
 _SWEEP_THRESHOLD: Final = 100
+#: or when the large ones among them take this many bytes plus a quarter of the index,
+_SWEEP_BYTES: Final = 256 << 10
+_LARGE_BYTES: Final = 2048
+#: or else after this time plus a millisecond for each kilobyte of the index, which keeps sweeps near 1 % of the time.
+_SWEEP_AFTER_MS: Final = 10_000
 _SLICE: Final = 512
 _SHARED_BYTES: Final = 64
 BYTES_PER_DOCUMENT: Final = 130
@@ -87,10 +92,11 @@ class Index:
     Every write gives a document a new id and retires the old one, so posting lists are only appended to.
     """
 
-    def __init__(self, schema: Schema, keyspace: Keyspace) -> None:
+    def __init__(self, schema: Schema, keyspace: Keyspace, on_change: Callable[[Index], None]) -> None:
         self.schema = schema
         self.keyspace = keyspace
-        self.backlog = Backlog(keyspace, tuple(schema.prefixes), self.update)
+        self._on_change = on_change
+        self.backlog = Backlog(keyspace, tuple(schema.prefixes), self.update, self.changed)
         self.dropped = False
         self.cursors = 0
         self.uses = 0
@@ -107,6 +113,9 @@ class Index:
         #: The keys of removed documents until they are swept: a running query may have found them already.
         self.retired: Column[bytes] = Column()
         self._dead = BitMap()
+        self._dead_since = 0  #: Unix milliseconds
+        self._dead_bytes = 0  #: of the large ones
+        self._large: dict[int, int] = {}  #: what each large live document has added to ``memory``
         self._sweeper: Iterator[None] | None = None
         self._emptying = 0
         self.sweeps = Sweeps()
@@ -135,15 +144,29 @@ class Index:
                 self.missing.setdefault(name, BitMap())
         if rescan:
             self.backlog.start_scan()
+        self.changed()
+
+    def changed(self) -> None:
+        """Call this after a change of anything that INFO shows."""
+        if not self.dropped:
+            self._on_change(self)
+
+    def note_dialect(self, dialect: int) -> None:
+        """A query has used this dialect."""
+        if dialect not in self.dialects:
+            self.dialects.add(dialect)
+            self.changed()
 
     def memory(self) -> int:
         """The approximate size in bytes."""
-        documents = BYTES_PER_DOCUMENT * (len(self.keys) + len(self.retired)) + self.value_bytes
-        return documents + self.text.memory() + sum(each.memory() for each in self.fields.values())
+        size = BYTES_PER_DOCUMENT * (len(self.keys) + len(self.retired)) + self.value_bytes + self.text.memory()
+        for each in self.fields.values():
+            size += each.memory()
+        return size
 
     def live_memory(self) -> int:
-        """The share of the live documents. Eviction must see its effect at once, or it would go on to the last key."""
-        return self.memory() * min(len(self.keys), self.keyspace.size(0)) // max(1, len(self.keys) + len(self.retired))
+        """The share of the live documents. The rest is freed without evicting anything."""
+        return self.memory() * len(self.keys) // max(1, len(self.keys) + len(self.retired))
 
     # ---- reading
 
@@ -221,7 +244,10 @@ class Index:
         if source is not None and (self._filter is None or self._filter(source.lookup)):
             prepared = self._prepare(source)
             if prepared is not None:
+                before = self.memory()
                 self._add(source, prepared)
+                if (size := self.memory() - before) >= _LARGE_BYTES:
+                    self._large[self.last_id] = size
                 if slow := [(field, steps) for field, _, steps in prepared if type(steps) is GeneratorType]:
                     return self._add_slowly(self.last_id, key, slow)
         return None
@@ -315,7 +341,10 @@ class Index:
         self.retired.add(doc, key)
         self.live.remove(doc)
         self._snapshot = None
+        if not self._dead:
+            self._dead_since = self.keyspace.now
         self._dead.add(doc)
+        self._dead_bytes += self._large.pop(doc, 0)
         self.text.remove(doc)
         for each in self.fields.values():
             each.remove(doc)
@@ -324,10 +353,16 @@ class Index:
     # ---- freeing
 
     def start_sweep(self, *, forced: bool = False) -> None:
-        """Free the entries of removed documents in the background: if they are many, or else if ``forced``."""
+        """Free the entries of removed documents in the background: if they are many or large, or if ``forced``."""
         if self._sweeper is None and not self._emptying and (forced or self._needs_sweep()):
             self._sweeper = self._sweep_while_needed(forced)
             self.keyspace.run_in_background(self._sweeper)
+
+    def sweep_if_due(self) -> None:
+        """Free even a few removed documents after a while; not while a cursor may still return them."""
+        waiting = self._dead and not self.cursors and not self.sweeps.stopped
+        if waiting and self.keyspace.now >= self._dead_since + _SWEEP_AFTER_MS + self.memory() // 1024:
+            self.start_sweep(forced=True)
 
     def finish_sweep(self) -> Iterator[None]:
         """Work on the running sweep until it ends. Closing this generator leaves it running."""
@@ -336,7 +371,8 @@ class Index:
 
     def _needs_sweep(self) -> bool:
         threshold = _SWEEP_THRESHOLD + len(self.keys) // 4 if self.keys else 0
-        return len(self.retired) > threshold and not self.sweeps.stopped
+        heavy = self._dead_bytes > _SWEEP_BYTES and self._dead_bytes > _SWEEP_BYTES + self.memory() // 4
+        return (len(self.retired) > threshold or heavy) and not self.sweeps.stopped
 
     def _sweep_while_needed(self, forced: bool) -> Iterator[None]:
         while (forced or self._needs_sweep()) and not self.dropped:
@@ -344,8 +380,9 @@ class Index:
             size, started = self.memory(), self.keyspace.stopwatch()
             resumed = started
             for _ in self._sweep():
-                behind = len(self.retired) > _SWEEP_THRESHOLD + len(self.keys) // 2
+                behind = len(self.retired) > _SWEEP_THRESHOLD + len(self.keys) // 2 or self._dead_bytes > _SWEEP_BYTES
                 if self.keyspace.stopwatch() >= resumed + slice_seconds(behind):
+                    self.changed()
                     yield
                     if self.dropped:
                         return
@@ -354,13 +391,14 @@ class Index:
             self.sweeps.freed += max(0, size - self.memory())
             self.sweeps.last_seconds = self.keyspace.stopwatch() - started
             self.sweeps.seconds += self.sweeps.last_seconds
+            self.changed()
         self._sweeper = None
 
     def _tables(self) -> list[Column[Any]]:
         return [self.scores, self.payloads, *self.columns.values()]
 
     def _sweep(self) -> Iterator[None]:
-        dead, self._dead = self._dead, BitMap()
+        dead, self._dead, self._dead_bytes = self._dead, BitMap(), 0
         yield from self.text.sweep(dead)
         for each in [self.expiries, self._field_expiries, *self.fields.values()]:
             yield from each.sweep(dead)

@@ -2,51 +2,87 @@
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from typing import TYPE_CHECKING, Any
+from collections import Counter
+from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
     from .index import Index
     from .options import SearchOptions
+    from .tally import Tally
+
+#: The statistics whose extremes are shown.
+RANKED: Final = ("bytes", "failures")
 
 
-def info_sections(indexes: list[Index], settings: SearchOptions) -> dict[str, object]:
+def statistics_of(index: Index) -> dict[Any, int]:
+    """An index's share of the sections. Those of fields are named by their type and option."""
+    vectors: list[Any] = [each for each in index.fields.values() if each.field.kind == "VECTOR"]
+    found: dict[Any, int] = {
+        "indexes": 1,
+        "scanning": index.backlog.scanning,
+        "indexing_us": round(index.backlog.seconds * 1e6),
+        "bytes": index.memory(),
+        "vector_bytes": sum(each.memory() for each in vectors),
+        "cursors": index.cursors,
+        "swept_bytes": index.sweeps.freed,
+        "sweeps": index.sweeps.count,
+        "sweeping_us": round(index.sweeps.seconds * 1e6),
+        "retired": len(index.retired),
+        "deleted_vectors": sum(each.deleted for each in vectors),
+        "failures": index.failures[None].count,
+        **{f"dialect_{number}": 1 for number in index.dialects},
+    }
+    for field in index.schema.fields.values():
+        algorithm = field.vector and field.vector.algorithm
+        counts = {
+            field.kind.title(): 1,
+            "Sortable": field.sortable,
+            "NoIndex": field.noindex,
+            "CaseSensitive": field.case_sensitive,
+            "Flat": algorithm == "FLAT",
+            "HNSW": algorithm == "HNSW",
+            "IndexErrors": index.failures[field.name].count if field.name in index.failures else 0,
+        }
+        for option, count in counts.items():
+            found[field.kind, option] = found.get((field.kind, option), 0) + count
+    return found
+
+
+def info_sections(statistics: Tally, settings: SearchOptions) -> dict[str, object]:
     """The fields of each section."""
-    sizes = [index.memory() for index in indexes]
-    failures = [index.failures[None].count for index in indexes]
-    vectors: list[Any] = [each for index in indexes for each in index.fields.values() if each.field.kind == "VECTOR"]
-    cursors = sum(index.cursors for index in indexes)
+    sums = statistics.sums()
+    smallest, largest = statistics.extremes("bytes")
     sections: dict[str, dict[str, object]] = {
         "indexes": {
-            "number_of_indexes": len(indexes),
-            "number_of_active_indexes_indexing": sum(index.backlog.scanning for index in indexes),
-            "total_indexing_time": round(sum(index.backlog.seconds for index in indexes) * 1000, 3),
+            "number_of_indexes": sums["indexes"],
+            "number_of_active_indexes_indexing": sums["scanning"],
+            "total_indexing_time": sums["indexing_us"] / 1000 if sums["indexes"] else 0,
         },
-        "fields_statistics": _fields(indexes),
+        "fields_statistics": _fields(sums),
         "memory": {
-            **_in_bytes_and_megabytes("used_memory_indexes", sum(sizes)),
-            **_in_bytes_and_megabytes("smallest_memory_index", min(sizes, default=0)),
-            **_in_bytes_and_megabytes("largest_memory_index", max(sizes, default=0)),
-            "used_memory_vector_index": sum(each.memory() for each in vectors),
+            **_in_bytes_and_megabytes("used_memory_indexes", sums["bytes"]),
+            **_in_bytes_and_megabytes("smallest_memory_index", smallest),
+            **_in_bytes_and_megabytes("largest_memory_index", largest),
+            "used_memory_vector_index": sums["vector_bytes"],
         },
         "cursors": {
-            "global_idle_user": cursors,
+            "global_idle_user": sums["cursors"],
             "global_idle_internal": 0,  # shards send their rows in one reply
-            "global_total_user": cursors,
+            "global_total_user": sums["cursors"],
             "global_total_internal": 0,
         },
         "garbage_collector": {
-            "gc_bytes_collected": sum(index.sweeps.freed for index in indexes),
-            "gc_total_cycles": sum(index.sweeps.count for index in indexes),
-            "gc_total_ms_run": round(sum(index.sweeps.seconds for index in indexes) * 1000),
-            "gc_total_docs_not_collected": sum(len(index.retired) for index in indexes),
-            "gc_marked_deleted_vectors": sum(each.deleted for each in vectors),
+            "gc_bytes_collected": sums["swept_bytes"],
+            "gc_total_cycles": sums["sweeps"],
+            "gc_total_ms_run": round(sums["sweeping_us"] / 1000),
+            "gc_total_docs_not_collected": sums["retired"],
+            "gc_marked_deleted_vectors": sums["deleted_vectors"],
         },
         "warnings_and_errors": {
-            "errors_indexing_failures": sum(failures),
-            "errors_for_index_with_max_failures": max(failures, default=0),
+            "errors_indexing_failures": sums["failures"],
+            "errors_for_index_with_max_failures": statistics.extremes("failures")[1],
         },
-        "dialect_statistics": {f"dialect_{n}": int(any(n in index.dialects for index in indexes)) for n in range(1, 5)},
+        "dialect_statistics": {f"dialect_{n}": min(1, sums[f"dialect_{n}"]) for n in range(1, 5)},
         "runtime_configurations": _configuration(settings),
     }
     return {
@@ -59,27 +95,13 @@ def _in_bytes_and_megabytes(name: str, size: int) -> dict[str, object]:
     return {name: size, f"{name}_human": f"{size / (1 << 20):.6f}"}
 
 
-def _fields(indexes: list[Index]) -> dict[str, object]:
+def _fields(sums: Counter[Any]) -> dict[str, object]:
     """For each type, how many fields there are, how many have each option, and their indexing errors."""
-    counts: defaultdict[str, Counter[str]] = defaultdict(Counter)
-    for index in indexes:
-        for field in index.schema.fields.values():
-            algorithm = field.vector and field.vector.algorithm
-            counts[field.kind].update(
-                {
-                    field.kind.title(): 1,
-                    "Sortable": field.sortable,
-                    "NoIndex": field.noindex,
-                    "CaseSensitive": field.case_sensitive,
-                    "Flat": algorithm == "FLAT",
-                    "HNSW": algorithm == "HNSW",
-                    "IndexErrors": index.failures[field.name].count if field.name in index.failures else 0,
-                }
-            )
-    return {
-        f"fields_{kind.lower()}": ",".join(f"{name}={n:d}" for name, n in found.items() if n or name == "IndexErrors")
-        for kind, found in counts.items()
-    }
+    counts: dict[str, list[str]] = {}
+    for name, count in sums.items():
+        if isinstance(name, tuple) and sums[name[0], name[0].title()] and (count or name[1] == "IndexErrors"):
+            counts.setdefault(name[0], []).append(f"{name[1]}={count}")
+    return {f"fields_{kind.lower()}": ",".join(options) for kind, options in counts.items()}
 
 
 def _configuration(settings: SearchOptions) -> dict[str, object]:

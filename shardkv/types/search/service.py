@@ -11,8 +11,9 @@ from shardkv.module import Context, Keyspace, Reader, ReplyError, Service, Write
 from shardkv.values.globs import glob
 
 from .arguments import shown
-from .info_sections import info_sections
+from .info_sections import RANKED, info_sections, statistics_of
 from .options import SearchOptions
+from .tally import Tally
 
 if TYPE_CHECKING:
     from .index import Index
@@ -30,6 +31,8 @@ class Indexes(Service, name="ft_index0", version=23):
         super().__init__(keyspace)
         self.indexes: dict[bytes, Index] = {}
         self.aliases: dict[bytes, bytes] = {}
+        self._sizes = Tally(lambda index: {"bytes": index.live_memory(), "documents": len(index.keys)}, ("documents",))
+        self.statistics = Tally(statistics_of, RANKED)
         self._expiring = False  #: the shards are being asked about temporary indexes
 
     def find(self, name: bytes) -> Index | None:
@@ -45,43 +48,46 @@ class Indexes(Service, name="ft_index0", version=23):
 
     def drop(self, index: Index) -> list[bytes]:
         """Remove an index and its aliases, which are returned."""
-        del self.indexes[index.schema.name]
-        aliases = self._aliases_of(index.schema.name)
+        self._close(self.indexes.pop(index.schema.name))
+        aliases = [alias for alias, name in self.aliases.items() if name == index.schema.name]
         for alias in aliases:
             del self.aliases[alias]
-        index.close()
-        self._follow()
         return aliases
 
     def _add(self, schema: Schema) -> Index:
         from .index import Index
 
-        index = self.indexes[schema.name] = Index(schema, self.keyspace)
-        self._follow()
+        index = self.indexes[schema.name] = Index(schema, self.keyspace, self._outdate)
+        self.keyspace.follow_for(index, schema.prefixes)
         return index
 
-    def _rebuild(self, index: Index) -> None:
+    def _outdate(self, index: Index) -> None:
+        self._sizes.outdated[index] = self.statistics.outdated[index] = None
+
+    def _close(self, index: Index) -> None:
         index.close()
+        self.keyspace.unfollow_for(index, index.schema.prefixes)
+        self._sizes.remove(index)
+        self.statistics.remove(index)
+
+    def _rebuild(self, index: Index) -> None:
+        self._close(index)
         self._add(index.schema).backlog.start_scan(awaited=True)
-
-    def _follow(self) -> None:
-        self.keyspace.follow([prefix for index in self.indexes.values() for prefix in index.schema.prefixes])
-
-    def _aliases_of(self, name: bytes) -> list[bytes]:
-        return [alias for alias, target in self.aliases.items() if target == name]
 
     def changed(self, db: int, keys: Iterable[bytes]) -> None:
         if db == 0:
-            keys = list(keys)
-            for index in self.indexes.values():
-                index.backlog.note(keys)
+            covered: dict[Index, list[bytes]] = {}
+            for key in keys:
+                for index in self.keyspace.followed.owners_of(key):
+                    covered.setdefault(index, []).append(key)
+            for index, its_keys in covered.items():
+                index.backlog.note(its_keys)
 
     def emptied(self, db: int) -> None:
         if db == 0:
             for index in self.indexes.values():
-                index.close()
+                self._close(index)
             self.indexes, self.aliases = {}, {}
-            self._follow()
 
     def swapped(self, a: int, b: int) -> None:
         if a != b and 0 in (a, b):
@@ -99,6 +105,7 @@ class Indexes(Service, name="ft_index0", version=23):
                 self._rebuild(index)
             else:
                 index.backlog.resume()
+                index.sweep_if_due()
         if not self._expiring and (idle := list(filter(self.is_idle, self.indexes))):
             self._expiring = True
             self.keyspace.ask_shards([b"_FT.INUSE", *idle], partial(self._expire, idle))
@@ -122,7 +129,10 @@ class Indexes(Service, name="ft_index0", version=23):
     def save(self, out: Writer) -> None:
         from .snapshot import save_definitions
 
-        save_definitions(out, [(index.schema, self._aliases_of(name)) for name, index in self.indexes.items()])
+        aliases: dict[bytes, list[bytes]] = {name: [] for name in self.indexes}
+        for alias, name in self.aliases.items():
+            aliases[name].append(alias)
+        save_definitions(out, [(index.schema, aliases[name]) for name, index in self.indexes.items()])
 
     def load(self, source: Reader, version: int) -> None:
         from .snapshot import load_definitions
@@ -139,10 +149,13 @@ class Indexes(Service, name="ft_index0", version=23):
         yield from ([b"FT.ALIASUPDATE", alias, name] for alias, name in self.aliases.items())
 
     def memory(self) -> int:
-        return sum(index.live_memory() for index in self.indexes.values())
+        """Eviction must see its effect at once, or it would go on to the last key. So documents beyond the number of
+        keys do not count, although their deletion is not indexed yet."""
+        size, documents = self._sizes.sums()["bytes"], self._sizes.extremes("documents")[1]
+        return size * min(documents, self.keyspace.size(0)) // max(1, documents)
 
     def info(self) -> dict[str, object]:
-        return info_sections(list(self.indexes.values()), self.keyspace.options(SearchOptions))
+        return info_sections(self.statistics, self.keyspace.options(SearchOptions))
 
 
 def _covers(selector: Selector, prefix: bytes, need: int) -> bool:

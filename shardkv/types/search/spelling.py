@@ -73,7 +73,7 @@ class SpellCheck:
     def find(self) -> Steps[Findings]:
         """What this node's documents and dictionaries suggest. Words that the timeout leaves unchecked get nothing."""
         yield from self._index.catch_up()
-        self._index.dialects.add(self.options.dialect)
+        self._index.note_dialect(self.options.dialect)
         deadline = Deadline(self._index, self.options, [])
         found: list[dict[bytes, int] | None] = []
         for term in self._terms:

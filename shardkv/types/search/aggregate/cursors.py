@@ -47,12 +47,14 @@ class Cursors(Service):
             pass
         self.open[number] = Cursor(pipeline, paging, ctx.now + paging.max_idle)
         index.cursors += 1
+        index.changed()
         return number
 
     def close(self, number: int) -> None:
         """Delete a cursor, if it is open."""
         if cursor := self.open.pop(number, None):
             cursor.pipeline.plan.index.cursors -= 1
+            cursor.pipeline.plan.index.changed()
             self._size -= cursor.size
 
     def read(self, number: int, resp3: bool) -> Steps[Reply]:

@@ -125,7 +125,7 @@ def _profile(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 def _own_info(ctx: Context, index: Index) -> Steps[dict[str, Any]]:
     from ..results.info import index_info
 
-    return index_info(index, sum(each.cursors for each in ctx.service(Indexes).indexes.values()))
+    return index_info(index, ctx.service(Indexes).statistics.sums()["cursors"])
 
 
 @command("FT.INFO", READS, _INDEX, arity=-2)

@@ -135,7 +135,7 @@ def run_query(index: Index, root: Node, options: QueryOptions) -> Steps[Matches]
     """Find the documents of a query, including all that were written before it."""
     if not index.is_current():
         yield from index.catch_up()
-    index.dialects.add(options.dialect)
+    index.note_dialect(options.dialect)
     matches = Matches(index, options)
     if index.backlog.paused:
         matches.warnings.append("Index contains partial data due to an indexing failure caused by insufficient memory")
