@@ -20,6 +20,7 @@ from .stages import Apply, Filter
 #: Stages call each other, so their number is limited by the stack.
 MAX_STEPS: Final = 128
 MAX_PROPERTIES: Final = 1024
+MAX_EXPRESSION_BYTES: Final = 256 << 10
 _REDUCERS: Final = REDUCERS | {"COLLECT": Collect}
 _UINT32_MAX: Final = (1 << 32) - 1
 
@@ -65,11 +66,11 @@ class Clauses:
         if args.accept(b"LOAD"):
             self.steps.append(Loading(None if args.accept(b"*") else _loaded_fields(args)))
         elif args.accept(b"APPLY"):
-            text = args.word("APPLY/FILTER")
+            text = _expression_text(args)
             name = args.required("AS needs argument") if args.accept(b"AS") else text
             self.steps.append(Apply(parse_expression(text), name))
         elif args.accept(b"FILTER"):
-            self.steps.append(Filter(parse_expression(args.word("APPLY/FILTER"))))
+            self.steps.append(Filter(parse_expression(_expression_text(args))))
         elif args.accept(b"GROUPBY"):
             self.steps.append(self._group(args))
             self.arranging = None
@@ -143,6 +144,12 @@ class Clauses:
         generated = b"__generated_alias" + word + b",".join(argument.lstrip(b"@") for argument in arguments)
         name = args.word("AS") if args.accept(b"AS") else generated.lower()
         return name, _REDUCERS[function](function, Arguments(arguments), self.random)
+
+
+def _expression_text(args: Arguments) -> bytes:
+    if len(text := args.word("APPLY/FILTER")) > MAX_EXPRESSION_BYTES:
+        raise ReplyError(f"Expression is longer than {MAX_EXPRESSION_BYTES} bytes")
+    return text
 
 
 def _unique(name: bytes, taken: set[bytes]) -> bytes:

@@ -26,6 +26,8 @@ class Entry(tuple[tuple[bytes, Value], ...]):
 class Collect(Reducer):
     """``FIELDS * | count @property ... [SORTBY count ...] [LIMIT offset count]``. The state is a list of rows."""
 
+    nests = True
+
     def _parse(self, args: Arguments) -> None:
         if not args.accept(b"FIELDS"):
             raise ReplyError("COLLECT must begin with FIELDS")
@@ -60,10 +62,10 @@ class Collect(Reducer):
 
     def results(self, states: list[Any]) -> Steps[list[Value]]:
         """See Reducer."""
-        found = []
+        found, per_slice = [], 8 * MERGED_PER_SLICE // (8 + len(self.properties))
         for rows in states:
             first = yield from sorted_start(rows, self._end, self._rank)
-            found.append(tuple((yield from in_slices(map(self._entry, first[self._offset :]), MERGED_PER_SLICE))))
+            found.append(tuple((yield from in_slices(map(self._entry, first[self._offset :]), per_slice))))
         return found
 
     def _entry(self, row: Sequence[Value]) -> Entry:

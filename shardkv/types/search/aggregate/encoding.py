@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
-from itertools import repeat
+from itertools import chain, repeat
 
 from shardkv.module import Simple
 from shardkv.resp.encoder import encode
@@ -79,13 +79,31 @@ class RowEncoder:
             piece = [start, self._content_label, self._map_header(len(row))]
             for name, value in row.items():
                 piece.append(encode(name, self._resp3))
-                if type(value) is tuple:
-                    yield b"%b*%d\r\n" % (b"".join(piece), len(value))
-                    yield from (encode(self._shown(item), self._resp3) for item in value)
+                if isinstance(value, tuple):
+                    yield b"".join(piece)
+                    yield from self._nested(value)
                     piece = []
                 else:
                     piece.append(encode(self._shown(value), self._resp3))
             yield b"".join((*piece, self._end))
+
+    def _nested(self, value: tuple[Value, ...]) -> Iterator[bytes]:
+        """A list, one piece for each of its values at any depth."""
+        unread: list[Iterator[Value]] = [iter((value,))]
+        while unread:
+            for item in unread[-1]:
+                if type(item) is tuple:
+                    yield b"*%d\r\n" % len(item)
+                    unread.append(iter(item))
+                    break
+                if type(item) is Entry:
+                    pairs = dict(item)
+                    yield self._map_header(len(pairs))
+                    unread.append(chain.from_iterable(pairs.items()))
+                    break
+                yield encode(self._shown(item), self._resp3)
+            else:
+                unread.pop()
 
     def _shown(self, value: Value) -> Reply:
         kind = type(value)
@@ -93,10 +111,6 @@ class RowEncoder:
             return int(value) if value.is_integer() and abs(value) < 1 << 63 else value
         if kind is float:
             return _text(value)
-        if kind is tuple:
-            return list(map(self._shown, value))
-        if kind is Entry:
-            return {name: self._shown(item) for name, item in value}
         return None if value is NULL else value
 
 

@@ -15,6 +15,7 @@ from ..tables.loops import untracked
 from ..tables.split_dict import SplitDict
 from . import loops
 from .batches import BATCH, Batch, Name, displayed
+from .nesting import Nesting
 from .reducers import Reducer, items
 from .stages import Collector
 
@@ -46,6 +47,7 @@ class Group(Collector):
         self._numbers: SplitDict[int] = SplitDict()
         self._columns: dict[Name, list[Value]] = {name: untracked([]) for name in names}
         self._count = 0
+        self._nesting = Nesting()
         self._emits_states = self._reads_states = False
 
     @property
@@ -60,6 +62,7 @@ class Group(Collector):
 
     def take_apart(self) -> Iterator[None]:
         """See Stage."""
+        yield from self._nesting.take_apart()
         if self._count > BATCH:
             yield from self._numbers.take_apart()
             yield from release(*self._columns.values(), *(reducer.states for reducer in self.reducers.values()))
@@ -116,6 +119,9 @@ class Group(Collector):
             if self._reads_states:
                 reducer.add_states(groups, batch.columns[name])
             else:
+                for values in map(batch.column, reducer.properties if reducer.nests else ()):
+                    yield from self._nesting.admit(values)
+                    yield
                 reducer.add(groups, batch)
             yield
 

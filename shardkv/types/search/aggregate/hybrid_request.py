@@ -8,7 +8,7 @@ from typing import Final
 
 from shardkv.module import ReplyError
 
-from ..arguments import Arguments, shown, to_integer, to_number
+from ..arguments import Arguments, Steps, shown, to_integer, to_number
 from ..options import SearchOptions
 from ..query.options import QueryOptions
 from .clauses import Clauses
@@ -48,7 +48,7 @@ class HybridRequest:
         args.accept(b"2")  # the optional number of subqueries
         self._read_search(args)
         self._read_vsim(args)
-        self._read_rest(args)
+        self._args = args
 
     def _read_search(self, args: Arguments) -> None:
         if not args.accept(b"SEARCH"):
@@ -102,9 +102,11 @@ class HybridRequest:
         self.window = int(given.get(b"WINDOW", self.window))
         self.combined_alias = args.word("YIELD_SCORE_AS") if args.accept(_YIELD) else given.get(_YIELD)
 
-    def _read_rest(self, args: Arguments) -> None:
-        unsorted = False
+    def read_rest(self) -> Steps[None]:
+        """Read what follows the two queries, before anything else."""
+        args, unsorted = self._args, False
         while args:
+            yield
             if args.accept(b"COMBINE"):
                 self._read_combine(args)
             elif args.accept(b"NOSORT"):

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Sequence
 from hashlib import blake2b
 from heapq import heappush, heappushpop, nlargest
 from operator import itemgetter
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from ....errors import ReplyError
 from ..arguments import Arguments, Steps, shown
@@ -25,6 +25,8 @@ _HLL_REGISTERS: Final = 256
 
 class Reducer(ABC):
     """``properties`` are those that it reads. ``states`` has an entry for each group, by the group's number."""
+
+    nests: ClassVar[bool] = False  #: a list among its values becomes an element of the result
 
     def __init__(self, name: str, args: Arguments, random: Callable[[], float]) -> None:
         self.name = name
@@ -244,6 +246,8 @@ class _FirstValue(Reducer):
 
 class _Sample(Reducer):
     """The values with the highest random tickets. The state is a heap of ticket, sequence number and value."""
+
+    nests = True
 
     def _parse(self, args: Arguments) -> None:
         super()._parse(args)

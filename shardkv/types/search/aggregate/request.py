@@ -42,6 +42,7 @@ def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOpti
             raise ReplyError(f"{shown(args.peek())} is not supported on FT.AGGREGATE")
         elif not clauses.take(args) and not options.take(args):
             raise ReplyError(f"Unknown argument `{shown(args.word())}` at position {args.at - 3} for <main>")
+        yield
     options.check_format(index.schema, ctx.resp3)
     root = yield from parse_query(text, index.schema, options)
     origin = Matching(index, root, options)
@@ -76,6 +77,7 @@ def hybrid_request(
     """The plan of FT.HYBRID; see Fuse for ``only``."""
     index = open_index(ctx, words[1], f"No such index {shown(words[1])}")
     request = HybridRequest(words, settings, ctx.rng.random)
+    yield from request.read_rest()
     request.options.check_format(index.schema, ctx.resp3)
     clauses = request.clauses
     loads = [step for step in clauses.steps if isinstance(step, Loading)]

@@ -91,8 +91,9 @@ class Sort(Collector):
         batch = self._contenders(batch)
         keys = []
         for name, ascends in self._keys:
-            keys.append(list(map(ascending if ascends else descending, batch.column(name))))
-            yield
+            values = batch.column(name)
+            per_slice = 1 if tuple in map(type, values) else BATCH
+            keys.append((yield from in_slices(map(ascending if ascends else descending, values), per_slice)))
         step = -1 if self._keys and not self._keys[-1][1] else 1
         sequence = range(step * (self.upstream.produced - batch.size), step * self.upstream.produced, step)
         entries = zip(*keys, sequence, batch.rows(self._names), strict=True)

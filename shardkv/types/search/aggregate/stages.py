@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import compress, islice
 from typing import ClassVar, Final
@@ -17,6 +17,7 @@ from .batches import BATCH, Batch, displayed
 from .timer import Timer
 
 _TOKENS_PER_SLICE: Final = 2000
+_BYTES_PER_TOKEN: Final = 4
 
 
 class Stage(ABC):
@@ -154,9 +155,22 @@ def _evaluated(expression: Expression, batch: Batch) -> Steps[list[Value]]:
             return (yield from in_slices(islice(expression.over_columns(columns), batch.size), 8 * per_slice))
     if len(columns) == 1 and loops.all_of_type(columns[0], bytes):  # often a tag, with few distinct values
         distinct = dict.fromkeys(columns[0])
-        results = yield from in_slices(map(expression.evaluate, zip(distinct)), per_slice)
+        results = yield from _row_by_row(expression, zip(distinct))
         return loops.look_up([dict(zip(distinct, results, strict=True))], columns[0])
-    return (yield from in_slices(map(expression.evaluate, batch.rows(expression.properties)), per_slice))
+    return (yield from _row_by_row(expression, batch.rows(expression.properties)))
+
+
+def _row_by_row(expression: Expression, rows: Iterable[Sequence[Value]]) -> Steps[list[Value]]:
+    evaluate, meter, tokens = expression.evaluate, expression.meter, expression.tokens
+    found, work = [], 0
+    for row in rows:
+        meter.spent = 0
+        found.append(evaluate(row))
+        work += tokens + meter.spent // _BYTES_PER_TOKEN
+        if work >= _TOKENS_PER_SLICE:
+            work = 0
+            yield
+    return found
 
 
 class Apply(Transform):

@@ -17,6 +17,7 @@ def compile_filter(text: bytes) -> Callable[[Callable[[bytes], Value]], bool]:
     expression = parse_expression(text)
 
     def accepts(look_up: Callable[[bytes], Value]) -> bool:
+        expression.meter.spent = 0
         try:
             return bool(expression.evaluate([look_up(name) for name in expression.properties]))
         except ReplyError:

@@ -16,7 +16,12 @@ from .values import NULL, Value, as_number, as_text
 
 #: The longest result of ``format``; without a limit, a few APPLY steps could double a string until memory runs out.
 MAX_FORMATTED: Final = 1 << 20
+#: How many bytes of strings an expression may go on to process for one row.
+MAX_TEXT_BYTES: Final = 4 << 20
+TOO_MUCH_TEXT: Final = f"An expression may process at most {MAX_TEXT_BYTES} bytes of text for one row"
+_BYTES_PER_FIND: Final = 32
 _MAX_PARTS: Final = 1024
+_MAX_DIRECTIVES: Final = 4096
 _MAX_TIME_FORMAT: Final = 1024
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _LAST_SECOND: Final = 253_402_300_799  # of the year 9999
@@ -88,7 +93,9 @@ def _substr(text: bytes, offset: float, length: float) -> bytes:
 
 
 def _format(template: bytes, *values: Value) -> bytes:
-    pieces = _DIRECTIVE.split(template)
+    pieces = _DIRECTIVE.split(template, _MAX_DIRECTIVES + 1)
+    if len(pieces) > 2 * _MAX_DIRECTIVES + 1:
+        raise ReplyError(f"A format string may have at most {_MAX_DIRECTIVES} directives")
     unused = iter(values)
     for at in range(1, len(pieces), 2):
         if pieces[at] == b"%":
@@ -107,16 +114,27 @@ def _format(template: bytes, *values: Value) -> bytes:
 
 def _split(text: bytes, separators: bytes = b",", strip: bytes = b" ") -> tuple[bytes, ...]:
     first = separators[:1]
-    parts = text.translate(bytes.maketrans(separators, first * len(separators))).split(first) if first else [text]
-    return tuple(filter(None, (part.strip(strip) for part in parts)))[:_MAX_PARTS]
+    strip = bytes(set(strip)) if len(strip) > 256 else strip
+    if not first:
+        return tuple(filter(None, [text.strip(strip)]))
+    text = text.translate(bytes.maketrans(separators, first * len(separators)))
+    found: list[bytes] = []
+    while text and len(found) < _MAX_PARTS:  # each round finds a part; a long text is not cut to its end
+        parts = text.lstrip(first + strip).split(first, _MAX_PARTS)
+        text = parts.pop() if len(parts) > _MAX_PARTS else b""
+        found += filter(None, [part.strip(strip) for part in parts])
+    return tuple(found[:_MAX_PARTS])
 
 
 def _contains(text: bytes, part: bytes) -> float:
-    if len(part) < 2:
+    """Unlike for bytes.count, occurrences may overlap."""
+    if part[:1] not in part[1:] or not part:
         return float(text.count(part))
     count, at = 0.0, text.find(part)
-    while at >= 0:  # unlike bytes.count, occurrences may overlap
+    while at >= 0:
         count, at = count + 1, text.find(part, at + 1)
+        if count * (_BYTES_PER_FIND + len(part)) > MAX_TEXT_BYTES:
+            raise ReplyError(TOO_MUCH_TEXT)
     return count
 
 
@@ -149,7 +167,7 @@ def _timefmt(value: Value, template: bytes = b"%Y-%m-%dT%H:%M:%SZ") -> Value:
 
 
 def _parsetime(text: bytes, template: bytes) -> Value:
-    if len(template) > _MAX_TIME_FORMAT:
+    if max(len(text), len(template)) > _MAX_TIME_FORMAT:
         return NULL
     template = _DIRECTIVE.sub(lambda found: _TIME_SHORTHANDS.get(found[1], found[0]), template)
     try:

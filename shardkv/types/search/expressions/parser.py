@@ -11,12 +11,16 @@ from typing import Final, NamedTuple
 from ....errors import ReplyError
 from ..arguments import shown
 from .columns import ColumnEvaluator, over_columns
-from .functions import FUNCTIONS, NUMERIC
+from .functions import FUNCTIONS, MAX_TEXT_BYTES, NUMERIC, TOO_MUCH_TEXT
 from .operators import BINARY, Evaluator, Row, logical, negation
 from .values import NULL, Value, as_number, as_text
 
 MAX_DEPTH: Final = 100
 MAX_TOKENS: Final = 10_000
+#: Shorter strings cost about as much as a token.
+_LONG_TEXT: Final = 64
+#: Their time does not depend on the length of the text.
+_UNMETERED: Final = ("strlen", "startswith", "substr")
 #: The property through which ``matched_terms()`` gets the terms of a row.
 MATCHED_TERMS: Final = b"\0terms"
 
@@ -41,6 +45,28 @@ class MissingValue(ReplyError):
     """An expression needs a property that the row lacks."""
 
 
+class Meter:
+    """Counts the bytes of the long strings that operators and functions get. Its user resets it for each row."""
+
+    __slots__ = ("spent",)
+
+    def __init__(self) -> None:
+        self.spent = 0
+
+    def watched(self, operand: Evaluator) -> Evaluator:
+        """An operand whose values are counted. A single one is never refused."""
+
+        def evaluate(row: Row) -> Value:
+            value = operand(row)
+            if type(value) is bytes and len(value) > _LONG_TEXT:
+                if self.spent > MAX_TEXT_BYTES:
+                    raise ReplyError(TOO_MUCH_TEXT)
+                self.spent += len(value)
+            return value
+
+        return evaluate
+
+
 class Expression(NamedTuple):
     """``evaluate`` takes the values of ``properties``, in that order. ``tokens`` is a measure of its cost."""
 
@@ -49,6 +75,7 @@ class Expression(NamedTuple):
     tokens: int
     over_columns: ColumnEvaluator | None
     label: str  #: its outermost part, for FT.PROFILE
+    meter: Meter
 
 
 def parse_expression(text: bytes) -> Expression:
@@ -57,7 +84,9 @@ def parse_expression(text: bytes) -> Expression:
     root = parser.expression(0)
     if parser.kind != "end":
         raise parser.syntax_error()
-    return Expression(root.evaluate, tuple(parser.properties), parser.tokens, root.over_columns, root.label)
+    return Expression(
+        root.evaluate, tuple(parser.properties), parser.tokens, root.over_columns, root.label, parser.meter
+    )
 
 
 class _Node(NamedTuple):
@@ -65,6 +94,7 @@ class _Node(NamedTuple):
     over_columns: ColumnEvaluator | None
     label: str
     height: int = 0
+    may_be_long: bool = True  #: it may be a long string
 
 
 def _check_depth(depth: int) -> int:
@@ -77,12 +107,15 @@ def _above(name: str, evaluate: Evaluator, *operands: _Node) -> _Node:
     height = _check_depth(1 + max((operand.height for operand in operands), default=0))
     kind = "Function" if name[0].isalpha() else "Operator" if name in "+-*/%^" else "Predicate"
     label = "Inverted" if name == "!" else f"{kind} {name}"
-    return _Node(evaluate, over_columns(name, [operand.over_columns for operand in operands]), label, height)
+    return _Node(
+        evaluate, over_columns(name, [operand.over_columns for operand in operands]), label, height, name[0].isalpha()
+    )
 
 
 def _constant(value: Value) -> _Node:
     label = f"Literal {shown(as_text(value))}"
-    return _Node(lambda row: value, (lambda columns: repeat(value)) if type(value) is float else None, label)
+    columns = (lambda columns: repeat(value)) if type(value) is float else None
+    return _Node(lambda row: value, columns, label, may_be_long=len(as_text(value)) > _LONG_TEXT)
 
 
 class _Parser:
@@ -92,6 +125,7 @@ class _Parser:
         self.properties: dict[bytes, int] = {}
         self.tokens = self._depth = self._offset = 0
         self.kind = ""
+        self.meter = Meter()
         self._text = self._near = b""
         self._matches = _TOKEN.finditer(text)
         self._advance()
@@ -129,7 +163,7 @@ class _Parser:
             sign = self._advance()
             operands = [left, self.expression(level if sign == b"^" else level + 1)]
             if sign in BINARY:
-                left = _above(sign.decode(), BINARY[sign](left.evaluate, operands[1].evaluate), *operands)
+                left = _above(sign.decode(), BINARY[sign](*map(self._watched, operands)), *operands)
                 continue
             while self._accept(sign):
                 operands.append(self.expression(level + 1))
@@ -137,11 +171,14 @@ class _Parser:
         self._depth -= 1
         return left
 
+    def _watched(self, node: _Node) -> Evaluator:
+        return self.meter.watched(node.evaluate) if node.may_be_long else node.evaluate
+
     def _operand(self) -> _Node:
         if self.kind == "property":
-            return self._property(_ESCAPE.sub(rb"\1", self._advance()))
+            return self._property(b"".join(_ESCAPE.split(self._advance())))
         if self.kind == "string":
-            return _constant(_ESCAPE.sub(rb"\1", self._advance()[1:-1]))
+            return _constant(b"".join(_ESCAPE.split(self._advance()[1:-1])))
         if self.kind == "symbol" and self._text != b"inf":
             return self._symbol(self._advance())
         if self._accept(b"!"):
@@ -190,7 +227,9 @@ class _Parser:
                 self._expect(b",")
             arguments.append(self.expression(0))
         _check_count(name, len(arguments))
-        return _above(name, self._call(name, [argument.evaluate for argument in arguments]), *arguments)
+        metered = name in FUNCTIONS and name not in _UNMETERED
+        evaluators = [self._watched(argument) if metered else argument.evaluate for argument in arguments]
+        return _above(name, self._call(name, evaluators), *arguments)
 
     def _call(self, name: str, arguments: list[Evaluator]) -> Evaluator:
         if name == "exists":

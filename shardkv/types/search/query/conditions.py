@@ -30,13 +30,14 @@ _VECTOR_ATTRIBUTES: Final = (
     b"SEARCH_BUFFER_CAPACITY",
 )
 _MAX_WILDCARD_BYTES: Final = 1024
+_MAX_VECTOR_ATTRIBUTES: Final = 64
 
 
 def pattern(tokens: Tokens) -> nodes.Pattern:
     """``ab*``, ``*ab``, ``*ab*`` or ``w'a?b*'``."""
     kind, text, _ = tokens.take()
     if tokens.modern and text.startswith(b"$"):
-        text = tokens.parameter(text[1:])
+        text = tokens.text_parameter(text[1:])
     elif kind != "WILDCARD" and text[:1] in b"\"'":
         text = text[1:-1]
     if kind != "WILDCARD":
@@ -171,7 +172,7 @@ def _named(tokens: Tokens, field: bytes) -> Node:
     return nodes.VectorRange(field, name, tokens.parameter(name), {}, radius=radius)
 
 
-def knn(tokens: Tokens) -> nodes.Knn:
+def knn(tokens: Tokens) -> Steps[nodes.Knn]:
     """``[KNN k @field $blob name value ... AS alias]`` with its attributes."""
     tokens.take("[")
     word, count = tokens.take("WORD"), tokens.take("NUMBER", "PARAM")
@@ -181,8 +182,10 @@ def knn(tokens: Tokens) -> nodes.Knn:
     node = nodes.Knn(field, name, b"", {})
     while not tokens.accept("]"):
         _set_vector_attribute(node, tokens.take("WORD").text, tokens.value(*WORDS))
+        if tokens.pause_is_due():
+            yield
     if tokens.accept("=>"):
-        attributes(tokens, node)
+        yield from attributes(tokens, node)
     tokens.take("END")
     node.blob, node.k = tokens.parameter(name), _count(tokens, count)
     if node.alias is None:
@@ -200,10 +203,14 @@ def _count(tokens: Tokens, token: Token) -> int:
     raise ReplyError(f"Invalid numeric value ({shown(text)}) for parameter `{shown(token.text)}`")
 
 
-def attributes(tokens: Tokens, node: Node) -> None:
+def attributes(tokens: Tokens, node: Node) -> Steps[None]:
     """``{$name: value; ...}``"""
     tokens.take("{")
+    if tokens.pause_is_due():
+        yield
     while tokens.next.kind != "}":
+        if tokens.pause_is_due():
+            yield
         name = tokens.take("PARAM").text
         tokens.take(":")
         _set_attribute(node, name, tokens.value(*WORDS, "QUOTED"))
@@ -244,3 +251,5 @@ def _set_vector_attribute(node: nodes.Vector, name: bytes, value: bytes) -> None
     else:
         node.attributes[name.upper()] = value
         node.spellings += (name,)
+        if len(node.spellings) > _MAX_VECTOR_ATTRIBUTES:
+            raise ReplyError(f"A vector clause is limited to {_MAX_VECTOR_ATTRIBUTES} attributes")

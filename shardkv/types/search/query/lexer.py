@@ -3,21 +3,39 @@
 from __future__ import annotations
 
 import re
+from collections import deque
 from functools import cache
 from typing import Final, NamedTuple
 
 from shardkv.errors import ReplyError
 
-from ..arguments import shown
+from ..arguments import Steps, shown
+from ..tables.loops import untracked
 
 MAX_TOKENS: Final = 100_000
 MAX_BYTES: Final = 4 << 20
+#: Of a word, a pattern or a quoted text; an escape counts as one.
+MAX_TOKEN_CHARACTERS: Final = 1 << 16
+#: Of the values of parameters, each as often as it is used. Vectors do not count.
+MAX_PARAMETER_BYTES: Final = 4 * MAX_BYTES
 TOKENS_PER_SLICE: Final = 128
+#: Reading this many bytes takes as long as reading a token.
+_BYTES_PER_TOKEN: Final = 16
 
 _ESCAPE: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
 _LETTER: Final = rb"(?:[\w\x80-\xff]|\\[!-/:-@\[-`{-~\s])"
-_WORD: Final = _LETTER + rb"++"
-_QUOTED: Final = rb""""(?:[^"\\]|\\.)*+"|'(?:[^'\\]|\\.)*+'"""
+#: A match ends one character beyond the limit, so that none takes long.
+_BOUND: Final = MAX_TOKEN_CHARACTERS + 1
+_WORD: Final = rb"%b{1,%d}+" % (_LETTER, _BOUND)
+_BLANKS: Final = rb"[\x00-\x20#&,/?^`\x7f]*+"
+
+
+def _quoted(quote: bytes, least: int = 0) -> bytes:
+    character = rb"(?:[^%b\\]|\\.)" % quote
+    return rb"%b%b{%d,%d}+(?:%b|(?=%b))" % (quote, character, least, _BOUND, quote, character)
+
+
+_QUOTED: Final = _quoted(b'"') + b"|" + _quoted(b"'")
 
 
 @cache
@@ -32,7 +50,7 @@ def _pattern(modern: bool) -> re.Pattern[bytes]:
     number = rb"(?![-+]?(?i:inf)(?!inity)%b)%b" % (_LETTER, number)  # -info negates a word
     core = rb"(?:%b|\$%b|%b%b)" % (number, _WORD, _WORD, b"|" + _QUOTED if modern else b"")
     kinds = {
-        b"WILDCARD": rb"w'(?:[^'\\]|\\.)++'" if modern else rb"(?!)",
+        b"WILDCARD": b"w" + _quoted(b"'", 1) if modern else rb"(?!)",
         b"INFIX": rb"\*%b\*" % core,
         b"SUFFIX": rb"\*%b" % core,
         b"PREFIX": rb"%b\*" % core,
@@ -43,8 +61,9 @@ def _pattern(modern: bool) -> re.Pattern[bytes]:
         b"QUOTED": _QUOTED if modern else rb"(?!)",
         b"SIGN": rb"""=>|[-|(){}\[\]:;~*%"]""" + (rb"|\+(?=\$)" if modern else b""),
         b"COMPARISON": rb"[=!<>]=?" if modern else rb"(?!)",
+        b"SKIPPED": rb".|\Z",
     }
-    return re.compile(b"|".join(b"(?P<%b>%b)" % kind for kind in kinds.items()), re.DOTALL)
+    return re.compile(b"%b(?:%b)" % (_BLANKS, b"|".join(b"(?P<%b>%b)" % kind for kind in kinds.items())), re.DOTALL)
 
 
 #: How many bytes at the start and at the end of a token are not part of its text.
@@ -72,35 +91,59 @@ class Token(NamedTuple):
 
 
 def unescape(text: bytes) -> bytes:
-    return _ESCAPE.sub(rb"\1", text) if b"\\" in text else text
+    if b"\\" not in text:
+        return text
+    parts = _ESCAPE.split(text, _BOUND)
+    if len(parts) > 2 * _BOUND:
+        raise ReplyError(f"Syntax error: a parameter is limited to {MAX_TOKEN_CHARACTERS} escapes")
+    return b"".join(parts)
+
+
+def _token(match: re.Match[bytes], previous: Token) -> Token | None:
+    kind = match.lastgroup or ""
+    text, offset = match[kind], match.start(kind)
+    if kind == "SKIPPED" or (kind == "COMPARISON" and previous.kind not in _BEFORE_COMPARISON):
+        return None
+    if kind in ("SIGN", "COMPARISON"):
+        return Token(text.decode(), previous.text, offset)
+    start, end = _MARGINS.get(kind, (0, 0))
+    if len(text) > MAX_TOKEN_CHARACTERS and _characters(text) > MAX_TOKEN_CHARACTERS:
+        raise ReplyError(
+            f"Syntax error at offset {offset}: a word or quoted text is limited to {MAX_TOKEN_CHARACTERS} bytes"
+        )
+    return Token(kind, text[start : len(text) - end], offset)
+
+
+def _characters(text: bytes) -> int:
+    return len(text) - text.count(b"\\") + text.count(b"\\\\")
 
 
 class Tokens:
     """A position in the tokens of a query, and its parameters. The last token is END."""
 
-    def __init__(self, query: bytes, dialect: int, params: dict[bytes, bytes]) -> None:
-        if len(query) > MAX_BYTES:
-            raise ReplyError(f"Syntax error at offset {MAX_BYTES}: a query is limited to {MAX_BYTES} bytes")
+    def __init__(self, dialect: int, params: dict[bytes, bytes]) -> None:
         self.modern = dialect > 1
         self._params = params
-        self._matches = _pattern(self.modern).finditer(query)
-        self._count = self._paused_at = 0
-        self.next = self._read(Token("", b"", 0))
-        self.after_next = self._read(self.next)
+        self._parameter_bytes = 0
+        self._unread: deque[Token] = deque()
+        self._count = 0
+        self._work = 0  #: since the last pause, in tokens
 
-    def _read(self, previous: Token) -> Token:
-        match = next(self._matches, None)
-        while match is not None and match.lastgroup == "COMPARISON" and previous.kind not in _BEFORE_COMPARISON:
-            self.count(1, match.start())
-            match = next(self._matches, None)
-        if match is None:
-            return Token("END", previous.text, previous.offset)
-        self.count(1, match.start())
-        kind, text = match.lastgroup or "", match[0]
-        if kind in ("SIGN", "COMPARISON"):
-            return Token(text.decode(), previous.text, match.start())
-        start, end = _MARGINS.get(kind, (0, 0))
-        return Token(kind, text[start : len(text) - end], match.start())
+    def read(self, query: bytes) -> Steps[None]:
+        """Cut a query into tokens, before anything else."""
+        if len(query) > MAX_BYTES:
+            raise ReplyError(f"Syntax error at offset {MAX_BYTES}: a query is limited to {MAX_BYTES} bytes")
+        last = Token("", b"", 0)
+        for match in _pattern(self.modern).finditer(query):
+            if token := _token(match, last):
+                self.count(1, token.offset)
+                self._unread.append(last := untracked(token))
+            self._work += 1 + (match.end() - match.start()) // _BYTES_PER_TOKEN
+            if self.pause_is_due():
+                yield
+        self.next = self.after_next = self._end = Token("END", last.text, last.offset)
+        self.take()
+        self.take()
 
     def count(self, tokens: int, offset: int) -> None:
         """Count tokens against the limit."""
@@ -110,9 +153,9 @@ class Tokens:
 
     def pause_is_due(self) -> bool:
         """Whether a slice's worth of tokens was read since this was last true."""
-        if self._count < self._paused_at + TOKENS_PER_SLICE:
+        if self._work < TOKENS_PER_SLICE:
             return False
-        self._paused_at = self._count
+        self._work = 0
         return True
 
     def take(self, *kinds: str) -> Token:
@@ -120,7 +163,8 @@ class Tokens:
         token = self.next
         if kinds and token.kind not in kinds:
             raise self.error()
-        self.next, self.after_next = self.after_next, self._read(self.after_next)
+        self.next, self.after_next = self.after_next, self._unread.popleft() if self._unread else self._end
+        self._work += 1 + len(token.text) // _BYTES_PER_TOKEN
         return token
 
     def accept(self, kind: str) -> bool:
@@ -130,7 +174,7 @@ class Tokens:
     def value(self, *kinds: str) -> bytes:
         """Consume a token of one of these kinds, or a parameter. Returns its text or value."""
         if self.modern and self.next.kind == "PARAM":
-            return self.parameter(self.take().text)
+            return self.text_parameter(self.take().text)
         return unescape(self.take(*kinds).text)
 
     def word(self, *kinds: str) -> bytes:
@@ -142,6 +186,15 @@ class Tokens:
         if name not in self._params:
             raise ReplyError(f"No such parameter `{shown(name)}`")
         return self._params[name]
+
+    def text_parameter(self, name: bytes) -> bytes:
+        """``parameter`` for a value that is read as text."""
+        value = self.parameter(name)
+        self._work += len(value) // _BYTES_PER_TOKEN
+        self._parameter_bytes += len(value)
+        if self._parameter_bytes > MAX_PARAMETER_BYTES:
+            raise ReplyError(f"A query is limited to {MAX_PARAMETER_BYTES} bytes with its parameters filled in")
+        return value
 
     def error(self, token: Token | None = None, expected: str = "") -> ReplyError:
         """A syntax error at a token, by default the next one."""

@@ -10,7 +10,7 @@ from shardkv.errors import ReplyError
 
 from ..arguments import Steps, shown, to_number
 from ..slicing import in_slices
-from ..text.words import fold, split
+from ..text.words import fold, split_in_slices
 from . import conditions, nodes
 from .conditions import PATTERNS, WORDS
 from .lexer import COMPARISONS, TOKENS_PER_SLICE, Tokens, unescape
@@ -28,7 +28,8 @@ _OPERAND_STARTS: Final = frozenset((*WORDS, *PATTERNS, "PARAM", "QUOTED", "FIELD
 
 def parse_query(text: bytes, schema: Schema, options: QueryOptions) -> Steps[Node]:
     """The tree of a query, with parameters filled in and without stop words."""
-    tokens = Tokens(text, options.dialect, options.params)
+    tokens = Tokens(options.dialect, options.params)
+    yield from tokens.read(text)
     stopwords = schema.stopword_set() if options.stopwords else frozenset()
     root = yield from (_Modern if tokens.modern else _Dialect1)(tokens, stopwords).query()
     yield from _check(root, schema)
@@ -92,7 +93,7 @@ class _Parser(ABC):
             return nodes.Nothing()
         root = nodes.Everything() if tokens.accept("*") else (yield from self.expression("("))
         if tokens.modern and tokens.accept("=>"):
-            nearest = conditions.knn(tokens)
+            nearest = yield from conditions.knn(tokens)
             nearest.children = [] if isinstance(root, nodes.Everything | nodes.Nothing) else [root]
             return nearest
         tokens.take("END")
@@ -106,7 +107,7 @@ class _Parser(ABC):
         node = yield from self._bare_operand()
         while tokens.next.kind == "=>" and tokens.after_next.kind != "[":
             tokens.take()
-            conditions.attributes(tokens, node)
+            yield from conditions.attributes(tokens, node)
         self._depth -= 1
         if tokens.pause_is_due():
             yield
@@ -158,7 +159,7 @@ class _Parser(ABC):
         tokens = self.tokens
         kind, text, offset = tokens.take()
         if kind == "QUOTED":
-            words = split(text) or [fold(text)]
+            words = (yield from split_in_slices(text)) or [fold(text)]
             tokens.count(len(words), offset)
             if text.startswith(b"$") and text[1:].replace(b"_", b"a").isalnum():
                 words = [fold(text)]

@@ -6,11 +6,14 @@ from collections.abc import Sequence
 from math import log2
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
-from ..arguments import number_text
+from shardkv.errors import ReplyError
+
+from ..arguments import Steps, number_text
 from ..documents import MULTI_VALUE_DIALECT, Source, plain_hashes
 from ..query.nodes import Knn
+from ..slicing import release
 from . import loops
-from .highlighting import occurrences
+from .highlighting import MAX_MARKUP_BYTES, occurrences
 
 if TYPE_CHECKING:
     from ..index import Index
@@ -63,6 +66,7 @@ class RowLoader:
         } | self._returned
         self._sorts_by_normalized_alias = request.returned is None and _is_normalized_alias(index, request.sort_by)
         self._picks = self._plain_picks()
+        self._markup_bytes = 0
 
     def _plain_picks(self) -> list[tuple[bytes, Any, bool]] | None:
         """The picks for ``pick_fields``, if that can serve the request."""
@@ -111,8 +115,6 @@ class RowLoader:
             if (source := index.source(key)) is None:
                 return None
             fields = self._chosen(doc, source) if self._returned else self._all(doc, source)
-            if request.marks:
-                self._mark(doc, source, fields)
         explanation = self._matches.scorer.explain(doc) if request.explain_score else None
         return Row(key, score, sort_value, self._nearest.get(doc), index.payloads.get(doc), explanation, fields, doc)
 
@@ -148,9 +150,11 @@ class RowLoader:
             value = source.load(name, options.dialect)
         return number_text(value) if isinstance(value, float) and not options.expand else value
 
-    def _mark(self, doc: int, source: Source, fields: dict[bytes, Any]) -> None:
-        index, request = self._index, self._request
-        language = index.language_of(source)
+    def mark(self, doc: int, fields: dict[bytes, Any]) -> Steps[None]:
+        """Apply HIGHLIGHT and SUMMARIZE to the fields of a result that was loaded just now."""
+        index, request, markup = self._index, self._request, self._request.markup
+        source = index.open(doc)
+        language = index.schema.language if source is None else index.language_of(source)
         weights: dict[bytes, float] = {
             hits.term: int(log2(1 + (len(index.keys) + 1) / hits.document_frequency))
             for hits in self._matches.root.terms(doc)
@@ -161,7 +165,11 @@ class RowLoader:
             field = texts.get(self._returned.get(name, name))
             if field is not None and isinstance(value, bytes):
                 variants = index.text.analyzer.variants(field, language, request.options.settings)
-                matching = occurrences(value, language, variants, weights)
-                fields[name] = request.markup.apply(
-                    name if name in request.markup.named() else field.name, value, matching
-                )
+                matching = yield from occurrences(value, language, variants, weights)
+                known_as = markup.name_for(name, field.name)
+                self._markup_bytes += markup.added_bytes(known_as, len(matching))
+                if self._markup_bytes > MAX_MARKUP_BYTES:
+                    raise ReplyError(f"HIGHLIGHT and SUMMARIZE may add at most {MAX_MARKUP_BYTES} bytes to a reply")
+                fields[name] = yield from markup.apply(known_as, value, matching)
+                yield from release(matching)
+                yield

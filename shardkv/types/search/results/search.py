@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from ..index import Index
 
 _ROWS_PER_SLICE: Final = 32
+_FIELDS_PER_SLICE: Final = 512
 #: A query with more words or tags than this is freed in slices.
 _MANY_PARTS: Final = 1024
 
@@ -116,6 +117,8 @@ def _find(
         profile.step("Sorter" if count else "Counter", len(ranking) if count else 1)
     loader, loaded = RowLoader(index, request, matches), 0
     size = 1 if request.marks or request.explain_score else _ROWS_PER_SLICE
+    if request.returned:
+        size = max(1, min(size, _FIELDS_PER_SLICE // len(request.returned)))
     for start in range(offset, len(ranking), size):
         if start > offset:
             yield
@@ -125,6 +128,8 @@ def _find(
         else:
             scores = (yield from _scores(matches, docs)) if request.with_scores else [0.0] * len(docs)
             page = loader.page(docs, scores, values)
+        if request.marks and page[0]:
+            yield from loader.mark(docs[0], Row(*(column[0] for column in page)).fields)
         loaded += len(page[0])
         emit(page)
     if len(ranking) > _ROWS_PER_SLICE:

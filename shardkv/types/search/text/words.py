@@ -6,8 +6,14 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from ..arguments import Steps
+from ..slicing import in_slices
+
 SEPARATORS: Final = b" \t,./(){}[]:;~!@#$%^&*-=+|'`\"<>?"
 MAX_WORD_BYTES: Final = 128
+#: Further ones in a word are far beyond the bytes that count.
+_MAX_ESCAPES: Final = 1 << 16
+_WORDS_PER_SLICE: Final = 256
 
 #: Dropped without separating words, line breaks too.
 _CONTROLS: Final = bytes([*range(9), *range(10, 32), 127])
@@ -16,9 +22,9 @@ _LETTER: Final = rb"(?:\\.?|[^%b\\])" % re.escape(SEPARATORS)
 #: In UTF-8: U+3400 to U+9FFF, and the punctuation of East Asian scripts.
 _HAN: Final = rb"\xe3[\x90-\xbf].|[\xe4-\xe9].."
 _WIDE_PUNCTUATION: Final = rb"\xe3\x80.|\xe2\x80.|\xef\xbc[\x80-\x8f\x9a-\xa0]|[\r\n]"
-_WORD: Final = re.compile(rb"(%b++)" % _LETTER, re.DOTALL)
+_WORD: Final = re.compile(rb"((?:[^%b\\]++|\\.?)++)" % re.escape(SEPARATORS), re.DOTALL)
 _CHINESE_WORD: Final = re.compile(
-    rb"%b|(%b|(?:(?!%b|%b)%b)+)" % (_WIDE_PUNCTUATION, _HAN, _HAN, _WIDE_PUNCTUATION, _LETTER), re.DOTALL
+    rb"%b|(%b|(?:[0-9A-Za-z]++|(?!%b|%b)%b)++)" % (_WIDE_PUNCTUATION, _HAN, _HAN, _WIDE_PUNCTUATION, _LETTER), re.DOTALL
 )
 _ESCAPE: Final = re.compile(rb"\\(.?)", re.DOTALL)
 
@@ -37,7 +43,7 @@ def spans(text: bytes, language: str) -> Iterator[tuple[int, int, bytes]]:
     for match in pattern.finditer(text.partition(b"\0")[0]):
         word = match[1] or b""
         if b"\\" in word:
-            word = _ESCAPE.sub(rb"\1", word)
+            word = b"".join(_ESCAPE.split(word, _MAX_ESCAPES))
         if word := fold(word.translate(None, _CONTROLS)):
             yield match.start(), match.end(), word
 
@@ -47,3 +53,10 @@ def split(text: bytes, language: str = "english") -> list[bytes]:
     if b"\\" in text or language == "chinese":
         return [word for _, _, word in spans(text, language)]
     return fold(text.partition(b"\0")[0].translate(_TO_BLANKS, _CONTROLS)).split()
+
+
+def split_in_slices(text: bytes) -> Steps[list[bytes]]:
+    """``split`` of a text that may have many escapes."""
+    if b"\\" not in text:
+        return split(text)
+    return (yield from in_slices((word for _, _, word in spans(text, "english")), _WORDS_PER_SLICE))
