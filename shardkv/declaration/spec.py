@@ -110,6 +110,8 @@ class Command:
     internal: bool = False  #: for other nodes; COMMAND does not list it
     #: for an internal command: the names of the public ones whose work a request does
     stands_for: Callable[[list[bytes]], Sequence[str]] = lambda words: ()
+    #: for a write that goes to all shards: the internal command that runs it on one, with the request as its arguments
+    on_each_shard: bytes = b""
     routing_word: int = 0  #: without keys: the position that COMMAND gives to cluster clients that insist on one
     guard: Callable[[Body], Body] = lambda run: run  #: wraps a module's code so that its faults are contained
     # ---- derived once

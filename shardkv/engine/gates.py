@@ -75,7 +75,7 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
         without |= {checks.authenticated, checks.permitted}
     if not command.flags & Flags.NO_MULTI:
         without.add(checks.outside_transactions)
-    if not command.keys and command.name != "exec" and command.name not in OF_ALL_SHARDS:
+    if not command.keys and command.name != "exec" and command.name not in OF_ALL_SHARDS and not command.is_write:
         without.add(checks.routed)
     if not (command.is_write or command.flags & Flags.READONLY or command.name == "exec"):
         without.add(checks.redirected)

@@ -18,6 +18,7 @@ class BatchTime:
         self._call = call
         self._readiness = readiness
         self.stopwatch = stopwatch
+        self.waited = 0.0  #: the seconds that the running command has spent between its slices
         self.now = 0
         self.horizon = 0  #: keys with an earlier expiry count as expired
         self.databases: list[Database] = []  #: the open databases, which each cache the time

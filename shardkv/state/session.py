@@ -40,6 +40,9 @@ class Blocked:
     spent: float = 0.0  #: execution time in seconds, excluding the wait
     again: int | None = None  #: when to try although no key was touched, in Unix milliseconds
     elsewhere: bool = False  #: it was forwarded to another node
+    restartable: bool = False  #: a command in slices that has changed nothing yet, and whose keys may move meanwhile
+    #: the keys that a command in slices reads, each with whether its invalidation waits for the reply; None: all keys
+    reading: dict[bytes | None, bool] | None = None
 
 
 @dataclass(slots=True, eq=False)

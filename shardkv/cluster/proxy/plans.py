@@ -65,8 +65,9 @@ def by_body(words: Words, slot: int, body: bytes) -> Plan:
 
 
 def shard_slots(view: ClusterView) -> list[int]:
-    """One slot per shard. Its owner at the time of the request represents the shard."""
-    return [(node.slots & -node.slots).bit_length() - 1 for node in view.nodes.values() if node.slots]
+    """One slot per shard. Its owner at the time of the request represents the shard. All nodes list them in the
+    same order, so that merged results do not depend on which node was asked."""
+    return sorted((node.slots & -node.slots).bit_length() - 1 for node in view.nodes.values() if node.slots)
 
 
 def to_spares(requests: Sequence[Words], view: ClusterView) -> list[RemoteRequest]:

@@ -23,6 +23,7 @@ from ...errors import SyntaxFault
 from ...keyspace.slots import key_slot
 from ...resp.encoder import NULL2, NULL3, NULL_ARRAY2
 from ...state.context import Context
+from ...state.modules.shards import write_to_shards
 from ...state.session import Session
 
 if TYPE_CHECKING:
@@ -62,6 +63,8 @@ class Planner:
         if name in STAYS:
             return None
         keys = [words[position] for position in command.key_positions(words)]
+        if not keys:
+            return self._to_primaries(session, command, words)
         slots = set(map(key_slot, keys))
         if len(slots) > 1:
             return self._spread(session, command, words, keys, watched)
@@ -78,6 +81,16 @@ class Planner:
         if name in ("evalsha", "evalsha_ro") and self._ctx.scripts.knows(words[1]):
             return plans.by_body(words, slot, self._ctx.scripts.body(words[1]))
         return plans.one_slot(words, slot, repeatable=repeatable)
+
+    def _to_primaries(self, session: Session, command: Command, words: list[bytes]) -> Plan | None:
+        """The plan for a write without keys that a replica has received."""
+        if command.on_each_shard:
+            return write_to_shards(
+                [command.on_each_shard, command.name.upper().encode(), *words[1:]], session, self.view
+            )
+        slots = self.view().my_shard_primary.slots
+        limited = session.user is not None and not session.user.unrestricted  # the primary cannot check its keys
+        return plans.one_slot(words, slots.bit_length() - 1, private=True) if slots and not limited else None
 
     def _of_all_shards(self, command: Command, words: list[bytes]) -> Plan:
         name, views = command.name, self.view

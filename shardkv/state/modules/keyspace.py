@@ -227,6 +227,10 @@ class Keyspace:
         """Seconds on a monotonic clock."""
         return self._time.stopwatch()
 
+    def work_time(self) -> float:
+        """``stopwatch`` for one command: it stands still between the command's slices."""
+        return self._time.stopwatch() - self._time.waited
+
     @property
     def memory_is_short(self) -> bool:
         """Whether ``maxmemory`` is reached and nothing can be evicted. A job that needs memory should then end, and be

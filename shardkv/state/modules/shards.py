@@ -21,7 +21,8 @@ from ...cluster.nodes import UNKNOWN_YET, Node
 from ...cluster.proxy.plans import Views, shard_slots, to_spares
 from ...cluster.proxy.remote_requests import Pause, Plan, RemoteRequest
 from ...errors import ReplyError
-from ...resp.encoder import encode_error
+from ...resp.encoder import encode, encode_error
+from ...resp.replies import OK
 from ..command_lookup import Names
 from ..session import Session
 from ..sharding.sharding import Sharding
@@ -82,6 +83,17 @@ def ask_shards(words: list[bytes], session: Session, views: Views, *, writes: bo
     return _read(requests, views, b"%b %d" % (views().myself.encode(), session.id))
 
 
+def write_to_shards(words: list[bytes], session: Session, views: Views) -> Plan:
+    """``ask_shards`` as the plan for a client's reply: see ``common_reply``."""
+    replies = replies_of((yield from ask_shards(words, session, views, writes=True)))
+    return encode(replies if isinstance(replies, ReplyError) else common_reply(replies), session.resp3)
+
+
+def common_reply(replies: list[Any]) -> Any:
+    """The reply to a change that all shards have made: the highest of their counts, or OK."""
+    return max(replies) if isinstance(replies[0], int) else OK
+
+
 def _write(requests: _Requests, views: Views) -> Plan:
     """No shard gets the request before all have shown that they answer."""
     probes = yield [RemoteRequest(requests[-1:], slot, repeatable=True, owed=True) for slot in shard_slots(views())]
@@ -112,7 +124,8 @@ def _read_between_migrations(
     requests: _Requests, views: Views, reader: bytes, pause_ms: int
 ) -> Generator[Sequence[RemoteRequest] | Pause, list[bytes], tuple[list[_Answer], bool]]:
     """The answers of the nodes that hold keys, or none if that failed; and whether keys moved despite the pause."""
-    nodes = _primaries(views)  # one without slots may be importing its first
+    # One without slots may be importing its first. The others are in the order of ``shard_slots``.
+    nodes = sorted(_primaries(views), key=lambda node: (node.slots & -node.slots, node.id))
 
     def to_all(*sent: Sequence[bytes]) -> list[RemoteRequest]:
         return [RemoteRequest(sent, node=node.id, repeatable=True, owed=True, all_replies=True) for node in nodes]

@@ -49,7 +49,9 @@ class SteppedCommand:
         "_sharding",
         "_silent",
         "_steps",
+        "_suspended_at",
         "_time",
+        "_waited",
         "_waiting",
     )
 
@@ -80,6 +82,8 @@ class SteppedCommand:
         self._may_wait = not (ctx.inside or ctx.obeying or session.is_primary or commands.replies_at_once)
         self._silent = session.reply_off or bool(session.reply_skip)
         self._received: list[Any] | ReplyError | None = None  #: the result of the last yield
+        self._suspended_at: float | None = None
+        self._waited = 0.0  #: seconds between its slices
 
     @property
     def _blocked(self) -> Blocked | None:
@@ -90,6 +94,17 @@ class SteppedCommand:
 
     def advance(self, ctx: Call) -> Any:
         """Run one slice. Returns the reply, or NO_REPLY if the client has to wait."""
+        time = self._time
+        if self._suspended_at is not None:
+            self._waited += time.stopwatch() - self._suspended_at
+        outer, time.waited = time.waited, self._waited
+        try:
+            return self._run_slice(ctx)
+        finally:
+            time.waited = outer
+            self._suspended_at = time.stopwatch()
+
+    def _run_slice(self, ctx: Call) -> Any:
         steps = self._steps
         # A client that awaits no reply may disconnect at once, which would cancel a command between two slices.
         sliced = self._may_wait and not self._silent and self._services.scheduler is not None
@@ -110,10 +125,15 @@ class SteppedCommand:
     def _wait(self, ctx: Call, again: int | None) -> None:
         if self._blocked is not None:
             self._blocked.again = again
+            self._blocked.restartable &= not ctx.dirty
             return
         blocked = Blocked(
             (), None, self._resume, ReplyError(_UNBLOCKED), ctx.db, ctx.command, ctx.words, ctx.now, again=again
         )
+        keys = [ctx.words[at] for at in ctx.command.key_positions(ctx.words)]
+        blocked.restartable = bool(keys) and not ctx.dirty
+        if keys and self._session.tracking is not None and not ctx.command.is_write:
+            blocked.reading = dict.fromkeys([None, *keys], False)
         self._waiting.add(self._session, blocked)
 
     def _resume(self, ctx: Call) -> Any:
@@ -121,6 +141,8 @@ class SteppedCommand:
         reply = self._refusal(ctx)
         if reply is POSTPONED:
             self._wait(ctx, ctx.now + _RETRY_MS)
+            return None
+        if reply is not None and self._blocked and self._waiting.requeue_for_proxy(self._session, self._blocked):
             return None
         try:
             reply = reply or ctx.command.guard(lambda ctx, words: self.advance(ctx))(ctx, ctx.words)

@@ -174,13 +174,15 @@ class Waiting:
                 self._statistics.instruments.answered(session, blocked.words, reply, size)
                 if self._statistics.slot_counts is not None:
                     self._statistics.slot_counts.answered(blocked, size)
+        if blocked is not None and blocked.reading:
+            self._messages.replied_in_slices(session, blocked.reading)
         self._world.wake(session)
 
     def end_all(self, reply: ReplyError, elsewhere: ReplyError | None = None) -> None:
         """Unblock all clients with an error and close them, after a role change. Clients that follow redirections get
         ``elsewhere`` instead, or stay blocked if they may read from a replica."""
         for session, blocked in list(self._blocked.items()):
-            if blocked.elsewhere or self._requeue_for_proxy(session, blocked):
+            if blocked.elsewhere or self.requeue_for_proxy(session, blocked):
                 continue
             if elsewhere is not None and session.redirects and blocked.keys:
                 if belongs_to_primary(session, blocked.command):
@@ -284,12 +286,13 @@ class Waiting:
         """Unblock the clients for which ``why`` returns an error."""
         for session, blocked in list(self._blocked.items()):
             refusal = why(session, blocked) if blocked.keys else None
-            if refusal is not None and not self._requeue_for_proxy(session, blocked):
+            if refusal is not None and not self.requeue_for_proxy(session, blocked):
                 self.end(session, refusal)
 
-    def _requeue_for_proxy(self, session: Session, blocked: Blocked) -> bool:
+    def requeue_for_proxy(self, session: Session, blocked: Blocked) -> bool:
         """With ``cluster-proxy``, requeue the request with its remaining timeout, so that it is forwarded."""
-        if not self._sharding.proxying or not blocked.keys or not may_forward(session, blocked.command):
+        movable = blocked.keys or blocked.restartable
+        if not self._sharding.proxying or not movable or not may_forward(session, blocked.command):
             return False
         timeout = Timeout(blocked.command.name, blocked.words, self._time.stopwatch)
         if blocked.deadline is not None:

@@ -166,6 +166,15 @@ class Messages:
         for client in self.tracking.flushed():
             self._invalidate(client, None)
 
+    def replied_in_slices(self, session: Session, reading: dict[bytes | None, bool]) -> None:
+        """Send the invalidations that have waited for a reply, which may show the keys as they were before."""
+        if session.tracking is None:
+            return
+        if reading[None]:
+            self._invalidate(session.id, None)
+        elif keys := [key for key, changed in reading.items() if changed and key is not None]:
+            self._invalidate(session.id, keys)
+
     def end_round(self) -> None:
         """Send the collected invalidations to the clients in broadcast mode."""
         if self._round_open:
@@ -187,6 +196,11 @@ class Messages:
         sessions = self._sessions
         tracking = self.tracking.clients[client]
         session = target = sessions[client]
+        if session.blocked is not None and (reading := session.blocked.reading):
+            named: list[bytes | None] = [None] if keys is None else [*keys]
+            reading |= {key: True for key in named if key in reading}
+            if not (keys := [key for key in keys or () if key not in reading]):
+                return
         if tracking.redirect:
             found = sessions.get(tracking.redirect)
             if found is None:

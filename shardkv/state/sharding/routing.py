@@ -24,7 +24,7 @@ _RENAMES: Final = frozenset({"rename", "renamenx"})
 class Elsewhere(Enum):
     """Where a request without keys belongs."""
 
-    TOO = 1  #: here and on all other shards
+    TOO = 1  #: on other nodes, if the proxy may forward it
 
 
 class Routes:
@@ -51,7 +51,9 @@ class Routes:
         ``admitted``: the slot of the running request, for which its ASKING still holds."""
         keys = _keys_of(session, command, words)
         if not keys:
-            spread = self._sharding.proxying and command.name in OF_ALL_SHARDS
+            spread = self._sharding.proxying and (
+                command.name in OF_ALL_SHARDS or self._is_for_primaries(session, command)
+            )
             return Elsewhere.TOO if spread else None
         slot = key_slot(keys[0])
         if self._sharding.served[slot] and not session.asking:
@@ -107,6 +109,13 @@ class Routes:
         if not (command.module or command.runs_script or command.name in _RENAMES):
             return False
         return self._sharding.cluster is None or migrating.in_slot(key_slot(keys[0]))
+
+    def _is_for_primaries(self, session: Session, command: Command) -> bool:
+        """Whether this is a module's write without keys, and this node a replica."""
+        cluster = self._sharding.cluster
+        if not (command.is_write and command.module) or command.internal or cluster is None:
+            return False
+        return cluster.view.me.is_replica and session.queue is None and not self._call.in_script
 
     def waiting_refusal(self, session: Session, blocked: Blocked) -> ReplyError | None:
         """The error for a client blocked on a slot that is no longer served here, or None."""

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 Update: TypeAlias = Callable[[bytes], Iterator[None] | None]
 
 #: In a database with at most this many keys, queries wait for the scan instead of giving partial results.
-_SMALL_DATABASE: Final = 1000
+SMALL_DATABASE: Final = 1000
 _SLICE: Final = 0.0005
 #: A request can wait for two of these: the one that is running, and one that is already scheduled.
 _LONG_SLICE: Final = 0.004
@@ -75,7 +75,7 @@ class Backlog:
     def start_scan(self, *, awaited: bool = False) -> None:
         """Index all keys (again). With ``awaited``, queries wait until that is done."""
         self._scan_is_awaited = (
-            awaited or (self.scanning and self._scan_is_awaited) or self._keyspace.size(0) <= _SMALL_DATABASE
+            awaited or (self.scanning and self._scan_is_awaited) or self._keyspace.size(0) <= SMALL_DATABASE
         )
         self._scan = iter(self._keyspace.scan(0)) if self._keyspace.size(0) else None
         self._scanned = 0

@@ -225,13 +225,14 @@ class Index:
         """Whether ``catch_up`` is known to have nothing to do."""
         return self.backlog.is_empty() and not self._field_expiries.records
 
-    def catch_up(self) -> Iterator[None]:
-        """Take in all earlier writes, and hash fields that have expired but are not deleted yet."""
-        yield from self.backlog.catch_up()
+    def catch_up(self, *, scan: bool | None = None) -> Iterator[None]:
+        """Take in all earlier writes, and hash fields that have expired but are not deleted yet. ``scan``: see
+        ``Backlog.catch_up``."""
+        yield from self.backlog.catch_up(scan=scan)
         if self._field_expiries.records:
             due = yield from self._field_expiries.between(0, self.keyspace.now - 1)
             self.backlog.note(self.keys[doc] for doc in due & self.live)
-            yield from self.backlog.catch_up()
+            yield from self.backlog.catch_up(scan=scan)
 
     def update(self, key: bytes) -> Iterator[None] | None:
         """Make the index agree with the current value of a key that has one of its prefixes.

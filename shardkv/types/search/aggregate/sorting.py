@@ -56,6 +56,7 @@ class Sort(Collector):
     """Keeps the first ``offset + count`` rows if they are few, and else merges sorted runs.
 
     ``keys`` are names, each with whether it ascends. Ties keep their order, reversed if the last key descends.
+    Those from shards are not reversed again: a longer page then only adds rows after those of a shorter one.
     """
 
     title = "Sorter"
@@ -63,6 +64,7 @@ class Sort(Collector):
     def __init__(self, keys: Sequence[tuple[Name, bool]], offset: int, count: int) -> None:
         self._keys = keys
         self._offset, self._end = offset, offset + count
+        self._step = -1 if keys and not keys[-1][1] else 1
         self._copies: dict[Name, Name] = {}
         self._names: list[Name] = []
         #: Entries are the sort keys, a sequence number, and the row.
@@ -76,6 +78,7 @@ class Sort(Collector):
             self._offset = 0
             self._copies = {copy: name for copy, (name, _) in zip(copies, self._keys, strict=True)}
         else:
+            self._step = 1
             self._keys = [(copy, ascends) for copy, (_, ascends) in zip(copies, self._keys, strict=True)]
         return True
 
@@ -94,7 +97,7 @@ class Sort(Collector):
             values = batch.column(name)
             per_slice = 1 if tuple in map(type, values) else BATCH
             keys.append((yield from in_slices(map(ascending if ascends else descending, values), per_slice)))
-        step = -1 if self._keys and not self._keys[-1][1] else 1
+        step = self._step
         sequence = range(step * (self.upstream.produced - batch.size), step * self.upstream.produced, step)
         entries = zip(*keys, sequence, batch.rows(self._names), strict=True)
         if self._end <= BATCH:

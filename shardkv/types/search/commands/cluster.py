@@ -15,6 +15,7 @@ from msgpack import packb, unpackb
 from shardkv.cluster.definitions import UNKNOWN, changes, unpack_requests
 from shardkv.module import OK, AskShards, Context, Flags, Malformed, ReplyError
 from shardkv.resp.replies import Reply
+from shardkv.state.modules.shards import common_reply
 from shardkv.state.sharding.definitions import adopt, entries_of
 
 from ..arguments import Steps, shown
@@ -24,6 +25,7 @@ from ..service import Indexes
 
 Body: TypeAlias = Callable[[Context, list[bytes]], Reply]
 
+_DEFINE: Final = b"_FT.DEFINE"
 #: For the body of each command that changes definitions, the function that changes them on this node only.
 _LOCAL_BODIES: Final[dict[Body, Body]] = {}
 
@@ -52,8 +54,14 @@ def on_all_nodes(body: Body) -> Body:
 
 
 def _broadcast(words: list[bytes]) -> Steps[Reply]:
-    replies = yield AskShards([b"_FT.DEFINE", *words])
-    return max(replies) if isinstance(replies[0], int) else OK
+    return common_reply((yield AskShards([_DEFINE, *words])))
+
+
+def mark_broadcasts() -> None:
+    """Tell ``cluster-proxy`` how a replica sends these commands to the primaries. Call it once all are declared."""
+    for command in module.commands.values():
+        if command.body in _LOCAL_BODIES:
+            command.on_each_shard = _DEFINE
 
 
 def _between_nodes(

@@ -113,7 +113,7 @@ class Evaluator:
     def _evaluate(self, node: Node, *, expanded: bool = False) -> Steps[Hits]:
         """Words are expanded one at a time: the cycle collector would stall on the whole tree of a long query."""
         started = self._stopwatch()
-        if not expanded and isinstance(node, nodes.Term | nodes.Phrase):
+        if not expanded and isinstance(node, nodes.Term | nodes.Phrase | nodes.Pattern):
             node, expanded = (yield from self._expander.expand(node)), True
         if isinstance(node, nodes.Term):
             hits = yield from self._word(node)

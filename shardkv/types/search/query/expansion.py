@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from shardkv.errors import ReplyError
@@ -9,7 +10,7 @@ from shardkv.errors import ReplyError
 from ..text.analysis import SOUND, STEM, SYNONYM, Analyzer
 from ..text.phonetics import metaphone
 from ..text.words import MAX_WORD_BYTES, split
-from .nodes import Node, Phrase, Tags, Term, Union
+from .nodes import Intersection, Node, Pattern, Phrase, Tags, Term, Union
 
 if TYPE_CHECKING:
     from ..arguments import Steps
@@ -21,10 +22,38 @@ _CHINESE_BYTES: Final = 3 * MAX_WORD_BYTES
 _NODES_PER_SLICE: Final = 16
 
 
-def _characters(word: bytes, term: Term) -> Node:
+def _characters(word: bytes, term: Node) -> Node:
     """A Chinese word as a phrase, with the attributes of ``term``."""
     parts: list[Node] = [Term(part, fields=term.fields) for part in split(word[:_CHINESE_BYTES], "chinese")]
     return Phrase(children=parts, fields=term.fields, weight=term.weight)
+
+
+def _with_gaps(phrase: Node) -> Node:
+    """Also the documents that have the characters as several words, of two or more each: every character must stand
+    beside one of its neighbours. Those with the whole phrase score higher."""
+    if len(phrase.children) < 4:
+        return phrase
+    fields = phrase.fields
+    pairs: list[Node] = [Phrase(children=list(pair), fields=fields) for pair in pairwise(phrase.children)]
+    inner = [Union(children=list(either), fields=fields) for either in pairwise(pairs[1:-1])]
+    words = Intersection(children=[pairs[0], *inner, pairs[-1]], fields=fields, weight=phrase.weight)
+    return Union(children=[phrase, words], fields=fields)
+
+
+def _chinese_pattern(pattern: Pattern) -> Node:
+    """Words have no boundaries in the index, so a prefix, suffix or infix is the phrase of its characters. Other
+    letters at its open end stay a pattern."""
+    phrase = _characters(pattern.text, pattern)
+    if len(phrase.children) < 2:
+        return pattern
+    ends: list[Node] = []
+    for at, kind in ((0, "SUFFIX"), (-1, "PREFIX")):
+        end = phrase.children[at]
+        if pattern.kind in (kind, "INFIX") and isinstance(end, Term) and end.text.isascii() and len(end.text) > 1:
+            ends.append(Pattern(kind, end.text, fields=pattern.fields))
+            del phrase.children[at]
+    parts = [phrase, *ends] if phrase.children else ends
+    return Intersection(children=parts, fields=pattern.fields) if ends else phrase
 
 
 class Expander:
@@ -40,6 +69,8 @@ class Expander:
         """The tree that is evaluated for ``node``."""
         if isinstance(node, Term):
             return self._word(node, node.verbatim or self._options.verbatim)
+        if isinstance(node, Pattern) and self._language == "chinese" and node.kind in ("PREFIX", "SUFFIX", "INFIX"):
+            return node if node.text.isascii() else _chinese_pattern(node)
         if isinstance(node, Tags) or not node.children:
             return node
         children = []
@@ -58,6 +89,7 @@ class Expander:
         if self._language == "chinese" and not term.text.isascii():
             words = [term.text] if verbatim else self._with_synonyms(term.text)
             if phrases := [phrase for word in words if (phrase := _characters(word, term)).children]:
+                phrases = phrases if verbatim else list(map(_with_gaps, phrases))
                 return phrases[0] if len(phrases) == 1 else Union(children=phrases, fields=fields)
         if verbatim or not (word := term.text[:MAX_WORD_BYTES]):
             return term

@@ -36,19 +36,19 @@ _SLICE_SECONDS: Final = 0.0005
 
 
 class Deadline:
-    """The TIMEOUT of a query."""
+    """The TIMEOUT of a query. Only its own work counts, not the turns of other clients."""
 
     def __init__(self, index: Index, options: QueryOptions, warnings: list[str]) -> None:
         self._index = index
         self._options = options
         self._warnings = warnings
-        self._end = index.keyspace.stopwatch() + options.timeout / 1000 if options.timeout else inf
+        self._end = index.keyspace.work_time() + options.timeout / 1000 if options.timeout else inf
 
     def passed(self) -> bool:
         """Whether the query has to stop with a warning. Raises instead if ``search-on-timeout`` is ``fail``."""
         if self._index.dropped:
             raise ReplyError(f"{shown(self._index.schema.name)}: the index was dropped while the query was running")
-        if self._index.keyspace.stopwatch() <= self._end:
+        if self._index.keyspace.work_time() <= self._end:
             return False
         if self._options.settings.search_on_timeout == "fail" and not self._options.timeout_is_warning:
             raise ReplyError(TIMED_OUT)

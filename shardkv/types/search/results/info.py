@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from shardkv.errors import ReplyError
 
 from ..arguments import Steps, simple, with_simple_strings
+from ..backlog import SMALL_DATABASE
 from ..fields.tags import TagIndex
 from ..index import BYTES_PER_DOCUMENT, Failures, Index
 from ..options import SearchOptions
@@ -23,8 +24,8 @@ _MB: Final = 1 << 20
 
 
 def index_info(index: Index, all_cursors: int) -> Steps[dict[str, Any]]:
-    """This shard's numbers, as plain data."""
-    yield from index.catch_up()
+    """This shard's numbers, as plain data. They show the progress of a long rebuild instead of waiting for it."""
+    yield from index.catch_up(scan=None if index.keyspace.size(0) <= SMALL_DATABASE else False)
     sizes: Counter[str] = Counter()
     for each in index.fields.values():
         sizes[each.field.kind] += each.memory()
