@@ -229,7 +229,7 @@ class Keyspace:
 
     def work_time(self) -> float:
         """``stopwatch`` for one command: it stands still between the command's slices."""
-        return self._time.stopwatch() - self._time.waited
+        return self.stopwatch() - self._time.waited
 
     @property
     def memory_is_short(self) -> bool:

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
+from contextlib import suppress
+from math import isnan
+from types import NoneType
 from typing import TYPE_CHECKING, Any, Final
 
 from shardkv.errors import ReplyError
-from shardkv.types.json.api import MAX_REPLY_DEPTH, Document, compile_path, dumps, select, select_texts
+from shardkv.types.json.api import MAX_REPLY_DEPTH, Document, compile_path, dumps, select, select_each, select_texts
 from shardkv.values.corruption import DamagedValue
 from shardkv.values.hashes import HashValue
 
@@ -182,6 +185,47 @@ def plain_hashes(values: Iterable[Any]) -> list[dict[bytes, bytes]] | None:
     except DamagedValue:
         return None
     return None if None in found else found
+
+
+def load_columns(schema: Schema, values: list[Any], names: Iterable[bytes]) -> list[list[Any]] | None:
+    """What ``load`` and ``sort_value`` give for each of these stored values, name by name, but much faster. None
+    unless all are small hashes without field expiry, or documents whose values there are strings or numbers."""
+    if not schema.on_json:
+        hashes = plain_hashes(values)
+        return None if hashes is None else [_hash_column(schema, hashes, name) for name in names]
+    if not set(map(type, values)) <= {Document}:
+        return None
+    columns: list[Any] = [_json_column(schema, values, name) for name in names]
+    return None if None in columns else columns
+
+
+def _hash_column(schema: Schema, hashes: list[dict[bytes, bytes]], name: bytes) -> list[Any]:
+    field = schema.fields.get(name)
+    path = name if field is None else field.path
+    texts: list[Any] = [fields.get(path) for fields in hashes]
+    if field is None or field.kind != "NUMERIC":
+        return texts
+    with suppress(TypeError, ValueError):
+        numbers = list(map(float, texts))
+        if not isnan(sum(numbers)):
+            return numbers
+    return [to_number(text) if text else None for text in texts]
+
+
+def _json_column(schema: Schema, documents: list[Document], name: bytes) -> list[Any] | None:
+    field = schema.fields.get(name)
+    if field is None and not name.startswith(b"$"):
+        return None
+    try:
+        found = select_each(documents, compile_path(name if field is None else field.path))
+    except ReplyError:
+        return None
+    kinds = {list} if found is None else set(map(type, found)) - {NoneType}
+    if found is not None and kinds <= {str} and (field is None or field.kind != "NUMERIC"):
+        return [None if text is None else text.encode("utf-8", "surrogatepass") for text in found]
+    if found is not None and kinds <= {int, float} and (field is None or field.kind == "NUMERIC"):
+        return [None if number is None else float(number) for number in found]
+    return None
 
 
 def open_source(schema: Schema, key: bytes, value: object, now: int) -> Source | None:

@@ -22,6 +22,7 @@ from .fields.field_index import FieldIndex, Unindexable, strings
 from .fields.numbers import NumberIndex
 from .fields.places import PlaceIndex
 from .fields.tags import TagIndex
+from .info_sections import count_fields
 from .options import SearchOptions
 from .schema import Field, Schema
 from .shapes.index import ShapeIndex
@@ -134,6 +135,7 @@ class Index:
     def follow_schema(self, *, rescan: bool = False) -> None:
         """Take over new fields and synonyms. Without ``rescan`` they only apply to later writes."""
         self.text.follow_schema()
+        self.field_counts = count_fields(self.schema)  #: for INFO
         self.prepared: dict[bytes, Any] = {}  #: parsed requests by their query; see ``results.prepared``
         for name, field in self.schema.fields.items():
             if field.kind != "TEXT" and name not in self.fields:

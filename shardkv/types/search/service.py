@@ -62,7 +62,8 @@ class Indexes(Service, name="ft_index0", version=23):
         return index
 
     def _outdate(self, index: Index) -> None:
-        self._sizes.outdated[index] = self.statistics.outdated[index] = None
+        self._sizes.note(index)
+        self.statistics.note(index)
 
     def _close(self, index: Index) -> None:
         index.close()

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Hashable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from sortedcontainers import SortedList
 
 if TYPE_CHECKING:
     from .index import Index
+
+_MOST_OUTDATED: Final = 16
 
 
 class Tally:
@@ -20,19 +22,25 @@ class Tally:
         self._measured: dict[Index, Mapping[Any, int]] = {}
         self._sums: Counter[Hashable] = Counter()
         self._ranked = {name: SortedList() for name in ranked}
-        self.outdated: dict[Index, None] = {}  #: indexes that are new or may have changed
+        self._outdated: dict[Index, None] = {}
+
+    def note(self, index: Index) -> None:
+        """An index is new or may have changed. Only a few wait to be measured, so that ``sums`` never takes long."""
+        if len(self._outdated) >= _MOST_OUTDATED:
+            self.sums()
+        self._outdated[index] = None
 
     def remove(self, index: Index) -> None:
         """Stop counting an index."""
-        self.outdated.pop(index, None)
+        self._outdated.pop(index, None)
         self._replace(self._measured.pop(index, {}), {})
 
     def sums(self) -> Counter[Any]:
         """The current sums, which must not be changed."""
-        for index in self.outdated:
+        for index in self._outdated:
             before, self._measured[index] = self._measured.get(index, {}), self._measure(index)
             self._replace(before, self._measured[index])
-        self.outdated.clear()
+        self._outdated.clear()
         return self._sums
 
     def extremes(self, name: str) -> tuple[int, int]:
@@ -42,10 +50,13 @@ class Tally:
 
     def _replace(self, before: Mapping[Any, int], after: Mapping[Any, int]) -> None:
         sums = self._sums
-        for name, value in before.items():
-            sums[name] -= value
-        for name, value in after.items():
-            sums[name] += value
+        if before.keys() != after.keys():
+            sums.subtract(before)
+            sums.update(after)
+        else:
+            for name, value in after.items():
+                if value != before[name]:
+                    sums[name] += value - before[name]
         for name, values in self._ranked.items():
             if before.get(name) != after.get(name):
                 if before:

@@ -23,6 +23,7 @@ from .stages import Collector
 MAX_COMBINATIONS: Final = 10_000
 #: Consecutive numbers fill the parts of the table evenly, so that a few dozen new groups can make all of them double.
 _NEW_GROUPS_PER_SLICE: Final = 8
+_VALUES_PER_SLICE: Final = 4 * BATCH
 
 
 def _canonical(value: Value) -> Value:
@@ -119,10 +120,24 @@ class Group(Collector):
             if self._reads_states:
                 reducer.add_states(groups, batch.columns[name])
             else:
-                for values in map(batch.column, reducer.properties if reducer.nests else ()):
-                    yield from self._nesting.admit(values)
-                    yield
-                reducer.add(groups, batch)
+                yield from self._add(reducer, groups, batch)
+            yield
+
+    def _add(self, reducer: Reducer, groups: Sequence[int], batch: Batch) -> Iterator[None]:
+        """Rows with many values are added a few at a time."""
+        width = 0
+        for values in map(batch.column, reducer.properties):
+            width += 1
+            if not loops.all_of_type(values, float) and not loops.all_of_type(values, bytes):
+                width += max((len(value) for value in values if isinstance(value, tuple)), default=0)
+                yield from self._nesting.admit(values if reducer.nests else ())
+                yield
+        count = max(1, _VALUES_PER_SLICE // max(1, width))
+        if count >= batch.size:
+            reducer.add(groups, batch)
+            return
+        for start in range(0, batch.size, count):
+            reducer.add(groups[start : start + count], batch.cut(start, start + count))
             yield
 
     def _emit(self, wanted: int) -> Steps[Batch | None]:

@@ -10,9 +10,9 @@ from typing import Any, Final
 from pyroaring import BitMap
 
 from ..arguments import Steps
-from ..documents import MULTI_VALUE_DIALECT, Source, plain_hashes
+from ..documents import MULTI_VALUE_DIALECT, Source, load_columns
 from ..expressions.parser import MATCHED_TERMS
-from ..expressions.values import Value, as_number
+from ..expressions.values import Value
 from ..index import Index
 from ..query.nodes import Node
 from ..query.options import QueryOptions
@@ -92,7 +92,7 @@ class Load(Transform):
         ):
             batch = batch.select([at for at, doc in enumerate(docs) if doc in index.keys or doc in index.retired])
         readers = dict(self._readers())
-        if not readers or self._load_plain_hashes(batch):
+        if not readers or self._load_columns(batch):
             yield
             return batch
         sources = map(index.open, batch.columns[DOCUMENT])
@@ -103,21 +103,18 @@ class Load(Transform):
         batch.columns |= Batch.of_rows(list(readers), list(filter(None, rows))).columns
         return batch
 
-    def _load_plain_hashes(self, batch: Batch) -> bool:
-        """The common case, column by column: a few fields of hashes without field expiry. False if it is another."""
-        index = self._index
+    def _load_columns(self, batch: Batch) -> bool:
+        """The common case, column by column: a few plain fields, shown as they are. False if it is another."""
+        index, options = self._index, self._options
         keys = index.keys.values(batch.columns[DOCUMENT])
-        if index.schema.on_json or self.everything or len(self.fields) > _FEW_FIELDS or loops.has_none(keys):
+        shows_arrays = index.schema.on_json and options.dialect >= MULTI_VALUE_DIALECT
+        if shows_arrays or self.everything or len(self.fields) > _FEW_FIELDS or loops.has_none(keys):
             return False
-        contents = plain_hashes(index.keyspace.get_many(0, keys))
-        if contents is None:
-            return False
-        for name, source in self.fields.items():
-            field = index.schema.fields.get(source)
-            path = source if field is None else field.path
-            values = keys if source == KEY else [fields.get(path) for fields in contents]
-            batch.columns[name] = _as_numbers(values) if field is not None and field.kind == "NUMERIC" else values
-        return True
+        names = [name for name, source in self.fields.items() if source != KEY]
+        columns = load_columns(index.schema, index.keyspace.get_many(0, keys), map(self.fields.__getitem__, names))
+        if columns is not None:
+            batch.columns.update(dict.fromkeys(self.fields, keys) | dict(zip(names, columns, strict=True)))
+        return columns is not None
 
     def _readers(self) -> Iterator[tuple[Name, Callable[[Source], Any]]]:
         options = self._options
@@ -145,10 +142,3 @@ def _all_sortable_values(field: Field, source: Source) -> Value:
     several = len(values) > 1 or any(isinstance(value, list) for value in values)
     text = source.load(field.name, MULTI_VALUE_DIALECT) if several else source.sort_value(field)
     return fold(text) if isinstance(text, bytes) and not field.unf else text
-
-
-def _as_numbers(values: list[Value]) -> list[Value]:
-    try:
-        return list(map(float, values))
-    except (TypeError, ValueError):
-        return list(map(as_number, values))

@@ -14,8 +14,10 @@ from ..tables.loops import untracked
 
 MAX_TOKENS: Final = 100_000
 MAX_BYTES: Final = 4 << 20
-#: Of a word, a pattern or a quoted text; an escape counts as one.
-MAX_TOKEN_CHARACTERS: Final = 1 << 16
+#: Of a word or a pattern without quotes.
+MAX_TOKEN_BYTES: Final = 1 << 16
+#: In a quoted text or a parameter.
+MAX_ESCAPES: Final = MAX_TOKEN_BYTES // 2
 #: Of the values of parameters, each as often as it is used. Vectors do not count.
 MAX_PARAMETER_BYTES: Final = 4 * MAX_BYTES
 TOKENS_PER_SLICE: Final = 128
@@ -24,14 +26,14 @@ _BYTES_PER_TOKEN: Final = 16
 
 _ESCAPE: Final = re.compile(rb"\\([!-/:-@\[-`{-~\s])")
 _LETTER: Final = rb"(?:[\w\x80-\xff]|\\[!-/:-@\[-`{-~\s])"
-#: A match ends one character beyond the limit, so that none takes long.
-_BOUND: Final = MAX_TOKEN_CHARACTERS + 1
+#: A match ends just beyond those limits, so that none takes long.
+_BOUND: Final = MAX_TOKEN_BYTES + 2
 _WORD: Final = rb"%b{1,%d}+" % (_LETTER, _BOUND)
 _BLANKS: Final = rb"[\x00-\x20#&,/?^`\x7f]*+"
 
 
 def _quoted(quote: bytes, least: int = 0) -> bytes:
-    character = rb"(?:[^%b\\]|\\.)" % quote
+    character = rb"(?:[^%b\\]++|\\.)" % quote
     return rb"%b%b{%d,%d}+(?:%b|(?=%b))" % (quote, character, least, _BOUND, quote, character)
 
 
@@ -93,10 +95,13 @@ class Token(NamedTuple):
 def unescape(text: bytes) -> bytes:
     if b"\\" not in text:
         return text
-    parts = _ESCAPE.split(text, _BOUND)
-    if len(parts) > 2 * _BOUND:
-        raise ReplyError(f"Syntax error: a parameter is limited to {MAX_TOKEN_CHARACTERS} escapes")
-    return b"".join(parts)
+    _check_escapes(text)
+    return b"".join(_ESCAPE.split(text))
+
+
+def _check_escapes(text: bytes) -> None:
+    if text.count(b"\\") - text.count(b"\\\\") > MAX_ESCAPES:
+        raise ReplyError(f"Syntax error: a quoted text or a parameter is limited to {MAX_ESCAPES} escapes")
 
 
 def _token(match: re.Match[bytes], previous: Token) -> Token | None:
@@ -107,15 +112,11 @@ def _token(match: re.Match[bytes], previous: Token) -> Token | None:
     if kind in ("SIGN", "COMPARISON"):
         return Token(text.decode(), previous.text, offset)
     start, end = _MARGINS.get(kind, (0, 0))
-    if len(text) > MAX_TOKEN_CHARACTERS and _characters(text) > MAX_TOKEN_CHARACTERS:
-        raise ReplyError(
-            f"Syntax error at offset {offset}: a word or quoted text is limited to {MAX_TOKEN_CHARACTERS} bytes"
-        )
+    if len(text) > MAX_TOKEN_BYTES:
+        if not text.lstrip(b"*").startswith((b'"', b"'", b"w'")):
+            raise ReplyError(f"Syntax error at offset {offset}: a word is limited to {MAX_TOKEN_BYTES} bytes")
+        _check_escapes(text)
     return Token(kind, text[start : len(text) - end], offset)
-
-
-def _characters(text: bytes) -> int:
-    return len(text) - text.count(b"\\") + text.count(b"\\\\")
 
 
 class Tokens:
@@ -136,8 +137,9 @@ class Tokens:
         last = Token("", b"", 0)
         for match in _pattern(self.modern).finditer(query):
             if token := _token(match, last):
-                self.count(1, token.offset)
                 self._unread.append(last := untracked(token))
+                if len(self._unread) > MAX_TOKENS:
+                    break  # ``take`` refuses the last
             self._work += 1 + (match.end() - match.start()) // _BYTES_PER_TOKEN
             if self.pause_is_due():
                 yield
@@ -164,6 +166,7 @@ class Tokens:
         if kinds and token.kind not in kinds:
             raise self.error()
         self.next, self.after_next = self.after_next, self._unread.popleft() if self._unread else self._end
+        self.count(self.after_next is not self._end, self.after_next.offset)
         self._work += 1 + len(token.text) // _BYTES_PER_TOKEN
         return token
 

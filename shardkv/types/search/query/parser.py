@@ -13,7 +13,7 @@ from ..slicing import in_slices
 from ..text.words import fold, split_in_slices
 from . import conditions, nodes
 from .conditions import PATTERNS, WORDS
-from .lexer import COMPARISONS, TOKENS_PER_SLICE, Tokens, unescape
+from .lexer import COMPARISONS, MAX_TOKENS, TOKENS_PER_SLICE, Tokens, unescape
 from .nodes import Node
 from .restrictions import check_fields
 
@@ -159,7 +159,7 @@ class _Parser(ABC):
         tokens = self.tokens
         kind, text, offset = tokens.take()
         if kind == "QUOTED":
-            words = (yield from split_in_slices(text)) or [fold(text)]
+            words = (yield from split_in_slices(text, MAX_TOKENS + 1)) or [fold(text)]
             tokens.count(len(words), offset)
             if text.startswith(b"$") and text[1:].replace(b"_", b"a").isalnum():
                 words = [fold(text)]

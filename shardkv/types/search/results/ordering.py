@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Iterable, Sequence
 from heapq import merge
 from itertools import chain, islice
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from ..documents import load_columns
 from ..fields.numbers import NumberIndex
 from ..query.hits import batches
 from ..slicing import in_slices, release
@@ -24,13 +24,18 @@ if TYPE_CHECKING:
 Ranking: TypeAlias = list[tuple[int, Any]]
 
 _BATCH: Final = 2048
-_LOADED_BATCH: Final = 128
+_LOADED_BATCH: Final = 512
+_ROWS_PER_SLICE: Final = 128
 _VALUE_AND_ID: Final = itemgetter(1, 0)
 
 
-def _load(index: Index, name: bytes, doc: int) -> bytes | float | None:
-    source = index.open(doc)
-    return None if source is None else source.sort_value(index.schema.fields[name])
+def _loaded(index: Index, name: bytes, docs: Sequence[int]) -> Steps[list[Any]]:
+    """The values of a field that is not SORTABLE, from the keys."""
+    keys, field = index.keys.values(docs), index.schema.fields[name]
+    if None not in keys and (columns := load_columns(index.schema, index.keyspace.get_many(0, keys), [name])):
+        return columns[0]
+    values = (None if source is None else source.sort_value(field) for source in map(index.open, docs))
+    return (yield from in_slices(values, _ROWS_PER_SLICE))
 
 
 def first_sorted(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[Ranking]:
@@ -50,32 +55,35 @@ def first_sorted(index: Index, matches: Matches, name: bytes, descending: bool, 
 
 def _by_values(index: Index, matches: Matches, name: bytes, descending: bool, count: int) -> Steps[Ranking]:
     column, distances = index.columns.get(name), matches.distances.get(name)
-    value_of: Callable[[int], Any] = partial(_load, index, name) if distances is None else distances.get
     runs: list[list[tuple[Any, int]]] = [[]]
     without: deque[int] = deque(maxlen=count)
     for batch in batches(matches.ids, _LOADED_BATCH if column is None and distances is None else _BATCH):
-        pairs = list(zip(map(value_of, batch) if column is None else column.values(batch), batch, strict=True))
-        present = [pair for pair in pairs if pair[0] is not None]
-        if len(present) < len(pairs):
+        if column is not None:
+            values = column.values(batch)
+        else:
+            values = (yield from _loaded(index, name, batch)) if distances is None else list(map(distances.get, batch))
+        pairs: Iterable[tuple[Any, int]] = zip(values, batch, strict=True)
+        if None in values:
             absent = [doc for value, doc in pairs if value is None]
             without += absent if descending else absent[: count - len(without)]
-        _add_run(runs, present, descending, count)
+            pairs = (pair for pair in zip(values, batch, strict=True) if pair[0] is not None)
+        _add_run(runs, pairs, descending, count)
         yield
         if matches.deadline.passed():
             break
     last = ((None, doc) for doc in (reversed(without) if descending else without))
     ranked = ((doc, value) for value, doc in chain(merge(*runs, reverse=descending), last))
-    found = yield from in_slices(islice(ranked, count), _LOADED_BATCH)
+    found = yield from in_slices(islice(ranked, count), _ROWS_PER_SLICE)
     yield from release(*runs)
     return found
 
 
-def _add_run(runs: list[list[tuple[Any, int]]], pairs: list[tuple[Any, int]], descending: bool, count: int) -> None:
+def _add_run(runs: list[list[tuple[Any, int]]], pairs: Iterable[tuple[Any, int]], descending: bool, count: int) -> None:
     """Keep what may be among the first ``count`` in sorted runs: only one, if sorting it again and again is cheap."""
     if count <= _BATCH:
         best = runs.pop()
         if len(best) == count:
             limit = best[-1][0]
             pairs = [pair for pair in pairs if (pair[0] >= limit) == descending]
-        pairs += best
+        pairs = chain(pairs, best)
     runs.append(untracked(sorted(pairs, reverse=descending)[:count]))

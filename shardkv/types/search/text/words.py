@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import islice
 from typing import Final
 
 from ..arguments import Steps
@@ -55,8 +56,8 @@ def split(text: bytes, language: str = "english") -> list[bytes]:
     return fold(text.partition(b"\0")[0].translate(_TO_BLANKS, _CONTROLS)).split()
 
 
-def split_in_slices(text: bytes) -> Steps[list[bytes]]:
-    """``split`` of a text that may have many escapes."""
-    if b"\\" not in text:
-        return split(text)
-    return (yield from in_slices((word for _, _, word in spans(text, "english")), _WORDS_PER_SLICE))
+def split_in_slices(text: bytes, most: int) -> Steps[list[bytes]]:
+    """The first words of ``split``, for a text that may be long."""
+    if len(text) <= 4 * _WORDS_PER_SLICE:
+        return split(text)[:most]
+    return (yield from in_slices((word for _, _, word in islice(spans(text, "english"), most)), _WORDS_PER_SLICE))
