@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from shlex import split
+
 import pytest
 
 from shardkv.config import Config
@@ -26,7 +28,7 @@ REQUESTS = {
 def logged_in(rules, *, as_node, masteruser=""):
     admin = EngineClient()
     admin("CONFIG", "SET", "masteruser", masteruser)
-    admin(*["FT.CREATE", "people", "SCHEMA", "name", "TAG"])
+    admin(*split("FT.CREATE people SCHEMA name TAG"))
     admin("ACL", "SETUSER", "app", "on", "nopass", "~*", *rules.split())
     client = admin.other()
     client("AUTH", "app", "any")

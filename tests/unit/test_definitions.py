@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from shlex import split
 
 import pytest
 
@@ -19,21 +20,21 @@ def library(name, result=1):
 
 
 CREATED = [
-    ["FT.CREATE", "kept", "SCHEMA", "t", "TEXT"],
-    ["FT.CREATE", "gone", "SCHEMA", "t", "TEXT"],
+    split("FT.CREATE kept SCHEMA t TEXT"),
+    split("FT.CREATE gone SCHEMA t TEXT"),
     ["FT.ALIASADD", "steady", "kept"],
     ["FT.ALIASADD", "moved", "gone"],
     ["FT.ALIASADD", "lost", "gone"],
-    ["FT.DICTADD", "words", "a", "b"],
+    split("FT.DICTADD words a b"),
     ["FUNCTION", "LOAD", library("kept")],
     ["FUNCTION", "LOAD", library("gone")],
 ]
 CHANGED = [
-    ["FT.ALTER", "kept", "SCHEMA", "ADD", "weight", "NUMERIC"],
-    ["FT.SYNUPDATE", "kept", "1", "cat", "kitten"],
+    split("FT.ALTER kept SCHEMA ADD weight NUMERIC"),
+    split("FT.SYNUPDATE kept 1 cat kitten"),
     ["FT.ALIASUPDATE", "moved", "kept"],
     ["FT.DROPINDEX", "gone"],
-    ["FT.CREATE", "later", "SCHEMA", "t", "TAG"],
+    split("FT.CREATE later SCHEMA t TAG"),
     ["FT.DICTDEL", "words", "a"],
     ["FUNCTION", "LOAD", "REPLACE", library("kept", 2)],
     ["FUNCTION", "DELETE", "gone"],
@@ -81,7 +82,7 @@ def test_a_replica_gets_the_adopted_definitions_with_their_revisions():
     assert held(replica) == held(primary)
 
 
-@pytest.mark.parametrize("then", [[], [["FT.CREATE", "kept", "SCHEMA", "other", "TAG"], ["FT.DICTADD", "words", "z"]]])
+@pytest.mark.parametrize("then", [[], [split("FT.CREATE kept SCHEMA other TAG"), ["FT.DICTADD", "words", "z"]]])
 def test_a_flush_of_one_shard_drops_nothing_from_the_cluster(then):
     flushed, other = shard(*CREATED, *CHANGED, ["FLUSHALL"], *then), shard(*CREATED, *CHANGED)
     expected = contents(other)
@@ -89,7 +90,7 @@ def test_a_flush_of_one_shard_drops_nothing_from_the_cluster(then):
     assert contents(flushed) == contents(other) == expected
 
 
-@pytest.mark.parametrize("then", [[], [["FT.CREATE", "kept", "SCHEMA", "other", "TAG"]]])
+@pytest.mark.parametrize("then", [[], [split("FT.CREATE kept SCHEMA other TAG")]])
 def test_a_snapshot_from_before_a_flush_brings_nothing_back(then):
     flushed = shard(*CREATED, ["FLUSHALL"], *then)
     restarted = replace(held(shard(*CREATED)), saved_at=flushed.now - 1)

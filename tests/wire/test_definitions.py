@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 from click.testing import CliRunner
+from redis import ResponseError
 from shardkv_cli.admin import main
 from shardkv_testing.cluster import Cluster
 from shardkv_testing.server import Server
@@ -79,3 +80,17 @@ def test_a_new_shard_gets_them_and_keeps_their_revisions_in_every_form_of_the_ao
                     wait_for(lambda: not client.info("persistence")["aof_rewrite_in_progress"], 60)
             at(new, "DEBUG LOADAOF")
             assert held(new) == held(old)
+
+
+def test_a_replica_with_the_proxy_forwards_changes_within_the_rights_of_the_user():
+    with Cluster(1, 1, **OPTIONS) as cluster:
+        primary = cluster.primary_of("a")
+        [replica] = cluster.replicas_of(primary)
+        run(replica, CREATED + CHANGED)
+        assert at(replica, "FT.DICTADD words b c d") == 2
+        assert at(primary, "FT._LIST") == [b"kept", b"later"]
+        at(replica, "ACL SETUSER app on >secret ~app:* +@all")
+        at(replica, "FT.CREATE own PREFIX 1 app: SCHEMA t TEXT", username="app", password="secret")
+        with pytest.raises(ResponseError, match="permissions"):
+            at(replica, "FT.DROPINDEX kept DD", username="app", password="secret")
+        wait_for(lambda: held(replica) == held(primary), 30)

@@ -16,6 +16,7 @@ from shardkv.values.hashes import HashValue
 
 from .arguments import to_number
 from .fields.field_index import scalars
+from .tables import loops
 
 if TYPE_CHECKING:
     from .schema import Field, Schema
@@ -191,18 +192,19 @@ def load_columns(schema: Schema, values: list[Any], names: Iterable[bytes]) -> l
     """What ``load`` and ``sort_value`` give for each of these stored values, name by name, but much faster. None
     unless all are small hashes without field expiry, or documents whose values there are strings or numbers."""
     if not schema.on_json:
-        hashes = plain_hashes(values)
-        return None if hashes is None else [_hash_column(schema, hashes, name) for name in names]
+        fields = [(name, schema.fields.get(name)) for name in names]
+        try:
+            texts = loops.hash_columns(values, [name if field is None else field.path for name, field in fields])
+        except DamagedValue:
+            return None
+        return texts and [_typed(field, column) for (_, field), column in zip(fields, texts, strict=True)]
     if not set(map(type, values)) <= {Document}:
         return None
     columns: list[Any] = [_json_column(schema, values, name) for name in names]
     return None if None in columns else columns
 
 
-def _hash_column(schema: Schema, hashes: list[dict[bytes, bytes]], name: bytes) -> list[Any]:
-    field = schema.fields.get(name)
-    path = name if field is None else field.path
-    texts: list[Any] = [fields.get(path) for fields in hashes]
+def _typed(field: Field | None, texts: list[Any]) -> list[Any]:
     if field is None or field.kind != "NUMERIC":
         return texts
     with suppress(TypeError, ValueError):

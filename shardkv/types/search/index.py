@@ -22,9 +22,8 @@ from .fields.field_index import FieldIndex, Unindexable, strings
 from .fields.numbers import NumberIndex
 from .fields.places import PlaceIndex
 from .fields.tags import TagIndex
-from .info_sections import count_fields
 from .options import SearchOptions
-from .schema import Field, Schema
+from .schema import Field, Schema, count_fields
 from .shapes.index import ShapeIndex
 from .tables.column import Column
 from .tables.split_dict import SplitDict
@@ -152,6 +151,11 @@ class Index:
         """Call this after a change of anything that INFO shows."""
         if not self.dropped:
             self._on_change(self)
+
+    @property
+    def needs_ticks(self) -> bool:
+        """Whether it can expire, has a scan to resume, or removed documents to sweep."""
+        return self.schema.temporary is not None or self.backlog.scanning or bool(self._dead)
 
     def note_dialect(self, dialect: int) -> None:
         """A query has used this dialect."""

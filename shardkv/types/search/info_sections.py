@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from .index import Index
     from .options import SearchOptions
-    from .schema import Schema
     from .tally import Tally
 
 #: The statistics whose extremes are shown.
@@ -37,25 +36,6 @@ def statistics_of(index: Index) -> dict[Any, int]:
     for name, failures in index.failures.items():
         if name is not None:
             found[index.schema.fields[name].kind, "IndexErrors"] += failures.count
-    return found
-
-
-def count_fields(schema: Schema) -> dict[tuple[str, str], int]:
-    """How many fields of each type there are, and how many have each option."""
-    found: dict[tuple[str, str], int] = {}
-    for field in schema.fields.values():
-        algorithm = field.vector and field.vector.algorithm
-        counts = {
-            field.kind.title(): 1,
-            "Sortable": field.sortable,
-            "NoIndex": field.noindex,
-            "CaseSensitive": field.case_sensitive,
-            "Flat": algorithm == "FLAT",
-            "HNSW": algorithm == "HNSW",
-            "IndexErrors": 0,
-        }
-        for option, count in counts.items():
-            found[field.kind, option] = found.get((field.kind, option), 0) + count
     return found
 
 

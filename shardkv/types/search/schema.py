@@ -135,3 +135,22 @@ class Schema:
         if self.stopwords is not None:
             words += [b"STOPWORDS", b"%d" % len(self.stopwords), *self.stopwords]
         return [*words, b"SCHEMA", *(word for each in self.fields.values() for word in each.words())]
+
+
+def count_fields(schema: Schema) -> dict[tuple[str, str], int]:
+    """How many fields of each type there are, and how many have each option."""
+    found: dict[tuple[str, str], int] = {}
+    for each in schema.fields.values():
+        algorithm = each.vector and each.vector.algorithm
+        counts = {
+            each.kind.title(): 1,
+            "Sortable": each.sortable,
+            "NoIndex": each.noindex,
+            "CaseSensitive": each.case_sensitive,
+            "Flat": algorithm == "FLAT",
+            "HNSW": algorithm == "HNSW",
+            "IndexErrors": 0,
+        }
+        for option, count in counts.items():
+            found[each.kind, option] = found.get((each.kind, option), 0) + count
+    return found

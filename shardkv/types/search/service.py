@@ -33,6 +33,7 @@ class Indexes(Service, name="ft_index0", version=23):
         self.aliases: dict[bytes, bytes] = {}
         self._sizes = Tally(lambda index: {"bytes": index.live_memory(), "documents": len(index.keys)}, ("documents",))
         self.statistics = Tally(statistics_of, RANKED)
+        self._ticking: dict[Index, None] = {}  #: those that may have something to do in ``tick``
         self._expiring = False  #: the shards are being asked about temporary indexes
 
     def find(self, name: bytes) -> Index | None:
@@ -62,12 +63,15 @@ class Indexes(Service, name="ft_index0", version=23):
         return index
 
     def _outdate(self, index: Index) -> None:
+        if index.needs_ticks or index.last_id > LAST_ID:
+            self._ticking[index] = None
         self._sizes.note(index)
         self.statistics.note(index)
 
     def _close(self, index: Index) -> None:
         index.close()
         self.keyspace.unfollow_for(index, index.schema.prefixes)
+        self._ticking.pop(index, None)
         self._sizes.remove(index)
         self.statistics.remove(index)
 
@@ -99,7 +103,8 @@ class Indexes(Service, name="ft_index0", version=23):
             self._rebuild(index)
 
     def tick(self) -> None:
-        for index in list(self.indexes.values()):
+        ticking, self._ticking = self._ticking, {index: None for index in self._ticking if index.needs_ticks}
+        for index in ticking:
             if not self.keyspace.may_write:  # a replica does not see its primary's queries
                 index.used_at = self.keyspace.now
             if index.last_id > LAST_ID:
@@ -107,7 +112,7 @@ class Indexes(Service, name="ft_index0", version=23):
             else:
                 index.backlog.resume()
                 index.sweep_if_due()
-        if not self._expiring and (idle := list(filter(self.is_idle, self.indexes))):
+        if not self._expiring and (idle := list(filter(self.is_idle, (index.schema.name for index in ticking)))):
             self._expiring = True
             self.keyspace.ask_shards([b"_FT.INUSE", *idle], partial(self._expire, idle))
 

@@ -178,3 +178,17 @@ def test_deleted_documents_stop_counting_against_maxmemory_before_they_are_swept
     before = client.engine.keys.services.get(service.Indexes).memory()
     client("DEL", "d1")
     assert client.engine.keys.services.get(service.Indexes).memory() == before // 2
+
+
+@pytest.mark.parametrize(
+    ("query", "found"),
+    [
+        *((query, 1) for query in ("图书*", "*运动*", "*书馆", "黑色运动鞋", "图书馆男士", "适合iph*")),
+        *((query, 0) for query in ("书图*", "白色运动鞋", '"黑色运动鞋"', "男运色鞋", "适合sam*")),
+    ],
+)
+def test_chinese_is_found_by_patterns_and_without_blanks(query, found):
+    client = EngineClient()
+    client("FT.CREATE", "shop", "LANGUAGE", "chinese", "SCHEMA", "title", "TEXT")
+    client("HSET", "article", "title", "黑色的男士运动鞋 适合图书馆 iphone")
+    assert client("FT.SEARCH", "shop", query, "LIMIT", 0, 0, "DIALECT", 2) == [found]

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
+from shlex import split
 from typing import Any
 
 import pytest
 
+from shardkv.errors import ReplyError
 from shardkv.state.modules import stepped_command
 from shardkv.types.search import backlog
 from shardkv.types.search.commands import definitions
+from shardkv.types.search.results import info
 from tests.support.engine_client import EngineClient
 
 _POLYGON = f"POLYGON(({','.join(f'{x} {x * x}' for x in range(300))}))"
@@ -83,3 +87,57 @@ def test_a_cancelled_drop_leaves_an_index_of_the_remaining_keys(client: EngineCl
     _slices_until(client, lambda: other("DBSIZE") < 50)
     other("CLIENT", "KILL", "ID", client.session.id)
     assert _reply(other, "FT.SEARCH", "i", "*", "LIMIT", 0, 0) == b"*1\r\n:48\r\n"
+
+
+@pytest.mark.parametrize("clause", [["HIGHLIGHT"], ["SUMMARIZE", "LEN", 100_000, "HIGHLIGHT"]])
+def test_a_large_field_is_marked_in_slices(client, clause):
+    client("FT.CREATE", "books", "PREFIX", 1, "book", "SCHEMA", "t", "TEXT")
+    client("HSET", "book", "t", "call me whale " * 3000)
+    _reply(client, "FT.SEARCH", "books", "whale", "NOCONTENT")
+    client.send("FT.SEARCH", "books", "whale", *clause)
+    assert _slices_until(client, lambda: client.session.out) > 40
+    assert client.taken().count(b"me <b>whale</b>") == 3000
+
+
+def test_the_turns_of_other_clients_do_not_count_against_the_time_limit(client):
+    request = split("FT.AGGREGATE i * TIMEOUT 1000 LOAD 1 @n GROUPBY 0 REDUCE SUM 1 @n AS s GROUPBY 1 @s")
+    client("CONFIG", "SET", "search-on-timeout", "fail")
+    client.send(*request)
+    slices = 0
+    while not client.session.out:
+        client.engine.time.stopwatch.seconds += 10
+        client.wait(1)
+        slices += 1
+    assert slices > 3
+    assert client.taken().endswith(b"\r\n%d\r\n" % sum(range(60)))
+
+
+def test_info_shows_a_rebuild_that_queries_wait_for(client, monkeypatch):
+    monkeypatch.setattr(info, "SMALL_DATABASE", 10)
+    client.engine.keys.services.loaded()
+    assert b"+indexing\r\n:1\r\n" in _reply(client, "FT.INFO", "i")
+    assert _reply(client, "FT.SEARCH", "i", "*", "LIMIT", 0, 0) == b"*1\r\n:60\r\n"
+
+
+@pytest.mark.parametrize("mode", [[], ["BCAST"]])
+@pytest.mark.parametrize("write", [["JSON.SET", "doc", "$.state", '"NEW"'], ["FLUSHALL"]])
+def test_an_invalidation_follows_the_reply_of_a_read_in_slices(client, mode, write):
+    _reply(client, "JSON.SET", "doc", "$", json.dumps({"state": "OLD", "rows": [{"a": n} for n in range(20_000)]}))
+    reader = client.other(resp3=True)
+    reader("CLIENT", "TRACKING", "ON", *mode)
+    reader.send("JSON.GET", "doc", "$..state", "$..nothing")
+    client.send(*write)
+    assert not reader.session.out
+    before, _, after = _reply(reader).partition(b"OLD")
+    assert (b"invalidate" in before, b"invalidate" in after) == (False, True)
+
+
+def test_a_proxy_client_s_write_starts_again_if_its_slot_moves_between_two_slices(client, monkeypatch):
+    _reply(client, "JSON.SET", "doc", "$", json.dumps([{"a": 0}] * 30_000))
+    client.send("JSON.NUMINCRBY", "doc", "$[*].a", 1)
+    assert not client.session.out
+    moved = iter([ReplyError("MOVED 1 127.0.0.1:7000")])
+    monkeypatch.setattr(stepped_command.SteppedCommand, "_refusal", lambda self, ctx: next(moved, None))
+    client.engine.sharding.proxying = True
+    assert _reply(client).count(b"1,") == 29_999
+    assert next(moved, None) is None

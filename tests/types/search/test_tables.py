@@ -12,6 +12,8 @@ import pytest
 from shardkv.types.search.tables import loops, plain_kernels
 from shardkv.types.search.tables.column import Column
 from shardkv.types.search.text import vocabulary
+from shardkv.values.hashes import HashValue
+from shardkv.values.packing import pack_map
 
 
 @pytest.mark.parametrize("gather", [loops.gather, plain_kernels.gather], ids=["chosen", "plain"])
@@ -53,3 +55,18 @@ def test_a_vocabulary_that_changes_during_a_search_gives_each_lasting_term_once(
             found += batch
             lasting -= {toggled() for _ in range(4)}
         assert found == sorted(lasting.union(found))
+
+
+def test_fields_are_read_from_hashes_of_every_form():
+    fields = [
+        {b"f%d" % n: b"v" * size for n in range(count)} for count in (1, 15, 16, 200) for size in (0, 31, 32, 70_000)
+    ]
+    fields = [each for each in fields if sum(map(len, each.values())) < 2_000_000]
+    values = [HashValue.__new__(HashValue) for _ in range(2 * len(fields))]
+    for value, data in zip(values, [*fields, *map(pack_map, fields)], strict=True):
+        value._data, value.times = data, None
+    names = [b"f0", b"f15", b"f199", b"f", b""]
+    expected = [[each.get(name) for each in fields * 2] for name in names]
+    for hash_columns in (loops.hash_columns, plain_kernels.hash_columns):
+        assert hash_columns(values, names) == expected
+        assert hash_columns([*values, b"text"], names) is None

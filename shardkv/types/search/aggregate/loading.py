@@ -113,7 +113,8 @@ class Load(Transform):
         names = [name for name, source in self.fields.items() if source != KEY]
         columns = load_columns(index.schema, index.keyspace.get_many(0, keys), map(self.fields.__getitem__, names))
         if columns is not None:
-            batch.columns.update(dict.fromkeys(self.fields, keys) | dict(zip(names, columns, strict=True)))
+            loaded = dict(zip(names, columns, strict=True))
+            batch.columns |= {name: loaded.get(name, keys) for name in self.fields}
         return columns is not None
 
     def _readers(self) -> Iterator[tuple[Name, Callable[[Source], Any]]]:

@@ -93,6 +93,7 @@ class Token(NamedTuple):
 
 
 def unescape(text: bytes) -> bytes:
+    """The text without the backslashes before punctuation and blanks."""
     if b"\\" not in text:
         return text
     _check_escapes(text)

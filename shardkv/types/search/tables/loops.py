@@ -9,4 +9,5 @@ if not TYPE_CHECKING and is_compiled(".kernels", __package__):
     from . import kernels as _chosen
 
 gather = _chosen.gather
+hash_columns = _chosen.hash_columns
 untracked = _chosen.untracked

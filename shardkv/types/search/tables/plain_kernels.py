@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Final, TypeVar
 
+from ....values.hashes import HashValue
+
 T = TypeVar("T")
 
 #: A page of a column covers ``1 << PAGE_BITS`` consecutive ids.
@@ -24,6 +26,12 @@ def value_at(pages: dict[int, Any], doc: int) -> Any:
 def gather(pages: dict[int, Any], docs: Sequence[int]) -> list[Any]:
     """``value_at`` for each document."""
     return [value_at(pages, doc) for doc in docs]
+
+
+def hash_columns(values: list[Any], names: list[bytes]) -> list[list[Any]] | None:
+    """For each name, that field of each value or None. None unless all are small hashes without field expiry."""
+    hashes: list[Any] = [value.plain_fields() if type(value) is HashValue else None for value in values]
+    return None if None in hashes else [[fields.get(name) for fields in hashes] for name in names]
 
 
 def untracked(holder: T) -> T:
