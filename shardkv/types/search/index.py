@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 from types import GeneratorType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
+from weakref import WeakSet
 
 from pyroaring import BitMap
 
@@ -86,6 +87,12 @@ class Sweeps:
     stopped: bool = False  #: by FT.DEBUG
 
 
+class Reader(Protocol):
+    """A query."""
+
+    needed: BitMap  #: the documents that it may still read
+
+
 class Index:
     """The documents of database 0 that a schema covers.
 
@@ -113,6 +120,9 @@ class Index:
         #: The keys of removed documents until they are swept: a running query may have found them already.
         self.retired: Column[bytes] = Column()
         self._dead = BitMap()
+        #: Running queries and cursors. Sweeps spare their documents, which would be missing from their results.
+        self.readers: WeakSet[Reader] = WeakSet()
+        self._spared = BitMap()  #: by the last sweep
         self._dead_since = 0  #: Unix milliseconds
         self._dead_bytes = 0  #: of the large ones
         self._large: dict[int, int] = {}  #: what each large live document has added to ``memory``
@@ -155,7 +165,7 @@ class Index:
     @property
     def needs_ticks(self) -> bool:
         """Whether it can expire, has a scan to resume, or removed documents to sweep."""
-        return self.schema.temporary is not None or self.backlog.scanning or bool(self._dead)
+        return self.schema.temporary is not None or self.backlog.scanning or bool(self.retired)
 
     def note_dialect(self, dialect: int) -> None:
         """A query has used this dialect."""
@@ -366,8 +376,8 @@ class Index:
             self.keyspace.run_in_background(self._sweeper)
 
     def sweep_if_due(self) -> None:
-        """Free even a few removed documents after a while; not while a cursor may still return them."""
-        waiting = self._dead and not self.cursors and not self.sweeps.stopped
+        """Free even a few removed documents after a while."""
+        waiting = self.retired and not self.sweeps.stopped
         if waiting and self.keyspace.now >= self._dead_since + _SWEEP_AFTER_MS + self.memory() // 1024:
             self.start_sweep(forced=True)
 
@@ -379,7 +389,7 @@ class Index:
     def _needs_sweep(self) -> bool:
         threshold = _SWEEP_THRESHOLD + len(self.keys) // 4 if self.keys else 0
         heavy = self._dead_bytes > _SWEEP_BYTES and self._dead_bytes > _SWEEP_BYTES + self.memory() // 4
-        return (len(self.retired) > threshold or heavy) and not self.sweeps.stopped
+        return (len(self._dead) > threshold or heavy) and not self.sweeps.stopped
 
     def _sweep_while_needed(self, forced: bool) -> Iterator[None]:
         while (forced or self._needs_sweep()) and not self.dropped:
@@ -405,7 +415,14 @@ class Index:
         return [self.scores, self.payloads, *self.columns.values()]
 
     def _sweep(self) -> Iterator[None]:
-        dead, self._dead, self._dead_bytes = self._dead, BitMap(), 0
+        dead, self._dead, self._dead_bytes = self._dead | self._spared, BitMap(), 0
+        self._spared, self._dead_since = BitMap(), self.keyspace.now
+        for reader in self.readers:
+            self._spared |= dead & reader.needed
+        if len(self._spared) > _SWEEP_THRESHOLD + len(self.keys):  # open cursors must not hold memory without end
+            self._spared = BitMap()
+        if not (dead := dead - self._spared) and self._spared:
+            return
         yield from self.text.sweep(dead)
         for each in [self.expiries, self._field_expiries, *self.fields.values()]:
             yield from each.sweep(dead)

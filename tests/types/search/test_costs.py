@@ -83,3 +83,14 @@ def test_a_single_old_version_is_freed_after_a_while(client):
 def test_what_would_hold_the_node_is_refused(client, words, error):
     with pytest.raises(ReplyError, match=error):
         client(*words)
+
+
+def test_a_cursor_keeps_the_old_versions_that_it_has_found(client):
+    client("HSET", "doc2", "t", "other " * 20_000, "n", 5)
+    _, cursor = client(*split("FT.AGGREGATE i * APPLY @n AS n WITHCURSOR COUNT 1"))
+    for _ in range(12):
+        client("HINCRBY", "doc2", "n", 1)
+        assert statistic(client, "gc_total_docs_not_collected") < 6
+    assert client("FT.CURSOR", "READ", "i", cursor, "COUNT", 9) == [[1, ["n", "5"]], 0]
+    client.wait(11_000)
+    assert statistic(client, "gc_total_docs_not_collected") == 0

@@ -81,6 +81,8 @@ class Matches:
         self._options = options
         self.root: Hits = nothing()
         self.ids: BitMap = self.root.ids
+        self.needed = index.snapshot()  #: see ``Index.readers``
+        index.readers.add(self)
         self.distances: dict[bytes, dict[int, float]] = {}
         self.warnings: list[str] = []
         self.deadline = Deadline(index, options, self.warnings)
@@ -141,6 +143,7 @@ def run_query(index: Index, root: Node, options: QueryOptions) -> Steps[Matches]
         matches.warnings.append("Index contains partial data due to an indexing failure caused by insufficient memory")
     evaluator = Evaluator(index, options, matches.warnings)
     matches.root, matches.ids = yield from matches.deadline.limit(evaluator.run(root), (matches.root, matches.ids))
+    matches.needed = matches.ids
     matches.distances = {name: evaluator.distances.get(name, {}) for name in distance_names(root)}
     if options.scorer == NORMALIZED and matches.ids:
         [(_, highest)] = yield from matches.best(1)
