@@ -140,7 +140,9 @@ class ClusterNode:
             tls=lambda: self._tls if self._config.tls_cluster else None,
             log=self._log,
         )
-        self._definitions = DefinitionSync(self._engine, self._forwarder, lambda: self.view, self.flush_woken)
+        self._definitions = DefinitionSync(
+            self._engine, self._forwarder, lambda: self.view, self.flush_woken, newborn=view.newborn
+        )
         self._engine.join_cluster(self, self._forwarder)
         self._engine.sharding.proxying = self._config.cluster_proxy
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))

@@ -29,6 +29,7 @@ from .proxy import RequestForwarder
 #: How many shards are asked, so that the restart of a large cluster does not connect all nodes with each other.
 _SOURCES: Final = 8
 _WAIT_SECONDS: Final = 0.1
+_ANSWER_SECONDS: Final = 30.0
 #: How long a difference must last before a shard acts on it: a client's change may be on its way here.
 _CONFIRM_SECONDS: Final = 0.25
 _FIRST_RETRY_SECONDS: Final = 0.25
@@ -56,10 +57,17 @@ class DefinitionSync:
     """Fetches the definitions of other shards when the node's role calls for it."""
 
     def __init__(
-        self, engine: Engine, forwarder: RequestForwarder, views: Callable[[], ClusterView], flush: Callable[[], None]
+        self,
+        engine: Engine,
+        forwarder: RequestForwarder,
+        views: Callable[[], ClusterView],
+        flush: Callable[[], None],
+        *,
+        newborn: bool,
     ) -> None:
+        """``newborn``: the cluster has never served a client, so there is nothing to catch up with."""
         self._engine, self._forwarder, self._views, self._flush = engine, forwarder, views, flush
-        self._state = (_Role.STARTING, False)
+        self._state = (_Role.ALONE if newborn else _Role.STARTING, False)
         self._wanted = trio.Event()
         self._joining = False  #: its own definitions do not count
 
@@ -170,18 +178,22 @@ class DefinitionSync:
         return True
 
     async def _ask(self, nodes: Sequence[Node], words: Sequence[bytes]) -> list[Any]:
-        """The reply of each node; None if it cannot answer now."""
+        """The reply of each node; None if it cannot answer now. The connections are closed afterwards."""
         received: list[bytes] = []
 
         def plan() -> Plan:
-            received.extend((yield [RemoteRequest((words,), node=node.id, repeatable=True) for node in nodes]))
+            asked = [RemoteRequest((words,), node=node.id, repeatable=True, private=True) for node in nodes]
+            received.extend((yield asked))
             return b""
 
         send, receive = trio.open_memory_channel[bytes | None](1)
         session = Session(id=0, db=self._engine.keys.databases.open(0), created=self._engine.time.now)
         self._forwarder.carry(session, plan(), send.send_nowait)
         self._flush()
-        refusal = await receive.receive()  # of the connection, if a node rejects this one's login
+        refusal = None  # of the connection, if a node rejects this one's login
+        with trio.move_on_after(_ANSWER_SECONDS):
+            refusal = await receive.receive()
+        self._forwarder.leave(session)
         return [_decoded(data) for data in received or [refusal or b""] * len(nodes)]
 
 
