@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from shardkv.persist.rdb.payload import sealed
-from tests.released.released import BEFORE_MODULES
+from tests.released.released import BEFORE_MODULES, ThirdReleasedNode
 from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up
@@ -35,3 +35,14 @@ def test_a_released_node_hands_its_slots_over_and_stays_a_true_replica(release: 
             new.must(*line.split())
         new.must("RESTORE", "r", 0, sealed(b"\0\1x", 14))
         wait_for(lambda: digests_agree(old, new), 20)
+
+
+@pytest.mark.extended
+def test_a_released_replica_loads_an_index_whose_field_is_named_like_an_option():
+    with Node(repl_diskless_sync_delay=0) as node, node.client() as new:
+        for line in ("FT.CREATE i SCHEMA title TEXT", "FT.ALTER i SCHEMA ADD weight NUMERIC", "HSET anvil weight 50"):
+            new.must(*line.split())
+        with ThirdReleasedNode() as released, released.client() as old:
+            old.must("REPLICAOF", node.host, node.port)
+            wait_for(lambda: link_is_up(old), 30)
+            assert old.must("FT.SEARCH", "i", "@weight:[1 99]", "NOCONTENT") == [1, b"anvil"]

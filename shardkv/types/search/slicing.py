@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from heapq import merge
-from itertools import islice
+from itertools import chain, islice
 from typing import Any, Final, TypeVar
+
+from shardkv.resp.encoder import encode
+from shardkv.resp.replies import EncodedParts
 
 from .arguments import Steps
 
@@ -22,6 +25,33 @@ def in_slices(values: Iterator[T], count: int) -> Steps[list[T]]:
         found += more
         yield
     return found
+
+
+def encoded(reply: Any, resp3: bool, leaf: Callable[[Any], Any] = lambda value: value) -> Steps[EncodedParts]:
+    """A reply of nested lists and dicts as RESP. ``leaf`` converts the other values and the keys."""
+    parts: list[bytes] = []
+    pieces = _pieces(reply, resp3, leaf)
+    while part := b"".join(islice(pieces, _RUN // 4)):
+        parts.append(part)
+        yield
+    return EncodedParts(tuple(parts))
+
+
+def _pieces(reply: Any, resp3: bool, leaf: Callable[[Any], Any]) -> Iterator[bytes]:
+    unread: list[Iterator[Any]] = [iter((reply,))]
+    while unread:
+        for value in unread[-1]:
+            if type(value) is dict:
+                yield b"%%%d\r\n" % len(value) if resp3 else b"*%d\r\n" % (2 * len(value))
+                unread.append(chain.from_iterable(value.items()))
+                break
+            if type(value) in (list, tuple):
+                yield b"*%d\r\n" % len(value)
+                unread.append(iter(value))
+                break
+            yield encode(leaf(value), resp3)
+        else:
+            unread.pop()
 
 
 def finished(steps: Steps[T]) -> T:

@@ -17,7 +17,7 @@ from .query.options import QueryOptions
 from .query.parser import parse_query
 from .query.running import Deadline
 from .service import open_index
-from .slicing import in_slices
+from .slicing import encoded, in_slices
 from .text import loops
 from .text.words import fold
 
@@ -104,7 +104,7 @@ class SpellCheck:
             yield
         return counts
 
-    def reply(self, shards: Sequence[Findings], resp3: bool) -> Reply:
+    def reply(self, shards: Sequence[Findings], resp3: bool) -> Steps[Reply]:
         """The suggestions for the words that no shard has, scored by the share of documents that contain them."""
         total = sum(documents for documents, _ in shards)
         divisor = 1 if self._raw_counts else max(1, total)
@@ -116,7 +116,10 @@ class SpellCheck:
                     counts.update(found)
                 ranked = sorted(counts, key=lambda word: (-counts[word], word))
                 results.append((term.text, [(counts[word] / divisor, word) for word in ranked]))
+            yield
         if not resp3:
-            return [*[total] * self._raw_counts, *((Simple("TERM"), *result) for result in results)]
+            label = Simple("TERM")
+            return (yield from encoded([*[total] * self._raw_counts, *((label, *each) for each in results)], resp3))
         by_term = {term: [{word: score} for score, word in ranked] for term, ranked in results}
-        return {**({Simple("total_docs"): total} if self._raw_counts else {}), Simple("results"): by_term}
+        reply = {**({Simple("total_docs"): total} if self._raw_counts else {}), Simple("results"): by_term}
+        return (yield from encoded(reply, resp3))

@@ -44,7 +44,7 @@ def answer_shard(plan: Plan, paged: bool, profile: Profile | None) -> Steps[list
     while paged and not pipeline.finished:
         batches += yield from pipeline.read(BATCH, _packed)
     pipeline.report(profile)
-    reports = [] if profile is None else [profile.report()]
+    reports = [] if profile is None else [(yield from profile.report())]
     return [msgpack.packb((pipeline.last.total, warnings, *reports)), *batches]
 
 

@@ -16,7 +16,7 @@ from ..arguments import Arguments, Steps, simple
 from ..declaration import READS, command, counted
 from ..options import SearchOptions
 from ..service import UNKNOWN_INDEX, Indexes, open_index
-from ..slicing import in_slices
+from ..slicing import encoded, in_slices
 from .cluster import of_all_shards, packed
 
 if TYPE_CHECKING:
@@ -84,7 +84,7 @@ def _plan(ctx: Context, words: list[bytes], as_lines: bool) -> Steps[Reply]:
     request = yield from SearchRequest(index, words, ctx.options(SearchOptions), ctx.resp3).parsed()
     root = yield from Expander(index.text.analyzer, request.options).expand(request.root)
     lines = yield from in_slices(chain(explain(root, index.schema), [b""]), _LINES_PER_SLICE)
-    return (yield from in_slices(map(simple, lines), _LINES_PER_SLICE)) if as_lines else b"\n".join(lines)
+    return (yield from encoded(lines, ctx.resp3, simple)) if as_lines else b"\n".join(lines)
 
 
 @command("FT.EXPLAIN", READS, _INDEX, _QUERY, _DIALECT)
@@ -119,7 +119,7 @@ def _profile(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     if not args.accept(b"QUERY"):
         raise ReplyError("The QUERY keyword is expected")
     results = yield from run(ctx, [b"FT." + words[2], words[1], *words[args.at :]], report)
-    return report.reply(results, ctx.resp3)
+    return (yield from report.reply(results, ctx.resp3))
 
 
 def _own_info(ctx: Context, index: Index) -> Steps[dict[str, Any]]:

@@ -63,7 +63,8 @@ def spellcheck(ctx: Context, words: list[bytes]) -> Reply:
     def steps() -> Steps[Reply]:
         yield from check.parse()
         request = [b"_FT.SPELLCHECK", *words[1:], b"DIALECT", b"%d" % check.options.dialect]
-        return check.reply((yield from of_all_shards(ctx, request, check.find())), ctx.resp3)
+        findings = yield from of_all_shards(ctx, request, check.find())
+        return (yield from check.reply(findings, ctx.resp3))
 
     return ctx.run_steps(steps())
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from itertools import repeat
 from typing import TYPE_CHECKING, Final
 
 from ..text.analysis import display
@@ -24,19 +26,24 @@ _STARS: Final = {"PREFIX": b"%b*", "SUFFIX": b"*%b", "INFIX": b"*%b*"}
 _RELATIONS: Final = ("CONTAINS", "WITHIN", "DISJOINT", "INTERSECTS")
 
 
-def explain(node: Node, schema: Schema) -> list[bytes]:
+def explain(root: Node, schema: Schema) -> Iterator[bytes]:
     """The lines for a tree."""
-    scope = b""
-    if node.fields is not None and not isinstance(node, nodes.Range | nodes.Radius | nodes.Nothing):
-        scope = b"@%b:" % (b"|".join(field.name for field in schema.text_fields(node.fields)) or b"NULL")
-    if not node.children:
-        return [scope + _leaf(node) + _attributes(node)]
-    opening = b"TAG:@%b {" % node.field if isinstance(node, nodes.Tags) else _OPENINGS[type(node)]
-    closing = b"} => {%b}" % _vector(node) if isinstance(node, nodes.Knn) else b"}"
-    lines = [scope + opening]
-    for child in node.children:
-        lines += [b"  " + line for line in explain(child, schema)]
-    return [*lines, closing + _attributes(node)]
+    waiting: list[tuple[bytes, Node | bytes]] = [(b"", root)]  #: with its indentation: a node, or a closing line
+    while waiting:
+        indent, node = waiting.pop()
+        if isinstance(node, bytes):
+            yield indent + node
+            continue
+        scope = b""
+        if node.fields is not None and not isinstance(node, nodes.Range | nodes.Radius | nodes.Nothing):
+            scope = b"@%b:" % (b"|".join(field.name for field in schema.text_fields(node.fields)) or b"NULL")
+        if not node.children:
+            yield indent + scope + _leaf(node) + _attributes(node)
+            continue
+        yield indent + scope + (b"TAG:@%b {" % node.field if isinstance(node, nodes.Tags) else _OPENINGS[type(node)])
+        closing = b"} => {%b}" % _vector(node) if isinstance(node, nodes.Knn) else b"}"
+        waiting.append((indent, closing + _attributes(node)))
+        waiting += zip(repeat(indent + b"  "), reversed(node.children))
 
 
 def _leaf(node: Node) -> bytes:

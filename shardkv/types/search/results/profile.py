@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from shardkv.resp.replies import Reply, Simple
 
-from ..arguments import shown, with_simple_strings
+from ..arguments import Steps, shown, with_simple_strings
 from ..options import SearchOptions
 from ..query.hits import Hits
+from ..slicing import encoded
 from ..text.analysis import display
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ class Profile:
         taken = self._last - before if seconds is None else seconds
         self._steps.append({"Type": name, **self._time("Time", taken), "Counter": count})
 
-    def report(self) -> dict[str, Any]:
+    def report(self) -> Steps[dict[str, Any]]:
         """The profile of this node, as plain data."""
         warnings = [*self.warnings, *(self.matches.warnings if self.matches else ()), "None"]
         report: dict[str, Any] = {
@@ -61,20 +61,22 @@ class Profile:
             root, ids = self.matches.root, self.matches.ids
             if self._in_keys:
                 root = Hits("INTERSECT", ids, [Hits("ID-LIST", ids), root], seconds=root.seconds)
-            report["Iterators profile"] = self._iterator(root)
+            report["Iterators profile"] = yield from self._iterator(root)
         return report | {"Result processors profile": self._steps}
 
-    def reply(self, results: Reply, resp3: bool) -> Reply:
+    def reply(self, results: Reply, resp3: bool) -> Steps[Reply]:
         """The reply to FT.PROFILE."""
-        own = self.report()
-        profile = with_simple_strings({"Shards": self.shards or [own], "Coordinator": own if self.shards else {}})
+        own = yield from self.report()
+        parts = {"Shards": self.shards or [own], "Coordinator": own if self.shards else {}}
+        profile = yield from encoded(parts, resp3, with_simple_strings)
         return {Simple("Results"): results, Simple("Profile"): profile} if resp3 else [results, profile]
 
     def _time(self, name: str, seconds: float) -> dict[str, float]:
         return {name: round(seconds * 1000.0, 3)} if self._with_times else {}
 
-    def _iterator(self, hits: Hits, candidates: BitMap | None = None) -> dict[str, Any]:
+    def _iterator(self, hits: Hits, candidates: BitMap | None = None) -> Steps[dict[str, Any]]:
         """Counts the documents to check: its own, or the ``candidates`` that earlier parts left if those are fewer."""
+        yield
         if hits.kind == "TEXT" and not hits.ids:
             hits = Hits("EMPTY", hits.ids, seconds=hits.seconds)
         report: dict[str, Any] = {"Type": hits.kind}
@@ -86,16 +88,17 @@ class Profile:
             report["Size"] = hits.document_frequency or len(hits.ids)
         elif hits.kind == "UNION" and self.limited and hits.term != b"UNION":
             report["Child iterators"] = f"The number of iterators in the union is {len(hits.children)}"
-        elif hits.kind == "INTERSECT":
-            report["Child iterators"] = list(self._intersected(hits, candidates))
-        elif hits.kind == "UNION":
-            report["Child iterators"] = [self._iterator(part, candidates) for part in hits.children]
+        elif hits.kind in ("INTERSECT", "UNION"):
+            report["Child iterators"] = yield from self._parts(hits, candidates)
         elif hits.children:
-            report["Child iterator"] = self._iterator(hits.children[0], candidates)
+            report["Child iterator"] = yield from self._iterator(hits.children[0], candidates)
         return report
 
-    def _intersected(self, hits: Hits, candidates: BitMap | None) -> Iterator[dict[str, Any]]:
-        """The rarest part comes first, unless the order matters."""
-        for part in sorted(hits.children, key=lambda part: 0 if hits.ordered else len(part.ids) / part.conditions):
-            yield self._iterator(part, candidates)
-            candidates = part.ids if candidates is None else candidates & part.ids
+    def _parts(self, hits: Hits, candidates: BitMap | None) -> Steps[list[dict[str, Any]]]:
+        """The rarest part of an intersection comes first, unless the order matters."""
+        as_given, reports = hits.ordered or hits.kind == "UNION", []
+        for part in sorted(hits.children, key=lambda part: 0 if as_given else len(part.ids) / part.conditions):
+            reports.append((yield from self._iterator(part, candidates)))
+            if hits.kind == "INTERSECT":
+                candidates = part.ids if candidates is None else candidates & part.ids
+        return reports

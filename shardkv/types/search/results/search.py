@@ -193,7 +193,8 @@ def answer_coordinator(ctx: Context, mode: bytes, statistics: bytes, arguments: 
         pages.append(encode(packb(list(zip(*columns, strict=True))), ctx.resp3))
 
     matches = yield from _find(index, request, 0, count, profile, pack)
-    summary = packb([len(matches.ids), matches.warnings, matches.divisor, profile and profile.report()])
+    report = None if profile is None else (yield from profile.report())
+    summary = packb([len(matches.ids), matches.warnings, matches.divisor, report])
     return EncodedParts((b"*%d\r\n" % (1 + len(pages)), encode(summary, ctx.resp3), *pages))
 
 
