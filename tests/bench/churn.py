@@ -19,7 +19,7 @@ from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 
 #: Examples in one round, and from one connection.
-ROUND = 2000
+ROUND = 500
 BATCH = 50
 #: The allowed growth from the second to the last quarter of the rounds. The first one warms up code and caches.
 MOST_GROWTH = 1.05

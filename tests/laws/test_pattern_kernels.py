@@ -82,7 +82,7 @@ def test_filters_accept_the_same_elements(seed: int) -> None:
 
 
 def test_a_list_of_a_filter_has_what_equals_one_of_its_items() -> None:
-    values = [b"1", b"0", b"2.5", b'"1"', b'"1.0"', b'"a"', b'""', b"null"]
+    values = [b"1", b"0", b"2.5", b'"1"', b'"1.0"', b'"a"', b'"a,b"', b'""', b"null"]
     for value in values:
         for items in ([first, second] for first in values[:-1] for second in values[:-1]):
             either = b" or ".join(b".v == %b" % item for item in items)

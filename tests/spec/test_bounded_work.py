@@ -142,3 +142,8 @@ def test_a_long_filter_pauses_and_finds_what_a_short_one_finds(
     found = finished(kv)
     assert len(found) == 20
     assert found == kv(*request, f".n in {list(wanted)}")
+
+
+def test_a_repeated_name_in_command_info_gets_the_same_entry(kv):
+    [entry] = kv("COMMAND", "INFO", "get")
+    assert kv("COMMAND", "INFO", "get", "nothing", "get") == [entry, None, entry]

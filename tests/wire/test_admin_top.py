@@ -143,7 +143,7 @@ def seen_once(server: Server) -> None:
     assert document["state"] is None
     assert document["shards"][0]["primary"]["state"] == "ok"
     assert document["shards"][0]["primary"]["memory"] > 0
-    assert "INFO" in {command["name"] for command in document["commands"]}
+    assert document["commands"] == []  # its own requests are left out
 
 
 def test_an_unreachable_server_is_reported_in_one_line(node: Node) -> None:

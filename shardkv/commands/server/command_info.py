@@ -10,7 +10,8 @@ from ...declaration.grammar import Arg, Kind, maybe, one_of, value
 from ...declaration.key_use import keys_with_use
 from ...declaration.spec import CATEGORIES, Command, command, register
 from ...errors import ReplyError, SyntaxFault
-from ...resp.replies import SetReply, Simple
+from ...resp.encoder import encode
+from ...resp.replies import Encoded, SetReply, Simple
 from ...state.context import Context
 from ...values.globs import glob
 
@@ -144,7 +145,10 @@ def command_info(ctx: Context, *names: bytes) -> list[Any]:
         return command_(ctx)
     found = {name: _named(ctx, name) for name in names}
     shown = {name: None if entry is None else info_entry(entry) for name, entry in found.items()}
-    return [shown[name] for name in names]
+    if len(shown) < len(names):  # a repeated name is encoded once
+        encoded = {name: Encoded(encode(entry, ctx.resp3)) for name, entry in shown.items()}
+        return [encoded[name] for name in names]
+    return list(shown.values())
 
 
 # ---- COMMAND DOCS

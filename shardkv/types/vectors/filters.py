@@ -33,6 +33,8 @@ MAX_TERMS: Final = 10_000
 MAX_ITEMS: Final = 100_000
 #: A run of list items that are short numbers without an exponent, each with its comma.
 _SIMPLE_NUMBERS: Final = re.compile(rb"(?: ?-?[0-9]{1,30}+(?:\.[0-9]{1,30}+)?+,){1,1000}+")
+#: The same for strings without escapes, all in the same quotes.
+_SIMPLE_STRINGS: Final = re.compile(rb"""(?= ?(["']))(?: ?\1[^"'\\]*+\1,){1,1000}+""")
 
 
 class Code(IntEnum):
@@ -206,6 +208,10 @@ def _read_list(text: bytes, at: int, most: int) -> tuple[_List, int]:
         if numbers := _SIMPLE_NUMBERS.match(text, at + 1):
             items += map(float, numbers[0][:-1].split(b","))
             at = numbers.end() - 1
+            continue
+        if strings := _SIMPLE_STRINGS.match(text, at + 1):
+            items += strings[0].split(strings[1])[1::2]
+            at = strings.end() - 1
             continue
         at = past_space(text, at + 1)
         first = text[at : at + 1]
