@@ -16,9 +16,9 @@ __all__ = ["MAX_REPLY_DEPTH", "Document", "Path", "compile_path", "dumps", "sele
 
 def compile_path(text: bytes) -> Path:
     """A JSONPath or legacy path. Raises ReplyError if it is invalid. Unlike in commands, ``$a`` means ``$.a``."""
-    path = path_of(text)
+    path = path_of(text).as_stored
     if path.legacy and text.startswith(b"$"):
-        path = path_of(b"$." + text[1:])
+        path = path_of(b"$." + text[1:]).as_stored
     _ = path.query
     return path
 

@@ -8,12 +8,14 @@ from types import GeneratorType
 from typing import Final, TypeAlias
 
 from ...module import Context, ReplyError
+from ...module.isolation import propagate_outcome
 from ...resp.replies import Reply
-from .access import depth_of, find
+from .access import find
 from .arguments import NO_KEY, root_at
 from .document import Document
 from .editing import replaced
 from .nodes import MAX_DEPTH, MAX_SIZE, MAX_VALUE_DEPTH, Location, Node, Steps, T, finish, size_of
+from .parsing import is_shallow
 from .paths import Path
 from .replies import Elements
 from .results import SKIPPED, Results
@@ -26,10 +28,10 @@ _ATTEMPTS: Final = 3
 Change: TypeAlias = Callable[[Location, Node], tuple[Node | None, Reply]]
 
 
-def for_each(ctx: Context, root: Node, path: Path, answer: Callable[[Node], Reply]) -> Steps[Reply]:
+def for_each(ctx: Context, matches: Matches, answer: Callable[[Node], Reply]) -> Steps[Reply]:
     """An array with the answer for each match. An answer that takes long is given as steps."""
     elements = Elements(ctx.resp3)
-    for match in path.matches(root):
+    for match in matches:
         if match is None:
             yield
         elif isinstance(reply := answer(match[1]), GeneratorType):
@@ -57,10 +59,25 @@ def on_current(ctx: Context, keys: Sequence[bytes], work: Callable[..., Steps[T]
     return finish(work(*roots))
 
 
-def check_depth(level: int, value: Node) -> None:
-    """Refuses an argument that would be nested too deeply inside of ``level`` containers."""
-    if level + MAX_VALUE_DEPTH >= MAX_DEPTH and level + depth_of(value) > MAX_DEPTH:
-        raise ReplyError(f"ERR the document would have more than {MAX_DEPTH} levels of nesting")
+def matches_to_change(ctx: Context, path: Path, root: Node) -> Matches:
+    """A replica changes whatever its primary did."""
+    return path.as_stored.matches(root, limited=False) if ctx.obeying else path.matches(root)
+
+
+def replicate_outcome(ctx: Context, *paths: Path) -> None:
+    """After a write: send the documents instead of the request, if a replica or the AOF could misread a path."""
+    if not ctx.obeying and any(path.parsed.is_extended for path in paths):
+        propagate_outcome(ctx)
+
+
+class TooDeep(ReplyError):
+    """A value would be nested too deeply."""
+
+
+def check_depth(ctx: Context, level: int, value: Node) -> None:
+    """Refuses an argument that would be nested too deeply inside of ``level`` containers. Raises TooDeep."""
+    if not is_shallow(value, (MAX_DEPTH if ctx.obeying else MAX_VALUE_DEPTH) - level):
+        raise TooDeep("ERR recursion limit exceeded")
 
 
 def checked(root: Node) -> Node:
@@ -137,10 +154,11 @@ def update(
             raise ReplyError(NO_KEY)
         changes, results = _Changes(original, kinds, change), collector()
         apply = changes.deepest_first if kinds == b"[" and ".." in path.text else changes.in_order
-        yield from apply(path.matches(original, limited=not ctx.obeying), results)
+        yield from apply(matches_to_change(ctx, path, original), results)
         return changes, (yield from results.reply())
 
     changes, reply = yield from on_current(ctx, (key,), work)
     if changes.changed:
         store(ctx, key, changes.root, ctx.command.name)
+        replicate_outcome(ctx, path)
     return reply

@@ -55,7 +55,7 @@ def _insert(ctx: Context, words: list[bytes], index: int | None, texts: list[byt
         position = length if index is None else index if index >= 0 else length + index
         if not 0 <= position <= length:
             raise ReplyError("ERR index out of bounds")
-        check_depth(len(location), elements)
+        check_depth(ctx, len(location), elements)
         return extended(node, position, elements), length + len(texts)
 
     collector = usual(ctx, path, _NO_ARRAY, path.original if index is None else path.text)
@@ -145,7 +145,7 @@ def arrindex(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     if root is None:
         raise no_path(path.original)
     if not path.legacy:
-        return (yield from for_each(ctx, root, path, lambda node: _index_of(node, sought, *bounds)))
+        return (yield from for_each(ctx, path.matches(root), lambda node: _index_of(node, sought, *bounds)))
     node = yield from first_match(root, path)
     if node[0] != ARRAY:
         raise wrong_value("array", type_name(node))

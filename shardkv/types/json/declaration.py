@@ -14,7 +14,7 @@ from ...resp.replies import Reply
 from .document import Document
 from .nodes import Steps
 
-module = Module("ReJSON", version="8.8.0", category="json", types=[Document])
+module = Module("ReJSON", version="8.10.0", category="json", types=[Document])
 
 READS: Final = key("key", READ)
 CHANGES: Final = key("key", CHANGE)

@@ -7,7 +7,7 @@ from typing import Final, TypeAlias
 from ...module import Context
 from ...resp.replies import Reply
 from . import access
-from .applying import on_current, store, update
+from .applying import matches_to_change, on_current, replicate_outcome, store, update
 from .arguments import optional_path
 from .building import Builder
 from .editing import replaced, without_member
@@ -73,7 +73,7 @@ def delete(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         if original is None:
             return None, 0
         marks: _Marks = {}
-        for match in path.matches(original, limited=not ctx.obeying):
+        for match in matches_to_change(ctx, path, original):
             if match is None:
                 yield
             elif match[0]:
@@ -85,8 +85,13 @@ def delete(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     root, count = yield from on_current(ctx, (key,), work)
     if count and root is None:
         ctx.delete(key, "json.del")
+        replicate_outcome(ctx, path)
+    elif count and root in _CLEARED.values() and not ctx.obeying:  # earlier releases and Redis Stack keep such a key
+        ctx.delete(key, "json.del")
+        ctx.replicate(b"JSON.DEL", key, b"$")
     elif count and root:
         store(ctx, key, root, "json.del")
+        replicate_outcome(ctx, path)
     return count
 
 
@@ -98,4 +103,6 @@ def _clear(location: Location, node: Node) -> tuple[Node | None, bool]:
 
 def clear(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.CLEAR."""
+    if len(words) > 3 and not ctx.obeying:
+        raise ctx.command.arity_error()
     return update(ctx, words[1], optional_path(words), CONTAINERS + NUMBERS, _clear, Count)

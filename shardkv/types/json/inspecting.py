@@ -22,7 +22,7 @@ _HELP: Final = (b"MEMORY <key> [path] - reports memory usage", b"HELP           
 def _lengths(ctx: Context, root: Node | None, path: Path, kind: int) -> Steps[Reply]:
     if root is None:
         raise ReplyError(NO_KEY)
-    return for_each(ctx, root, path, lambda node: access.length(node) if node[0] == kind else None)
+    return for_each(ctx, path.matches(root), lambda node: access.length(node) if node[0] == kind else None)
 
 
 def _first_or_none(root: Node | None, path: Path) -> Steps[Node | None]:
@@ -37,7 +37,7 @@ def type_(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         node = yield from _first_or_none(root, path)
         reply = node and type_name(node)
     else:
-        reply = yield from for_each(ctx, root, path, type_name)
+        reply = yield from for_each(ctx, path.matches(root), type_name)
     return [reply] if ctx.resp3 else reply
 
 
@@ -91,7 +91,9 @@ def objkeys(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         if root is None:
             raise ReplyError(NO_KEY)
         return (
-            yield from for_each(ctx, root, path, lambda node: _names(node, ctx.resp3) if node[0] == OBJECT else None)
+            yield from for_each(
+                ctx, path.matches(root), lambda node: _names(node, ctx.resp3) if node[0] == OBJECT else None
+            )
         )
     node = yield from _first_or_none(root, path)
     if node and node[0] != OBJECT:
@@ -113,4 +115,4 @@ def debug(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         return 0 if path.legacy else []
     if path.legacy:
         return memory_of((yield from first_match(root, path)))
-    return (yield from for_each(ctx, root, path, memory_of))
+    return (yield from for_each(ctx, path.matches(root), memory_of))

@@ -22,7 +22,7 @@ cdef enum:
 
 cdef Py_ssize_t ROOT = slot_offset(Document, b"root")
 cdef Py_ssize_t PAGE = nodes.PAGE, AT_ONCE = nodes.AT_ONCE
-cdef object MAX_VALUE_DEPTH = nodes.MAX_VALUE_DEPTH
+cdef Py_ssize_t MAX_VALUE_DEPTH = nodes.MAX_VALUE_DEPTH
 cdef long long MAX_SIZE = nodes.MAX_SIZE
 cdef object dumps = None, number = None, compacted = None, text_of = None, parse_at_once = None, path_of = None
 
@@ -104,8 +104,11 @@ cdef bytes match_text(Request *request, tuple location):
     return text_of(node) if size_of(node) <= AT_ONCE else None
 
 
-cdef bytes small_value(Word *text):
-    return compacted(text.text[:text.size], MAX_VALUE_DEPTH) if text.size <= PAGE else None
+cdef bytes small_value(Word *text, Py_ssize_t level):
+    """The compact text of a value that may stand inside of ``level`` containers."""
+    if text.size > PAGE or level > MAX_VALUE_DEPTH:
+        return None
+    return compacted(text.text[:text.size], MAX_VALUE_DEPTH - level)
 
 
 cdef int add_reply_match(Lane lane, bytes text, bint legacy) except -1:
@@ -235,7 +238,7 @@ cdef object with_new_member(object root, tuple location, bytes value):
 
 
 cdef bint set_member(Lane lane, Request *request, tuple location) except -1:
-    root, value = root_of(request), small_value(&request.word[3])
+    root, value = root_of(request), small_value(&request.word[3], len(location))
     if root is None or value is None:
         return False
     return stored(lane, request, replace_in_page(root, location, value) or with_new_member(root, location, value))
@@ -256,7 +259,7 @@ cdef object sum_of(bytes old, Word *increment):
     cdef long long first, second
     if integer(&held, &first) and integer(increment, &second):
         return first + second
-    other = small_value(increment)
+    other = small_value(increment, 0)
     if other is None or old[0] not in b"-0123456789" or other[0] not in b"-0123456789":
         return None
     total = PyNumber_Add(number(old), number(other))  # Cython's own addition keeps the sign in -0.0 + 0
@@ -290,7 +293,7 @@ cdef int arrappend(Lane lane, Request *request) except -1:
         return LEFT
     root, location = root_of(request), location_of(&request.word[2])
     for i in range(3, request.count):
-        value = None if root is None or location is None else small_value(&request.word[i])
+        value = None if root is None or location is None else small_value(&request.word[i], len(location) + 1)
         if value is None:
             return LEFT
         root = append_in_page(root, location, value, &length)

@@ -17,7 +17,7 @@ PAGE: Final = 2048
 FANOUT: Final = 32
 #: Bytes of text that are parsed or joined without a pause.
 AT_ONCE: Final = 192 * 1024
-#: Levels of nesting in one argument, as in Redis, and in a whole document.
+#: Levels of nesting that a client can store, as in Redis, and that a snapshot, an AOF or a primary can.
 MAX_VALUE_DEPTH: Final = 127
 MAX_DEPTH: Final = 512
 #: Bytes of a document or a reply.

@@ -12,7 +12,7 @@ from typing import Final
 
 from ...errors import ReplyError
 from ...extensions import is_compiled
-from .access import text_of
+from .access import depth_of, leaves, text_of
 from .building import Builder
 from .codec import INT64, dumps, pattern, rewritten
 from .nodes import ARRAY, AT_ONCE, CONTAINERS, ENCLOSE, MAX_VALUE_DEPTH, NUMBERS, OBJECT, PAGE, STRING, Node, Steps
@@ -56,6 +56,19 @@ def _compact(text: bytes, max_depth: int) -> bytes | None:
     if _compacted and (compact := _compacted(text, max_depth)):
         return compact
     return rewritten(text) if is_ordinary(text, max_depth) else None
+
+
+def is_shallow(node: Node, max_depth: int) -> bool:
+    """Whether a value has at most so many levels of nesting; a scalar has none."""
+    if node[0] not in CONTAINERS:
+        return max_depth >= 0
+    if isinstance(node, bytes):
+        few_brackets = node.count(b"[") + node.count(b"{") <= max_depth
+        return few_brackets or bool(_compacted and _compacted(node, max(0, max_depth))) or depth_of(node) <= max_depth
+    return all(
+        is_shallow(leaf, max_depth) if isinstance(leaf, bytes) else is_shallow(leaf.value, max_depth - 1)
+        for leaf in leaves(node)
+    )
 
 
 def parse_at_once(text: bytes, max_depth: int = MAX_VALUE_DEPTH) -> Node | None:

@@ -2,18 +2,26 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
 from math import isinf
-from typing import Final
+from typing import Final, NamedTuple
 
 from ...errors import ReplyError
 from .codec import INT64, dumps, pattern
-from .filters import Comparison, Filter, Operand, Relative
+from .expressions import Arithmetic, Call, Operand, Relative
+from .filters import Comparison, Condition, Filter, Negation, Test
+from .nodes import T
 from .selectors import Descendants, Keys, Query, Selector, Slice, Wildcard
 
 MAX_LENGTH: Final = 32 * 1024
 MAX_NESTING: Final = 64
 
-_NAME: Final = rb"[-A-Za-z0-9_`~+#%$^/:]+"
+_NAME: Final = rb"[-A-Za-z0-9_`+#%$^/:]+"
+_EARLIER_NAME: Final = rb"[-A-Za-z0-9_`+#%$^/:~]+"
+_FUNCTION: Final = rb"[A-Za-z]\w* *\("
+_WORD_OPERATOR: Final = rb"(?:n?in|subsetof|anyof|noneof|size(?:of)?|empty)\b"
 _INTEGER: Final = rb"-?(?:0|[1-9][0-9]*)"
 _QUOTED: Final = rb"""\"(?:[^"\\]|\\["\\])*+"|'(?:[^'\\]|\\['\\])*+'"""
 
@@ -35,25 +43,38 @@ _EXPECTED: Final = {
 }
 
 
-def parse_path(text: bytes) -> Query:
-    """The query of a path in UTF-8 that starts with ``$``."""
+class Parsed(NamedTuple):
+    """A compiled path."""
+
+    expression: Operand  #: a query, unless the path is a projection
+    is_extended: bool  #: Redis before 8.10 and earlier releases refuse it, or could find other matches
+
+
+def parse_path(text: bytes, *, earlier: bool = False) -> Parsed:
+    """Compile a JSONPath in UTF-8. ``earlier``: by the grammar of Redis before 8.10."""
     if len(text) > MAX_LENGTH:
         raise ReplyError(f"ERR the path is longer than {MAX_LENGTH} bytes")
-    parser = _Parser(text)
-    query = Query(parser.selectors([]))
+    parser = _Parser(text, earlier)
+    first = parser.methods(Query(parser.selectors([]))) if parser.take_root() else None
+    expression = parser.expression("operand", first)
     parser.require(rb"\Z", "end")
-    return query
+    return Parsed(expression, parser.is_extended)
 
 
 class _Parser:
     """Recursive descent. Spaces may stand between any two tokens."""
 
-    def __init__(self, text: bytes) -> None:
+    def __init__(self, text: bytes, earlier: bool) -> None:
         self._text = text
-        self._at = 1
+        self._earlier = earlier
+        self.is_extended = False
+        self._at = 0
         self._nesting = 0
         self._furthest = 0
         self._expected: set[str] = set()
+
+    def take_root(self) -> bool:
+        return self._take(rb"\$") is not None
 
     def require(self, source: bytes, label: str = "") -> bytes:
         token = self._take(source, label)
@@ -66,7 +87,7 @@ class _Parser:
             if self._take(rb"\.\.", "descent" if found else label):
                 following = self._after_dot()
                 found += Descendants(following), following
-            elif self._take(rb"\."):
+            elif self._take(rb"\.(?! *%b)" % _FUNCTION):
                 found.append(self._after_dot())
             elif self._take(rb"\["):
                 found.append(self._bracket())
@@ -101,7 +122,7 @@ class _Parser:
         return self._bracket()
 
     def _bare(self, name_label: str = "", wildcard_label: str = "") -> Selector | None:
-        if name := self._take(_NAME, name_label):
+        if name := self._take(_EARLIER_NAME if self._earlier else _NAME, name_label):
             return Keys([b'"%b"' % name])
         return Wildcard() if self._take(rb"\*", wildcard_label) else None
 
@@ -134,37 +155,124 @@ class _Parser:
         step = self._take(b":") and self._take(rb"[1-9][0-9]*", "step")
         return Slice(slice(*(_index(token) if token else None for token in (start, stop, step))))
 
-    def _filter(self) -> Filter:
+    @contextmanager
+    def _nested(self) -> Iterator[None]:
+        outer = self._nesting
+        self._deepen()
+        yield
+        self._nesting = outer
+
+    def _deepen(self) -> None:
         self._nesting += 1
         if self._nesting > MAX_NESTING:
             raise ReplyError(f"ERR the path has more than {MAX_NESTING} levels of filters and parentheses")
-        alternatives = [[self._condition()]]
-        while junction := self._take(rb"&&|\|\|", "junction"):
-            if junction == b"||":
-                alternatives.append([])
-            alternatives[-1].append(self._condition())
-        self._nesting -= 1
+
+    def _take_extension(self, source: bytes) -> bytes | None:
+        """A token that only Redis 8.10 has."""
+        token = None if self._earlier else self._take(source)
+        self.is_extended |= token is not None
+        return token
+
+    def _filter(self) -> Filter:
+        with self._nested():
+            alternatives = [[self._condition()]]
+            while junction := self._take(rb"&&|\|\|", "junction"):
+                if junction == b"||":
+                    alternatives.append([])
+                alternatives[-1].append(self._condition())
         return Filter(alternatives)
 
-    def _condition(self) -> Comparison | Filter:
+    def _condition(self) -> Condition:
+        if negations := self._take_extension(rb"![ !]*"):
+            condition = self._condition()
+            return Negation(condition) if negations.count(b"!") % 2 else condition
+        first = None
         if self._take(rb"\("):
             inner = self._filter()
             self.require(rb"\)")
-            return inner
-        left = self._operand("condition")
-        sign = self._take(rb"[<>]=?|[=!]=|=~", "operator")
-        return Comparison(sign, left, self._operand("operand")) if sign else Comparison(b"", left)
+            if self._earlier or (first := inner.operand) is None:
+                return inner
+        left = self.expression("condition", first)
+        sign = self._take(rb"[<>]=?|[=!]=|=~", "operator") or self._take_extension(_WORD_OPERATOR)
+        self.is_extended |= first is not None and sign is not None
+        if sign:
+            return Comparison(sign, left, self.expression("operand"))
+        self.is_extended |= left == b"false"
+        return Test(b"true" if self._earlier and left == b"false" else left)
 
-    def _operand(self, label: str) -> Operand:
+    def expression(self, label: str, first: Operand | None = None) -> Operand:
+        """A sum of products. ``first``: its first factor, if that has been read."""
+        left, rest = self._product(label, first), []
+        while sign := self._take_extension(rb"[-+]"):
+            rest.append((sign, self._product("operand", None)))
+        return Arithmetic(left, rest) if rest else left
+
+    def _product(self, label: str, first: Operand | None) -> Operand:
+        left, rest = first or self._factor(label), []
+        while sign := self._take_extension(rb"[*/%]"):
+            rest.append((sign, self._factor("operand")))
+        return Arithmetic(left, rest) if rest else left
+
+    def _factor(self, label: str) -> Operand:
+        sign = self._take_extension(rb"-(?![0-9])|\+")
+        if self._take_extension(rb"\("):
+            with self._nested():
+                operand = self.expression(label)
+            self.require(rb"\)")
+        else:
+            operand = self.methods(self._term(label))
+        return Arithmetic(operand, [(b"*", sign.strip(b"+") + b"1")]) if sign else operand
+
+    def methods(self, receiver: Operand) -> Operand:
+        """The receiver with the ``~`` or the calls that follow it."""
+        if self._take_extension(b"~"):
+            return Call(b"keys", receiver)
+        outer = self._nesting
+        while method := self._take_extension(rb"\. *" + _FUNCTION):
+            self._deepen()
+            receiver = Call(method.strip(b". ("), receiver, *self._items(rb"\)", partial(self.expression, "operand")))
+        self._nesting = outer
+        return receiver
+
+    def _term(self, label: str) -> Operand:
         if start := self._take(rb"[@$]"):
-            first = self._bare()
+            is_operator = not self._earlier and self._take(b"(?=%b)" % _WORD_OPERATOR) is not None
+            first = None if is_operator else self._bare()
             selectors = self.selectors([first] if first else [], "selectors")
-            return Relative(selectors) if start == b"@" else Query(selectors)
+            query = Relative(selectors) if start == b"@" else Query(selectors)
+            self.is_extended |= query.location is None
+            # Before 8.10, several matches counted as none.
+            return Call(b"value", query) if self._earlier and query.location is None else query
+        if function := self._take_extension(_FUNCTION):
+            return Call(function.strip(b" ("), *self._items(rb"\)", partial(self._term, "operand")))
+        return self._literal(label)
+
+    def _literal(self, label: str = "operand") -> bytes:
         if digits := self._take(_INTEGER + rb"(?:\.[0-9]+)?"):
             return _number(digits)
         if quoted := self._take(_QUOTED):
             return _string(quoted)
+        if self._take_extension(rb"\["):
+            return b"[%b]" % b",".join(self._items(rb"\]", self._literal))
+        if self._take_extension(rb"\{"):
+            return b"{%b}" % b",".join(map(b":".join, dict(self._items(rb"\}", self._member)).items()))
         return self.require(b"true|false|null", label)
+
+    def _member(self) -> tuple[bytes, bytes]:
+        name = _string(self.require(_QUOTED, "name"))
+        self.require(b":")
+        return name, self._literal()
+
+    def _items(self, end: bytes, item: Callable[[], T]) -> list[T]:
+        """Items between commas, up to a closing bracket."""
+        if self._take(end):
+            return []
+        with self._nested():
+            items = [item()]
+            while self._take(b","):
+                items.append(item())
+        self.require(end)
+        return items
 
 
 def _index(digits: bytes) -> int:

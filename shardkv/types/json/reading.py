@@ -29,7 +29,7 @@ def first_match(root: Node, path: Path, shown: str = "") -> Steps[Node]:
 
 
 def _all_matches(root: Node, path: Path) -> Steps[Node]:
-    matches = path.matches(root)
+    matches = path.results(root)
     if isinstance(matches, tuple) and matches and isinstance(text := matches[0][1], bytes):
         return b"[%b]" % text
     if (array := path.array_at_once(root)) is not None and len(array) <= PAGE:
@@ -44,8 +44,13 @@ def _all_matches(root: Node, path: Path) -> Steps[Node]:
     return (yield from builder.result())
 
 
+def _is_bare(path: Path) -> bool:
+    """Whether the reply is the first match, not an array."""
+    return path.legacy and not path.is_projection
+
+
 def _selected(root: Node, path: Path) -> Steps[Node]:
-    return first_match(root, path) if path.legacy else _all_matches(root, path)
+    return first_match(root, path) if _is_bare(path) else _all_matches(root, path)
 
 
 def _by_path(root: Node, paths: list[Path]) -> Steps[Node]:
@@ -53,7 +58,8 @@ def _by_path(root: Node, paths: list[Path]) -> Steps[Node]:
     builder, legacy = Builder(OBJECT), all(path.legacy for path in paths)
     for path in paths:
         if path.is_valid:
-            found = yield from (first_match(root, path, path.original) if legacy else _all_matches(root, path))
+            bare = legacy and _is_bare(path)
+            found = yield from (first_match(root, path, path.original) if bare else _all_matches(root, path))
             builder.add(found, dumps(path.original))
         yield
     return (yield from builder.result())
@@ -88,7 +94,7 @@ def get(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         replies = []
         for path in paths:
             replies.append(
-                (yield from for_each(ctx, root, path, partial(in_format, form=form))) if path.is_valid else []
+                (yield from for_each(ctx, path.results(root), partial(in_format, form=form))) if path.is_valid else []
             )
         return replies
     if len(paths) == 1 and not (options or paths[0].legacy) and (array := paths[0].array_at_once(root)):
@@ -106,7 +112,7 @@ def mget(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         return [None] * len(roots)
     replies = []
     for root in roots:
-        node = root and (yield from (path.first(root) if path.legacy else _all_matches(root, path)))
+        node = root and (yield from (path.first(root) if _is_bare(path) else _all_matches(root, path)))
         replies.append(node and (yield from as_text(node)))
         yield
     return replies
@@ -118,6 +124,6 @@ def resp(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     if root is None:
         return None
     convert = partial(as_resp, resp3=ctx.resp3, native=False)
-    if path.legacy:
+    if _is_bare(path):
         return (yield from convert((yield from first_match(root, path))))
-    return (yield from for_each(ctx, root, path, convert))
+    return (yield from for_each(ctx, path.results(root), convert))

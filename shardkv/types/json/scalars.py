@@ -30,7 +30,10 @@ def _operand(word: bytes) -> Steps[Node | str]:
 
 def _power(base: float, exponent: float) -> float:
     if isinstance(base, int) and isinstance(exponent, int):
-        return pow(base, exponent % (1 << 32), 2 * INT64)  # Redis takes the exponent as an unsigned 32-bit number
+        exponent %= 1 << 32  # Redis takes it as an unsigned 32-bit number
+        if abs(base) > 1 and exponent > 64:
+            return pow(base, exponent, 2 * INT64) + 2 * INT64  # out of range, with the right low bits
+        return int(base**exponent)
     try:
         return math.pow(base, exponent)
     except (ValueError, OverflowError):
@@ -47,8 +50,10 @@ def _calculate(ctx: Context, words: list[bytes], operation: Callable[[float, flo
         if operand[0] not in NUMBERS:
             raise ReplyError("bad input number")
         result = operation(number(node), number(operand))
-        if isinstance(result, int):
-            result = (result + INT64) % (2 * INT64) - INT64  # integers wrap around, as in Redis
+        if isinstance(result, int) and not -INT64 <= result < INT64:
+            if not ctx.obeying:
+                raise ReplyError("ERR numeric overflow")
+            result = (result + INT64) % (2 * INT64) - INT64  # on earlier releases and Redis Stack it wraps around
         elif not math.isfinite(result):
             raise ReplyError("ERR result is not a number")
         text = dumps(result)

@@ -10,6 +10,7 @@ from . import access, programs
 from .budget import Budget
 from .nodes import ARRAY, CONTAINERS, Key, Location, Node, size_of
 from .programs import Instruction, Program
+from .terms import Term
 
 Match: TypeAlias = tuple[Location, Node]
 #: Matches in order, with None wherever the search may pause.
@@ -24,7 +25,7 @@ class Search(Budget):
     def __init__(self, root: Node, *, limited: bool) -> None:
         super().__init__(size_of(root) if limited else None)
         self.root = root
-        self.constants: dict[Query, Node | None] = {}  #: results of the queries in filters that start at the root
+        self.constants: dict[Query, Term] = {}  #: results of the queries in filters that start at the root
 
 
 class Selector(ABC):

@@ -7,9 +7,10 @@ from typing import Final
 
 from ...errors import SyntaxFault
 from ...module import OK, Context, ReplyError
+from ...module.isolation import propagate_outcome
 from ...resp.replies import Reply
 from .access import children, find
-from .applying import check_depth, checked, on_current, store
+from .applying import TooDeep, check_depth, checked, matches_to_change, on_current, replicate_outcome, store
 from .arguments import json_value, root_at
 from .binary_formats import from_bson
 from .editing import replaced, with_member, without_member
@@ -36,9 +37,9 @@ def _merged(target: Node | None, patch: Node) -> Steps[Node]:
     return target
 
 
-def _added(root: Node, path: Path, value: Node) -> Node | None:
+def _added(ctx: Context, root: Node, path: Path, value: Node) -> Node | None:
     """The root with a new member; None if it exists, or the object for it does not."""
-    location = path.query.location
+    location = (path.as_stored if ctx.obeying else path).query.location
     if location is None:
         raise ReplyError("Err wrong static path")
     if find(root, location) is not None:
@@ -48,7 +49,7 @@ def _added(root: Node, path: Path, value: Node) -> Node | None:
     parent = find(root, location[:-1])
     if parent is None or parent[0] != OBJECT:
         return None
-    check_depth(len(location), value)
+    check_depth(ctx, len(location), value)
     return checked(replaced(root, location[:-1], with_member(parent, location[-1], value)))
 
 
@@ -59,14 +60,14 @@ def _assigned(ctx: Context, original: Node | None, path: Path, value: Node, mode
             raise ReplyError(_ONLY_AT_ROOT)
         return None if mode == "XX" else value
     root = None
-    for match in () if mode == "NX" else path.matches(original, limited=not ctx.obeying):
+    for match in () if mode == "NX" else matches_to_change(ctx, path, original):
         if match is None:
             yield
         elif old := match[1] if root is None else find(root, match[0]):
-            check_depth(len(match[0]), value)
+            check_depth(ctx, len(match[0]), value)
             new = (yield from _merged(old, value)) if mode == "MERGE" else value
             root = checked(replaced(root or original, match[0], new))
-    return root if root or mode == "XX" else _added(original, path, value)
+    return root if root or mode == "XX" else _added(ctx, original, path, value)
 
 
 def _with_options(ctx: Context, text: bytes, options: list[bytes], mode: str) -> Steps[tuple[Node, str]]:
@@ -98,10 +99,14 @@ def _converted(ctx: Context, text: bytes, settings: dict[str, str]) -> Steps[Nod
 def _write(ctx: Context, words: list[bytes], mode: str) -> Steps[Reply]:
     key, path = words[1], path_of(words[2])
     value, mode = yield from _with_options(ctx, words[3], words[4:], mode)
-    root = yield from on_current(ctx, (key,), lambda original: _assigned(ctx, original, path, value, mode))
+    try:
+        root = yield from on_current(ctx, (key,), lambda original: _assigned(ctx, original, path, value, mode))
+    except TooDeep:
+        return None
     if root is None:
         return None
     store(ctx, key, root, ctx.command.name, whole=root is value)
+    replicate_outcome(ctx, path)
     return OK
 
 
@@ -117,7 +122,7 @@ def merge(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 
 def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.MSET."""
-    keys, assignments = words[1::3], []
+    keys, assignments, too_deep = words[1::3], [], []
     for key, word, text in zip_longest(keys, words[2::3], words[3::3]):
         if word is not None and root_at(ctx, key, writing=True) is None and not path_of(word).is_root:
             raise ReplyError(_ONLY_AT_ROOT)
@@ -132,6 +137,9 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
             yield
             try:
                 root = yield from _assigned(ctx, roots[key], path, value, "")
+            except TooDeep:
+                too_deep.append(key)
+                continue
             except ReplyError:
                 # As in Redis, it is no error if an earlier triplet has removed what the path matched.
                 if not (yield from _assigned(ctx, original, path, value, "")):
@@ -142,6 +150,11 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
                 changes.append((key, root, root is value))
         return changes
 
-    for key, root, whole in (yield from on_current(ctx, keys, work)):
+    changes = yield from on_current(ctx, keys, work)
+    for key, root, whole in changes:
         store(ctx, key, root, "json.mset", whole=whole)
-    return OK
+    if changes and too_deep and not ctx.obeying:
+        propagate_outcome(ctx)  # a replica would store those values
+    elif changes:
+        replicate_outcome(ctx, *(path for _, path, _ in assignments if path.is_valid))
+    return OK if len(changes) == len(assignments) else None

@@ -13,6 +13,7 @@ from shardkv.state.modules.stepped_command import SteppedCommand
 from shardkv.testing import check_module
 from shardkv.types.json import module
 from tests.support.engine_client import EngineClient, decode, plain, refused
+from tests.types.json.from_primary import as_from_a_primary
 
 LARGE: dict[str, Any] = {
     "list": [{"n": n, "tags": ["a", []]} for n in range(1500)],
@@ -43,15 +44,15 @@ def test_redis_py_works_in_process() -> None:
 
 
 def test_clients_find_the_module_by_its_name(kv: EngineClient) -> None:
-    assert b"ReJSON\r\n$3\r\nver\r\n:80800" in kv.raw("MODULE", "LIST")
+    assert b"ReJSON\r\n$3\r\nver\r\n:81000" in kv.raw("MODULE", "LIST")
     assert b"ReJSON" in kv.raw("HELLO")
-    assert b"module:name=ReJSON,ver=80800" in kv.raw("INFO")
+    assert b"module:name=ReJSON,ver=81000" in kv.raw("INFO")
 
 
 @pytest.mark.parametrize(
     ("before", "words", "reply", "after"),
     [
-        ('{"a":1,"ab":2}', ["JSON.DEL", "$.*"], 2, "{}"),
+        ('{"a":1,"ab":2}', ["JSON.DEL", "$.*"], 2, None),
         ("[[[1],[2]]]", ["JSON.ARRINSERT", "$..*", "0", "0"], [3, 2, 2, None, None], "[[0,[0,1],[0,2]]]"),
         ("[1,2]", ["JSON.DEL", "$[0,0,-2]"], 1, "[2]"),
         ('{"a":1,"b":2}', ["JSON.DEL", "$[?@==2]"], 1, '{"a":1}'),
@@ -63,7 +64,7 @@ def test_clients_find_the_module_by_its_name(kv: EngineClient) -> None:
     ],
 )
 def test_faults_of_redis_are_not_copied(
-    kv: EngineClient, before: str, words: list[str], reply: object, after: str
+    kv: EngineClient, before: str, words: list[str], reply: object, after: str | None
 ) -> None:
     kv("JSON.SET", "k", "$", before)
     assert kv(words[0], "k", *words[1:]) == reply
@@ -90,10 +91,10 @@ def test_an_error_at_a_later_match_changes_nothing(kv: EngineClient, line: str, 
 @pytest.mark.parametrize("padding", ["", "x" * 3000], ids=["text", "tree"])
 def test_a_document_at_the_limit_of_nesting_stays_usable(kv: EngineClient, padding: str) -> None:
     for level in range(0, 512, 64):
-        kv("JSON.SET", "k", "$" + "[0]" * level, "[" * 64 + f'"{padding}"' + "]" * 64)
-    for words in (("JSON.SET", "k", "$" + "[0]" * 512), ("JSON.ARRAPPEND", "k", "$" + "[0]" * 511)):
-        with refused("ERR the document would have more than 512 levels of nesting"):
-            kv(*words, "[]")
+        as_from_a_primary(kv)("JSON.SET", "k", "$" + "[0]" * level, "[" * 64 + f'"{padding}"' + "]" * 64)
+    assert as_from_a_primary(kv)("JSON.SET", "k", "$" + "[0]" * 512, "[]") is None
+    with refused("ERR recursion limit exceeded"):
+        as_from_a_primary(kv)("JSON.ARRAPPEND", "k", "$" + "[0]" * 511, "[]")
     with refused("ERR the reply would have more than 128 levels of nesting"):
         kv("JSON.RESP", "k")
     kv("RESTORE", "copy", 0, kv("DUMP", "k"))

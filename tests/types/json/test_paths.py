@@ -30,7 +30,7 @@ def test_a_damaged_path_is_evaluated_or_refused_with_its_position(rng: Random) -
             select(document, compile_path(examples.damaged(rng, examples.path(rng))))
         except ReplyError as error:
             errors.append(error.text)
-    assert {error[:17] for error in errors} == {"Error occurred on", "Couldn't parse as"}
+    assert {error[:17] for error in errors} == {"Error occurred on", "Couldn't parse as", "ERR computed/proj"}
 
 
 def random_regex(rng: Random, depth: int) -> str:

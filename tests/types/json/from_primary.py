@@ -1,0 +1,11 @@
+"""Runs requests as those of a primary or an AOF."""
+
+from unittest.mock import patch
+
+
+def as_from_a_primary(kv):
+    def obey(*words):
+        with patch.object(type(kv.engine.context), "obeying", True):
+            return kv(*words)
+
+    return obey
