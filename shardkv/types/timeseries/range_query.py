@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import takewhile
 from typing import Final
 
-from .aggregation import KINDS, TWA
+from .aggregation import FIRST, KINDS, LAST, TWA
 from .arguments import Arguments, refusal, to_float, to_integer
 from .samples import MAX_TIME
 
@@ -94,6 +94,11 @@ class RangeQuery:
         if b"FILTER_BY_TS" in present:
             self._read_times(words[given.find(b"FILTER_BY_TS") :])
         self.simple = not (self.latest or self.times or self.values or self.empty or self.kind == TWA or self.kinds[1:])
+
+    @property
+    def kind_in_order(self) -> int:
+        """``kind`` for an aggregator that gets the samples in the query's order."""
+        return FIRST + LAST - self.kind if self.reverse and self.kind in (FIRST, LAST) else self.kind
 
     def _read_count(self, given: Arguments) -> None:
         for at, word in enumerate(given.upper):

@@ -107,23 +107,38 @@ def _filtered(query: RangeQuery, run: bytes) -> bytes:
     return with_values(run, *query.values) if query.values else run
 
 
+def _usable(query: RangeQuery, run: bytes) -> bytes:
+    """The samples that can stand in for missing ones."""
+    return without_nan(_filtered(query, run))
+
+
+def _before(query: RangeQuery, timeline: Timeline, time: int) -> Sample | None:
+    return timeline.before(time, partial(_usable, query))
+
+
+def _after(query: RangeQuery, timeline: Timeline, time: int) -> Sample | None:
+    return timeline.after(time, partial(_usable, query))
+
+
 def _aggregated(query: RangeQuery, timeline: Timeline, runs: Iterable[bytes]) -> Iterator[bytes]:
-    aggregator = Aggregator(query.kind, query.duration, query.alignment, query.start, query.end)
+    aggregator = Aggregator(query.kind_in_order, query.duration, query.alignment, query.start, query.end)
     weighted = query.kind == TWA
     for run in map(without_nan, runs) if weighted else runs:
         if weighted and run and aggregator.start == NEVER:
             aggregator.open(sample_at(run, 0)[0])
-            aggregator.previous_time, aggregator.previous_value = _neighbor(timeline, aggregator, later=query.reverse)
+            previous = _neighbor(query, timeline, aggregator, later=query.reverse)
+            aggregator.previous_time, aggregator.previous_value = previous
         yield aggregator.feed(run)
     if aggregator.count:
-        following = _neighbor(timeline, aggregator, later=not query.reverse) if weighted else ()
+        following = _neighbor(query, timeline, aggregator, later=not query.reverse) if weighted else ()
         yield SAMPLE.pack(aggregator.start, aggregator.result(*following))
 
 
-def _neighbor(timeline: Timeline, bucket: Aggregator, *, later: bool) -> Sample:
+def _neighbor(query: RangeQuery, timeline: Timeline, bucket: Aggregator, *, later: bool) -> Sample:
     """The nearest sample on one side of that part of the open bucket which is within the range."""
-    found = timeline.after(min(bucket.end, bucket.high)) if later else timeline.before(max(bucket.start, bucket.low))
-    return found or (NEVER, 0.0)
+    if later:
+        return _after(query, timeline, min(bucket.end, bucket.high)) or (NEVER, 0.0)
+    return _before(query, timeline, max(bucket.start, bucket.low)) or (NEVER, 0.0)
 
 
 class _Gaps:
@@ -145,20 +160,21 @@ class _Gaps:
             yield run
 
     def filled(self, runs: Iterable[bytes]) -> Iterator[bytes]:
-        """Gaps lie between two samples; for TWA those may be outside of the range."""
-        previous = math.nan
+        """Gaps lie between two samples, which may be outside of the range."""
+        reverse, earlier = self._query.reverse, _before(self._query, self._timeline, self._query.start)
+        previous = before_range = earlier[1] if earlier else math.nan
         for run in runs:
             done = 0
             for index, (time, value) in enumerate(unpack(run)):
                 number = self._number(time)
                 if self._next is not None and number != self._next:
                     yield run[done : index * WIDTH]
-                    yield from self._gap(self._next, number, previous)
+                    yield from self._gap(self._next, number, value if reverse else previous)
                     done = index * WIDTH
                 self._next, previous = number + self._step, value
             yield run[done:]
         if self._next is not None and self._final is not None and self._query.start <= self._query.end:
-            yield from self._gap(self._next, self._final + self._step, previous)
+            yield from self._gap(self._next, self._final + self._step, before_range if reverse else previous)
 
     def _number(self, time: int) -> int:
         return (time - self._query.alignment) // self._query.duration
@@ -167,14 +183,15 @@ class _Gaps:
         return max(number * self._query.duration + self._query.alignment, 0)
 
     def _outer_buckets(self) -> list[int | None]:
-        """The buckets at the two ends of the range, where their values can be interpolated."""
+        """The buckets at the two ends of the range, where a sample lies beyond."""
         query, timeline = self._query, self._timeline
         return [
-            self._number(query.start) if TWA in query.kinds and timeline.before(query.start) else None,
-            self._number(query.end) if TWA in query.kinds and timeline.after(query.end) else None,
+            self._number(query.start) if _before(query, timeline, query.start) else None,
+            self._number(query.end) if _after(query, timeline, query.end) else None,
         ]
 
     def _gap(self, first: int, stop: int, previous: float) -> Iterator[bytes]:
+        """``previous``: the last value before the gap in time."""
         query = self._query
         numbers = range(first, stop, self._step)[: min(query.count or MAX_TIME, EmptyBuckets.MOST + 1)]
         self._added.add(len(numbers))
@@ -185,8 +202,8 @@ class _Gaps:
 
     def _interpolated(self, numbers: range) -> Iterator[Sample]:
         query = self._query
-        early = self._timeline.before(max(self._start(min(numbers)), query.start))
-        late = self._timeline.after(min(self._start(max(numbers) + 1) - 1, query.end))
+        early = _before(query, self._timeline, max(self._start(min(numbers)), query.start))
+        late = _after(query, self._timeline, min(self._start(max(numbers) + 1) - 1, query.end))
         for number in numbers:
             start, value = self._start(number), math.nan
             if early and late:

@@ -16,6 +16,7 @@ from .arguments import refusal, wrong_arity
 from .chunks import Chunk
 from .compaction import open_bucket
 from .declaration import module
+from .options import SeriesOptions
 from .range_query import RangeQuery
 from .ranges import as_array_in_steps, evaluate
 from .samples import SAMPLE, render
@@ -101,7 +102,7 @@ def ts_info(ctx: Context, words: list[bytes]) -> Reply:
         chunkCount=len(timeline.chunks),
         chunkSize=timeline.chunk_size,
         chunkType=Simple("compressed" if timeline.tail.compressed else "uncompressed"),
-        duplicatePolicy=Simple(series.policy) or None,
+        duplicatePolicy=Simple(series.policy or ctx.options(SeriesOptions).ts_duplicate_policy),
         labels=Named(series.labels),
         sourceKey=None if source_of(ctx, key, series) is None else series.source,
         rules=rules if ctx.resp3 else [[name, *rule] for name, rule in rules.items()],

@@ -37,7 +37,7 @@ def short_range(query, timeline, Py_ssize_t most):
     if query.reverse:
         run = reverse(run)
     if query.kind and run:
-        run = aggregated(Aggregator(query.kind, query.duration, query.alignment), run)
+        run = aggregated(Aggregator(query.kind_in_order, query.duration, query.alignment), run)
     return first_of(run, min(count_of(run), <int64_t>query.count)) if query.count else run
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
+from collections.abc import Callable
 from operator import attrgetter
 from typing import Final
 
@@ -54,19 +55,19 @@ class Timeline:
         """The chunks that may hold samples from ``start`` to ``end``."""
         return self.chunks[self._span(start, end)]
 
-    def before(self, time: int) -> Sample | None:
-        """The last sample before ``time`` that is within the retention period and not NaN."""
+    def before(self, time: int, keep: Callable[[bytes], bytes] = without_nan) -> Sample | None:
+        """The last sample before ``time`` that is within the retention period, and that ``keep`` leaves in a run."""
         span = self._span(self.horizon, time - 1)
         for index in reversed(range(span.start, span.stop)):
-            if run := without_nan(self.chunks[index].between(self.horizon, time - 1)):
+            if run := keep(self.chunks[index].between(self.horizon, time - 1)):
                 return sample_at(run, -WIDTH)
         return None
 
-    def after(self, time: int) -> Sample | None:
-        """The first sample after ``time`` that is within the retention period and not NaN."""
+    def after(self, time: int, keep: Callable[[bytes], bytes] = without_nan) -> Sample | None:
+        """The first sample after ``time`` that is within the retention period, and that ``keep`` leaves in a run."""
         start = max(time + 1, self.horizon)
         for index in range(self._span(start, MAX_TIME).start, len(self.chunks)):
-            if run := without_nan(self.chunks[index].between(start, MAX_TIME)):
+            if run := keep(self.chunks[index].between(start, MAX_TIME)):
                 return sample_at(run, 0)
         return None
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from tests.support.engine_client import EngineClient
@@ -19,3 +20,8 @@ def samples(client: EngineClient, requests: str) -> dict[int, float]:
 def info(client: EngineClient, key: str) -> dict[str, Any]:
     reply = client("TS.INFO", key)
     return dict(zip(reply[::2], reply[1::2], strict=True))
+
+
+def with_default_policy(info: bytes) -> bytes:
+    """A recorded TS.INFO as Redis 8 gives it, which names the default duplicate policy."""
+    return re.sub(rb"(?<=\+duplicatePolicy\r\n)(\$-1|_)", b"+block", info)

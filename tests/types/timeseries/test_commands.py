@@ -61,6 +61,7 @@ def test_the_stream_is_independent_of_options_and_clock(client: EngineClient) ->
     replica.wait(12345)
     for words in stream:
         replica(*words)
+    ask(client, "CONFIG SET ts-duplicate-policy block")  # TS.INFO names it for a series that has none
     assert sorted(replica("KEYS", "*")) == sorted(client("KEYS", "*"))
     for key in client("KEYS", "*"):
         assert replica("DUMP", key) == client("DUMP", key)

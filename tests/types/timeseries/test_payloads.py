@@ -14,7 +14,7 @@ from shardkv.types.timeseries.payload import write
 from shardkv.types.timeseries.samples import pack
 from tests.support.engine_client import EngineClient
 from tests.support.recordings import Scenario, load, to_bytes
-from tests.types.timeseries.asking import ask
+from tests.types.timeseries.asking import ask, with_default_policy
 
 PAYLOADS = load(Path(__file__).with_name("payloads.jsonl.gz"))
 
@@ -44,7 +44,9 @@ def test_a_payload_of_redis_is_restored_and_written_alike(sample: Scenario) -> N
     assert restored("DUMP", sample["key"]) == written
     if not sample["name"].startswith("uncompressed"):  # there, Redis leaves uninitialized memory behind the samples
         assert written == payload
-    assert [restored.raw(*words) for words in to_bytes(sample["reads"])] == to_bytes(sample["replies"])
+    assert [restored.raw(*words) for words in to_bytes(sample["reads"])] == list(
+        map(with_default_policy, to_bytes(sample["replies"]))
+    )
 
 
 @pytest.mark.parametrize("last", ["40 1", "40 nan", "44 nan"])

@@ -2,11 +2,34 @@
 
 from __future__ import annotations
 
+from operator import itemgetter
 from pathlib import Path
 
+from tests.support.engine_client import decode
 from tests.support.recordings import Difference, check
+from tests.types.timeseries.asking import with_default_policy
+
+
+def _adds_one_later_bucket(want: bytes, have: bytes) -> bool:
+    return sorted(decode(have), key=itemgetter(0))[:-1] == sorted(decode(want), key=itemgetter(0))
+
 
 KNOWN = (
+    Difference(
+        "the default duplicate policy is named, as in Redis 8",
+        request="TS.INFO",
+        accept=lambda want, have: have == with_default_policy(want),
+    ),
+    Difference(
+        "EMPTY fills the end of a range that a sample lies beyond, as in Redis 8.10",
+        request=r"TS.(REV)?RANGE t (1005 1150|1003 1207) .*EMPTY",
+        accept=_adds_one_later_bucket,
+    ),
+    Difference(
+        "first and last follow the timestamps, as in Redis 8.10; test_range_order.py has the values",
+        "revrange (first|last)$|last over empty buckets$",
+        r"TS.REVRANGE .*AGGREGATION (first|last)|TS.RANGE t 20 \d0 AGGREGATION last 10 EMPTY",
+    ),
     Difference("NaN is a value, as in Redis 8.6", "(?i)value -?nan$"),
     Difference("several aggregations are allowed, as in Redis 8.8", request=".* AGGREGATION avg,max"),
     Difference("a value with trailing characters is refused, as in Redis 8", r"""value (0x10|1,5|1_0|"1 "|'1\\0')$"""),
@@ -28,7 +51,7 @@ KNOWN = (
     Difference(
         "Redis sums samples that the filter excludes; its TS.RANGE gives 5.5 too",
         "revrange all FILTER_BY_VALUE 0 5 AGGREGATION",
-        accept=lambda want, have: have == want.replace(b"-1", b"5.5"),
+        accept=lambda want, have: have == (right := want.replace(b"-1", b"5.5")) or _adds_one_later_bucket(right, have),
     ),
 )
 
