@@ -38,7 +38,7 @@ def test_lmovem_moves_in_the_order_asked_for(
 
 def test_blmovem_exactly_waits_for_enough(kv: EngineClient) -> None:
     worker, ends = kv.other(), ("a", "b", "LEFT", "RIGHT")
-    assert kv("LMOVEM", *ends, "COUNT", 2, "BULK") == []
+    assert kv("LMOVEM", *ends, "COUNT", 2, "BULK") is None
     worker.send("BLMOVEM", *ends, 0, "EXACTLY", 2, "BULK")
     kv("RPUSH", "a", 1)
     assert (worker.taken(), kv("LMOVEM", *ends, "EXACTLY", 2, "BULK"), kv("EXISTS", "b")) == (b"", None, 0)
@@ -68,6 +68,10 @@ def test_himport_replaces_keys_with_the_fields_of_its_connection(kv: EngineClien
         kv("HIMPORT", "PREPARE", name, "name", "age")
     kv("HIMPORT", "SET", "h", "u", "ann", 30)
     assert (kv("HGETALL", "h"), kv("TTL", "h")) == (["name", "ann", "age", "30"], -1)
+    kv("RPUSH", "jobs", "first")
+    with refused("WRONGTYPE Operation against a key holding the wrong kind of value"):
+        kv("HIMPORT", "SET", "jobs", "u", "ann", 30)
+    assert kv("LRANGE", "jobs", 0, -1) == ["first"]
     with refused("ERR no such fieldset"):
         kv.other()("HIMPORT", "SET", "h", "u", "bob", 40)
     with refused("ERR value count does not match fieldset field count"):

@@ -74,6 +74,9 @@ def test_a_proxy_forwards_himport_and_blmovem(nodes: list[Node]) -> None:
         client.must("CONFIG", "SET", "cluster-proxy", "yes")
         client.must("HIMPORT", "PREPARE", "user", "name")
         assert client.pipeline([("HIMPORT", "SET", f"{{a}}{n}", "user", n) for n in range(2)]) == ["OK", "OK"]
+        client.must("SET", "{a}text", "kept")
+        assert client("HIMPORT", "SET", "{a}text", "user", 1).code == "WRONGTYPE"
+        assert client("GET", "{a}text") == b"kept"
         assert client("HGETALL", "{a}1") == [b"name", b"1"]
         client.must("RPUSH", "{a}from", 1, 2)
         assert client.raw("BLMOVEM", "{a}from", "{a}to", "LEFT", "LEFT", 0.01, "EXACTLY", 3, "BULK") == b"*-1\r\n"

@@ -10,7 +10,7 @@ from ...config import Config
 from ...declaration.flags import Flags, KeyUse
 from ...declaration.grammar import key, value
 from ...declaration.spec import TABLE, command, container
-from ...errors import ReplyError
+from ...errors import ReplyError, WrongType
 from ...persist.rdb.payload import dump
 from ...resp.replies import OK, Simple
 from ...state.context import Context
@@ -21,6 +21,11 @@ from .expired_fields import touch_fields
 _subcommand: Final = partial(command, group="hash", since="8.10.0")
 _FIELDSET: Final = value("fieldset-name")
 _ALL_SHARDS: Final = ("request_policy:all_shards",)
+_REPLACE_HASH: Final = b"""local kind = redis.call('TYPE', KEYS[1]).ok
+if kind ~= 'none' and kind ~= 'hash' then
+  return redis.error_reply('WRONGTYPE Operation against a key holding the wrong kind of value')
+end
+return redis.pcall('RESTORE', KEYS[1], 0, ARGV[1], 'REPLACE')"""
 
 container("HIMPORT", group="hash", since="8.10.0", doc="A container for commands that load hashes with equal fields.")
 TABLE["himport"].categories |= {"hash"}
@@ -37,10 +42,10 @@ def _pairs(session: Session, fieldset: bytes, values: Sequence[bytes]) -> list[b
     return pairs
 
 
-def as_restore(session: Session, words: list[bytes], config: Config) -> list[bytes]:
+def as_script(session: Session, words: list[bytes], config: Config) -> list[bytes]:
     """HIMPORT SET for another node, which does not have this connection's fieldsets. Raises ReplyError."""
     made = HashValue.of(_pairs(session, words[3], words[4:]), config)
-    return [b"RESTORE", words[2], b"0", dump(made, config), b"REPLACE"]
+    return [b"EVAL", _REPLACE_HASH, b"1", words[2], dump(made, config)]
 
 
 def _memory(fieldset: bytes, fields: tuple[bytes, ...]) -> int:
@@ -75,9 +80,11 @@ def himport_prepare(ctx: Context, fieldset: bytes, *fields: bytes) -> Simple:
     complexity="O(N) for N fields",
 )
 def himport_set(ctx: Context, name: bytes, fieldset: bytes, *values: bytes) -> Simple:
-    """Replaces a key with a hash that has the fields of a fieldset and these values."""
+    """Creates or replaces a hash, with the fields of a fieldset and these values."""
     pairs = _pairs(ctx.session, fieldset, values)
-    if ctx.peek(name) is not None:
+    if (held := ctx.peek(name)) is not None:
+        if not isinstance(held, HashValue):
+            raise WrongType
         ctx.replicate(b"DEL", name)
     ctx.store(name, HashValue.of(pairs, ctx.config))
     touch_fields(ctx, name, "hset", pairs[::2])

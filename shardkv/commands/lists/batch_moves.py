@@ -82,7 +82,7 @@ def lmovem(ctx: Context, words: list[bytes]) -> Any:
     """Moves up to (COUNT) or exactly (EXACTLY) a number of elements from one list to another and returns them. OBO
     pushes them one by one, BULK keeps their order."""
     move = _Move(words, words[5:])
-    return move.attempt(ctx) or (NullArray if move.exactly else [])
+    return move.attempt(ctx) or NullArray
 
 
 @command(

@@ -14,7 +14,7 @@ from ...cluster.proxy.remote_requests import Plan
 from ...cluster.proxy.scan import scan
 from ...cluster.proxy.transactions import transaction, watch, watched_transaction
 from ...cluster.proxy.waiting import POPS, Timeout, at_the_owner, first_of
-from ...commands.hashes.importing import as_restore
+from ...commands.hashes.importing import as_script
 from ...commands.keys.blocking import deadline_of
 from ...commands.keys.scan import options_of, parse_cursor
 from ...declaration.flags import Flags
@@ -72,7 +72,7 @@ class Planner:
         if name == "watch":
             return watch(keys, self.view, watched)
         if name == "himport|set":
-            words = as_restore(session, words, self._ctx.config)
+            words = as_script(session, words, self._ctx.config)
         repeatable = bool(command.flags & Flags.READONLY) and not command.runs_script
         if command.flags & Flags.BLOCKING:
             timeout = Timeout(name, words, self._ctx.time.stopwatch)
