@@ -18,7 +18,9 @@ def linked_keys(value: Any) -> Collection[bytes]:
 
 def require_linked_keys(ctx: Context, key: bytes, value: Any) -> None:
     """Raises TRYAGAIN if a key that the value refers to may be on the other side of a key-by-key migration."""
-    slot, sharding = key_slot(key), ctx.sharding
-    is_open = slot in sharding.exported or slot in sharding.imported
-    if is_open and not ctx.obeying and any(ctx.peek(name) is None for name in linked_keys(value)):
+    sharding = ctx.sharding
+    if not (sharding.exported or sharding.imported) or ctx.obeying:
+        return
+    is_open = (slot := key_slot(key)) in sharding.exported or slot in sharding.imported
+    if is_open and any(ctx.peek(name) is None for name in linked_keys(value)):
         raise ReplyError("TRYAGAIN Multiple keys request during rehashing of slot")

@@ -15,7 +15,7 @@ from tests.support.replication import replication
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
 
-from .workload import DEFINITIONS, FAR, KINDS, QUERIES, TAGS, Workload
+from .workload import DEFINITIONS, FAR, KINDS, QUERIES, RULE, TAGS, Workload
 
 #: Seconds for anything that the cluster has to do by itself.
 PATIENCE = 60
@@ -97,15 +97,19 @@ class Run:
 
     # ---- writes
 
-    def churn(self, batches, tags=TAGS, *, open_slot=False):
+    def churn(self, batches, tags=TAGS, *, replaces=True, open_slot=False):
         """Random batches of writes. In an ``open_slot`` they come singly, since scripts and transactions may fail
-        halfway there, and keep their keys, since a suspended compaction rule cannot catch up without its source."""
+        halfway there."""
         for _ in range(batches):
             tag, mode = self.rng.choice(tags), "plain" if open_slot else self.rng.choice(MODES)
-            batch = [words for _ in range(4) for words in self.workload.write(tag, replaces=not open_slot)]
+            batch = [words for _ in range(4) for words in self.workload.write(tag, replaces=replaces)]
             for requests in _units(batch, mode, tag):
                 self._write(requests, tag, may_be_refused=open_slot)
             self.writes += len(batch)
+
+    def add_rule(self, tag):
+        """Make sure that the slot of a tag has a compaction rule."""
+        self._write([["MULTI"], *self.workload.requests(RULE, f"series:{{{tag}}}:0"), ["EXEC"]], tag)
 
     def define(self, template=None):
         """Change an index or a dictionary through any primary."""
@@ -113,7 +117,7 @@ class Run:
         got = self.client(self.entry or self.rng.choice(self.primaries))(*words)
         assert got == decode(self.model.raw(*words)), words
 
-    def _write(self, requests, tag, *, may_be_refused):
+    def _write(self, requests, tag, *, may_be_refused=False):
         replies = []
         wait_for(lambda: replies.append(self._try(requests, tag)) or replies[-1], PATIENCE, f"a node takes {requests}")
         if not (may_be_refused and _code(replies[-1]) == "TRYAGAIN"):

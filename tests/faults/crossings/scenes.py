@@ -59,19 +59,20 @@ def _state(source):
     return job[job.index("state") + 1]
 
 
-def _begin_migration(run):
+def _begin_migration(run, *, replaces=True):
     """An atomic migration that is held before its handover, with writes to its slot."""
     tag, slot, source, target = _choose_move(run)
+    run.add_rule(tag)
     source.request("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
     source.request("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", target.id)
     wait_for(lambda: _state(source) == "streaming", PATIENCE)
-    run.churn(30, [tag])
+    run.churn(20, [tag], replaces=replaces)
     return tag, source, target
 
 
 def _end_migration(run, tag, source, result):
     source.request("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
-    run.churn(5, [tag])
+    run.churn(5, [tag], replaces=False)
     wait_for(lambda: _state(source) == result, PATIENCE, f"the migration ends with {result}")
 
 
@@ -120,9 +121,10 @@ def primary_crashes(run):
 
 
 @scene
-def atomic_migration(run):
-    """Keys and definitions change while a slot moves."""
-    tag, source, _ = _begin_migration(run)
+def atomic_migration(run, *, replaces=False):
+    """Keys and definitions change while a slot moves. A key that is replaced is sent again, which would hide a missed
+    change."""
+    tag, source, _ = _begin_migration(run, replaces=replaces)
     run.define()
     _end_migration(run, tag, source, "success")
 
@@ -151,12 +153,13 @@ def migration_loses_its_source(run):
 def migration_key_by_key(run):
     """MIGRATE moves the keys in random order, with writes in between."""
     tag, slot, source, target = _choose_move(run)
+    run.add_rule(tag)
     target.request("CLUSTER", "SETSLOT", slot, "IMPORTING", source.id)
     source.request("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id)
     while keys := sorted(source.request("CLUSTER", "GETKEYSINSLOT", slot, 999)):
         some = run.rng.sample(keys, min(len(keys), 4))
         source.request("MIGRATE", target.host, target.port, "", 0, 1000 * PATIENCE, "KEYS", *some)
-        run.churn(4, [tag], open_slot=True)
+        run.churn(4, [tag], replaces=False, open_slot=True)  # a suspended rule needs its source to catch up
     for node in (target, source):
         node.request("CLUSTER", "SETSLOT", slot, "NODE", target.id)
 
@@ -208,7 +211,7 @@ def proxy(run):
     """One node takes all requests, while a slot moves and a shard fails over."""
     run.entry = run.rng.choice(run.primaries)
     run.entry.config["cluster-proxy"] = "yes"
-    atomic_migration(run)
+    atomic_migration(run, replaces=True)
     run.settle()
     planned_failover(run)
     run.entry.config["cluster-proxy"], run.entry = "no", None
@@ -221,7 +224,7 @@ def quorum(run):
         node.config["durability"] = "quorum"
     for node in run.primaries:
         wait_for(lambda node=node: _info(node, "replication").get("durability_state") == "agreed", PATIENCE)
-    atomic_migration(run)
+    atomic_migration(run, replaces=True)
     run.settle()
     planned_failover(run)
     run.settle()

@@ -24,6 +24,10 @@ class Kind:
     reads: tuple[str, ...] = ()
 
 
+RULE = (
+    "DEL $k $k:sums; TS.CREATE $k DUPLICATE_POLICY LAST LABELS all yes; TS.CREATE $k:sums LABELS all yes; "
+    "TS.CREATERULE $k $k:sums AGGREGATION sum 50"
+)
 KINDS = {
     "string": Kind(("SET $k $n", "APPEND $k $w", "INCRBY $k $n", "SETRANGE $k 1020 $w", "MSET $k $w $o $v")),
     "bits": Kind(("SETBIT $k $n 1", "BITOP OR $o $k $o")),
@@ -53,12 +57,7 @@ KINDS = {
     ),
     "series": Kind(
         ("TS.MADD $k $t $n", "TS.MADD $k $t $n $o $t 1", "TS.MADD $k $late $n", "TS.DEL $k $late $t"),
-        (
-            "DEL $k $k:sums; TS.CREATE $k DUPLICATE_POLICY LAST LABELS all yes; TS.CREATE $k:sums LABELS all yes; "
-            "TS.CREATERULE $k $k:sums AGGREGATION sum 50",
-        )
-        * 8
-        + ("RENAME $k:sums $o:sums", "DEL $k:sums", "TS.DELETERULE $k $k:sums"),
+        (*[RULE] * 8, "RENAME $k:sums $o:sums", "DEL $k:sums", "TS.DELETERULE $k $k:sums"),
         reads=("TS.GET $k LATEST",),
     ),
     "bloom": Kind(("BF.MADD $k $w $n",)),
