@@ -12,6 +12,7 @@ from tests.wire.test_cluster_addresses import OPTIONS, cluster_of, start_anew
 pytestmark = pytest.mark.wire
 
 
+@pytest.mark.extended
 def test_a_primary_and_a_replica_of_that_version_are_found_at_their_new_ports() -> None:
     kinds = [ReleasedNode, Node, Node, Node, ReleasedNode, Node]  # the last three are the replicas of the first
     nodes = [kind(**OPTIONS) for kind in kinds]

@@ -118,6 +118,7 @@ def test_redis_cli_follows_redirections(cluster_nodes: Start) -> None:
     assert any(re.search(r"MOVED \d+ 127\.0\.0\.1:\d+", error) for error in errors)
 
 
+@pytest.mark.extended
 def test_redis_py_writes_and_reads_100000_keys(cluster_nodes: Start) -> None:
     """RedisCluster of redis-py, with its defaults: RESP3 and its own view of the slots."""
     nodes = cluster_nodes(3, cluster_node_timeout=NODE_TIMEOUT_MS)

@@ -87,6 +87,7 @@ def test_six_nodes_on_new_ports_are_a_cluster_again_and_no_key_is_lost() -> None
 
 
 @pytest.mark.skipif(bool(why_not()), reason=why_not())
+@pytest.mark.extended
 def test_six_containers_with_new_addresses_are_a_cluster_again_and_no_key_is_lost() -> None:
     """The name of the service is all that stays."""
     with Containers(6) as hosts, hosts.reach():
@@ -112,6 +113,7 @@ def state_at(host: str, port: int) -> str:
     return str(facts[0].partition(":")[2])
 
 
+@pytest.mark.extended
 def test_a_launcher_whose_host_has_another_address_brings_its_nodes_together(tmp_path: Path) -> None:
     first = free_run_of_ports(6)
     words = [sys.executable, "-m", "shardkv_cli.local"]

@@ -164,6 +164,7 @@ def test_no_answered_write_is_lost(world: World, story: Story) -> None:
 
 
 @pytest.mark.skipif(bool(why_not()), reason=why_not())
+@pytest.mark.extended
 def test_a_primary_that_is_cut_off_with_a_client_loses_nothing_either() -> None:
     with Network() as network, World(Node, network, durability="quorum") as world:
         load, _, _ = tell(world, cut_a_primary_off)

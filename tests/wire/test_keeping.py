@@ -110,6 +110,7 @@ def foreseen(*words: object) -> dict[str, Any]:
     return document
 
 
+@pytest.mark.extended
 def test_a_spare_takes_the_place_of_a_node_that_is_gone_and_no_key_is_lost(up: Up, tmp_path: Path) -> None:
     base = free_run_of_ports(7)
     told = up("--spares", 1, "--keep", "--port", base, "--dir", tmp_path, "--gone-after", 1, "--pause", 0.3)
@@ -180,6 +181,7 @@ def held_by(node: ClusterServer) -> int:
     return sum(last + 1 - first for first, last in node.line().slots)
 
 
+@pytest.mark.extended
 def test_a_hot_shard_gives_slots_away_and_of_two_keepers_one_acts(up: Up) -> None:
     with Cluster(3, 1, cluster_slot_stats_enabled="yes", cluster_node_timeout=10_000) as cluster:
         hot, seed = cluster.nodes[0], f"127.0.0.1:{cluster.nodes[1].port}"
@@ -249,6 +251,7 @@ def test_what_cannot_be_is_said_in_one_line(tmp_path: Path) -> None:
     assert not folder.exists()
 
 
+@pytest.mark.extended
 def test_two_hosts_make_a_cluster_and_one_alone_does_not(up: Up, tmp_path: Path) -> None:
     base = free_run_of_ports(3)
     first = ("--hosts", 2, "--port", base, "--dir", tmp_path / "one", "--host", "127.0.0.1")

@@ -30,6 +30,14 @@ def blocks(page: str, kind: str) -> list[str]:
     return [code for found, code in BLOCK.findall((ROOT / page).read_text()) if found == kind]
 
 
+#: Most pages start a cluster, which takes seconds.
+SHELL_PAGES = [
+    pytest.param(page, marks=() if page == "README.md" else pytest.mark.extended)
+    for page in PAGES
+    if blocks(page, "sh")
+]
+
+
 def run(words: list[str], code: str, folder: Path) -> str:
     """Run code as a reader would, and end whatever it leaves running."""
     first = free_run_of_ports(10)
@@ -56,7 +64,7 @@ def run(words: list[str], code: str, folder: Path) -> str:
     return said
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if blocks(page, "sh")])
+@pytest.mark.parametrize("page", SHELL_PAGES)
 def test_what_a_page_says_to_type_works(page: str, tmp_path: Path) -> None:
     # What runs in the background must not hold the output open.
     script = "\n".join(blocks(page, "sh"))

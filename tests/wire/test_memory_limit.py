@@ -33,7 +33,7 @@ def stats(client: Client) -> dict[str, str]:
     return replication(client, "stats") | replication(client, "memory")
 
 
-@pytest.mark.parametrize("kind", [Node, Redis], ids=["shardkv", "redis"])
+@pytest.mark.parametrize("kind", [Node, pytest.param(Redis, marks=pytest.mark.extended)], ids=["shardkv", "redis"])
 def test_a_replica_deletes_what_its_primary_evicts(kind: type[Server]) -> None:
     with Node(**LIMITED) as primary, kind(**LIMITED) as replica, primary.client() as one, replica.client() as two:
         link_to(primary, two)

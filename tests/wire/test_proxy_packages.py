@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 from shardkv_testing.cluster import Cluster, ClusterServer
 
-pytestmark = pytest.mark.wire
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 #: What a round of work may take on a busy machine, a failover included.
 ROUND_SECONDS = 90

@@ -311,6 +311,7 @@ def job_goes_on(node: Node) -> bool:
 
 
 @pytest.mark.parametrize(("rounds", "keys"), [(1, 20_000), pytest.param(8, 200_000, marks=pytest.mark.long)])
+@pytest.mark.extended
 def test_a_reshard_by_shardkv_admin_may_be_killed_at_any_moment(cluster_nodes: Start, rounds: int, keys: int) -> None:
     """The admin, the source, the target: no key is lost, no slot is open, and the same command goes on."""
     seed = secrets.randbits(32)
