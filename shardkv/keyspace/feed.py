@@ -15,10 +15,11 @@ from .prefixes import Prefixes
 class ChangeFeed:
     """The changed keys of all databases of an engine. ``wake`` is called when the first key is recorded."""
 
-    __slots__ = ("_pending", "_tables", "prefixes", "types", "wake")
+    __slots__ = ("_exact", "_pending", "_tables", "prefixes", "types", "wake")
 
     def __init__(self) -> None:
         self._tables: list[Prefixes] = []
+        self._exact = True  #: only followed keys have one of ``prefixes``
         self.prefixes: tuple[bytes, ...] = ()  #: a key without one of these need not be passed to ``changed``
         self.types: frozenset[type] = frozenset()  #: keys are recorded when a value of such a type is stored
         self._pending: OrderedDict[tuple[int, bytes], None] = OrderedDict()  #: in the order of their last change
@@ -30,13 +31,14 @@ class ChangeFeed:
     def follow(self, tables: Iterable[Prefixes]) -> None:
         """Record every change of the keys that these cover. Call it again when one of them has changed."""
         self._tables = [table for table in tables if table.sieve]
+        self._exact = all(table.is_few for table in self._tables)
         self.prefixes = tuple(dict.fromkeys(prefix for table in self._tables for prefix in table.sieve))
 
     def changed(self, db: int, key: bytes) -> None:
         """Record a key if its prefix is followed."""
         if key.startswith(self.prefixes):
             for table in self._tables:
-                if table.covers(key):
+                if self._exact or table.covers(key):
                     self.add(db, key)
                     return
 

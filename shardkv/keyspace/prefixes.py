@@ -45,6 +45,11 @@ class Prefixes:
     def _set_sieve(self) -> None:
         self.sieve = tuple(self._owners) if len(self._owners) <= _FEW else (b"",)
 
+    @property
+    def is_few(self) -> bool:
+        """Whether only covered keys pass the ``sieve``."""
+        return len(self._owners) <= _FEW
+
     def covers(self, key: bytes) -> bool:
         """Whether a key has one of the prefixes."""
         owners = self._owners

@@ -47,7 +47,7 @@ _FIELD_INDEXES: Final[dict[str, Callable[[Field, bool], FieldIndex]]] = {
 _SWEEP_THRESHOLD: Final = 100
 #: or when the large ones among them take this many bytes plus a quarter of the index,
 _SWEEP_BYTES: Final = 256 << 10
-_LARGE_BYTES: Final = 2048
+_LARGE_BYTES: Final = 1024
 #: or else after this time plus a millisecond for each kilobyte of the index, which keeps sweeps near 1 % of the time.
 _SWEEP_AFTER_MS: Final = 10_000
 _SLICE: Final = 512
@@ -261,10 +261,10 @@ class Index:
         if source is not None and (self._filter is None or self._filter(source.lookup)):
             prepared = self._prepare(source)
             if prepared is not None:
-                before = self.memory()
+                before = self.memory() if _is_bulky(prepared) else None
                 self._add(source, prepared)
-                if (size := self.memory() - before) >= _LARGE_BYTES:
-                    self._large[self.last_id] = size
+                if before is not None:
+                    self._large[self.last_id] = max(0, self.memory() - before)
                 if slow := [(field, steps) for field, _, steps in prepared if type(steps) is GeneratorType]:
                     return self._add_slowly(self.last_id, key, slow)
         return None
@@ -450,6 +450,18 @@ class Index:
         while self.fields:
             yield from self.fields.popitem()[1].take_apart()
             yield
+
+
+def _is_bulky(fields: list[tuple[Field, list[Any], Any]]) -> bool:
+    """Whether the values of a document are large enough to make its size worth measuring."""
+    size = 0
+    for _, values, _ in fields:
+        for value in values:
+            kind = type(value)
+            size += (
+                len(value) if kind is bytes or kind is str else _BYTES_PER_STRING * len(value) if kind is list else 8
+            )
+    return size >= _LARGE_BYTES
 
 
 def _special(source: Source, path: bytes | None) -> bytes | float | None:

@@ -80,7 +80,9 @@ class Indexes(Service, name="ft_index0", version=23):
         self._add(index.schema).backlog.start_scan(awaited=True)
 
     def changed(self, db: int, keys: Iterable[bytes]) -> None:
-        if db == 0:
+        if db == 0 and len(self.indexes) == 1:
+            next(iter(self.indexes.values())).backlog.note(keys)
+        elif db == 0:
             covered: dict[Index, list[bytes]] = {}
             for key in keys:
                 for index in self.keyspace.followed.owners_of(key):

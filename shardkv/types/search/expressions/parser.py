@@ -19,6 +19,7 @@ MAX_DEPTH: Final = 100
 MAX_TOKENS: Final = 10_000
 #: Shorter strings cost about as much as a token.
 _LONG_TEXT: Final = 64
+_RETURN_TEXT: Final = ("case", "format", "lower", "substr", "to_str", "upper")
 #: Their time does not depend on the length of the text.
 _UNMETERED: Final = ("strlen", "startswith", "substr")
 #: The property through which ``matched_terms()`` gets the terms of a row.
@@ -54,17 +55,21 @@ class Meter:
         self.spent = 0
 
     def watched(self, operand: Evaluator) -> Evaluator:
-        """An operand whose values are counted. A single one is never refused."""
+        """An operand whose values are counted."""
 
         def evaluate(row: Row) -> Value:
             value = operand(row)
             if type(value) is bytes and len(value) > _LONG_TEXT:
-                if self.spent > MAX_TEXT_BYTES:
-                    raise ReplyError(TOO_MUCH_TEXT)
-                self.spent += len(value)
+                self.spend(value)
             return value
 
         return evaluate
+
+    def spend(self, text: bytes) -> None:
+        """Count a string. The first one is never refused."""
+        if self.spent > MAX_TEXT_BYTES:
+            raise ReplyError(TOO_MUCH_TEXT)
+        self.spent += len(text)
 
 
 class Expression(NamedTuple):
@@ -95,6 +100,7 @@ class _Node(NamedTuple):
     label: str
     height: int = 0
     may_be_long: bool = True  #: it may be a long string
+    watched: Evaluator | None = None  #: the same as ``Meter.watched`` of it, but faster
 
 
 def _check_depth(depth: int) -> int:
@@ -108,7 +114,11 @@ def _above(name: str, evaluate: Evaluator, *operands: _Node) -> _Node:
     kind = "Function" if name[0].isalpha() else "Operator" if name in "+-*/%^" else "Predicate"
     label = "Inverted" if name == "!" else f"{kind} {name}"
     return _Node(
-        evaluate, over_columns(name, [operand.over_columns for operand in operands]), label, height, name[0].isalpha()
+        evaluate,
+        over_columns(name, [operand.over_columns for operand in operands]),
+        label,
+        height,
+        name in _RETURN_TEXT,
     )
 
 
@@ -172,7 +182,7 @@ class _Parser:
         return left
 
     def _watched(self, node: _Node) -> Evaluator:
-        return self.meter.watched(node.evaluate) if node.may_be_long else node.evaluate
+        return node.watched or (self.meter.watched(node.evaluate) if node.may_be_long else node.evaluate)
 
     def _operand(self) -> _Node:
         if self.kind == "property":
@@ -209,7 +219,17 @@ class _Parser:
                 raise MissingValue(message)
             return value
 
-        return _Node(evaluate, itemgetter(at), f"Property {shown(name)}")
+        def watched(row: Row) -> Value:
+            value = row[at]
+            if type(value) is bytes:
+                if len(value) > _LONG_TEXT:
+                    spend(value)
+            elif value is None:
+                raise MissingValue(message)
+            return value
+
+        spend = self.meter.spend
+        return _Node(evaluate, itemgetter(at), f"Property {shown(name)}", watched=watched)
 
     def _symbol(self, word: bytes) -> _Node:
         if not self._accept(b"("):
