@@ -381,3 +381,12 @@ def test_history_that_was_kept_goes_as_soon_as_it_may(start_node: StartNode) -> 
         client.must("CONFIG", "SET", "aof-disable-auto-gc", "no")
         assert [line.split()[-1] for line in manifest.read_text().splitlines()] == ["b", "i"]
         wait_for(lambda: len(list(manifest.parent.iterdir())) == 3)
+
+
+def test_debug_loadaof_replaces_the_functions(start_node):
+    node = start_node(appendonly="yes", enable_debug_command="yes")
+    with node.client() as client:
+        client.must("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)")
+        client.must("DEBUG", "LOADAOF")
+        assert client("FCALL", "one", 0) == 1
+    assert "refused" not in node.log()

@@ -292,6 +292,7 @@ class AppendOnly:
         sinks, engine.replication.propagation.sinks[:] = engine.replication.propagation.sinks[:], []
         try:
             engine.keys.flushed(None)
+            engine.scripts.flush_functions()
             engine.sharding.revisions.clear()
             for database in engine.keys.databases.opened:
                 database.clear()
