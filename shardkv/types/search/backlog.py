@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 if TYPE_CHECKING:
     from shardkv.module import Keyspace
 
+    from .scans import ScanReader
+
 #: Indexes a key. It returns the rest of that work if it takes long.
 Update: TypeAlias = Callable[[bytes], Iterator[None] | None]
 
@@ -29,21 +31,20 @@ class Backlog:
     """Works through keys in the background. A query first finishes the writes that came before it."""
 
     def __init__(
-        self, keyspace: Keyspace, prefixes: tuple[bytes, ...], update: Update, worked: Callable[[], None]
+        self, keyspace: Keyspace, new_scan: Callable[[], ScanReader], update: Update, worked: Callable[[], None]
     ) -> None:
         """``worked`` is called after the index or the progress may have changed."""
         self._keyspace = keyspace
         self._worked = worked
-        self._prefixes = prefixes
+        self._new_scan: Callable[[], ScanReader] | None = new_scan
         self._update: Update | None = update
         self._written: dict[bytes, None] = {}  #: in the order of their last write; they follow the queue
         self._queue: deque[bytes] = deque()
         self._done = 0  #: keys taken from the queue so far
         self._rest: Iterator[None] | None = None  #: of the work on the last of them
         self._running = False
-        self._scan: Iterator[list[bytes]] | None = None
+        self._scan: ScanReader | None = None
         self._scan_is_awaited = False
-        self._scanned = 0
         self.seconds = 0.0  #: spent on indexing
 
     @property
@@ -58,7 +59,7 @@ class Backlog:
     @property
     def progress(self) -> float:
         """The share of the keys that the scan has seen."""
-        return min(0.99, self._scanned / max(1, self._keyspace.size(0))) if self.scanning else 1.0
+        return 1.0 if self._scan is None else min(0.99, self._scan.seen / max(1, self._keyspace.size(0)))
 
     def is_empty(self) -> bool:
         """Whether all keys are indexed."""
@@ -77,8 +78,9 @@ class Backlog:
         self._scan_is_awaited = (
             awaited or (self.scanning and self._scan_is_awaited) or self._keyspace.size(0) <= SMALL_DATABASE
         )
-        self._scan = iter(self._keyspace.scan(0)) if self._keyspace.size(0) else None
-        self._scanned = 0
+        self._end_scan()
+        if self._new_scan is not None and self._keyspace.size(0):
+            self._scan = self._new_scan()
         self._worked()
         self.resume()
 
@@ -90,9 +92,9 @@ class Backlog:
 
     def close(self) -> None:
         """Forget all work."""
-        self._scan = self._update = self._rest = None
+        self._end_scan()
+        self._new_scan = self._update = self._rest = None
         self._worked = lambda: None
-        self._prefixes = ()
         self._written.clear()
         self._queue.clear()
 
@@ -119,13 +121,17 @@ class Backlog:
             self._running = False
 
     def _scan_more(self) -> None:
-        keys = None if self._scan is None else next(self._scan, None)
+        keys = None if self._scan is None else self._scan.more()
         if keys is None:
+            self._end_scan()
+        else:
+            self._queue.extend(keys)
+
+    def _end_scan(self) -> None:
+        if self._scan is not None:
+            self._scan.close()
             self._scan = None
             self._worked()
-        else:
-            self._scanned += len(keys)
-            self._queue.extend(key for key in keys if key.startswith(self._prefixes))
 
     def _drain(self, *, background: bool = False) -> Iterator[None]:
         """Work until the keys that are waiting now are done. Several callers may share that work."""

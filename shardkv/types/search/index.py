@@ -6,7 +6,7 @@ from array import array
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, partial
 from types import GeneratorType
 from typing import TYPE_CHECKING, Any, Final, Protocol
 from weakref import WeakSet
@@ -24,6 +24,7 @@ from .fields.numbers import NumberIndex
 from .fields.places import PlaceIndex
 from .fields.tags import TagIndex
 from .options import SearchOptions
+from .scans import Scans
 from .schema import Field, Schema, count_fields
 from .shapes.index import ShapeIndex
 from .tables.column import Column
@@ -99,11 +100,11 @@ class Index:
     Every write gives a document a new id and retires the old one, so posting lists are only appended to.
     """
 
-    def __init__(self, schema: Schema, keyspace: Keyspace, on_change: Callable[[Index], None]) -> None:
+    def __init__(self, schema: Schema, keyspace: Keyspace, scans: Scans, on_change: Callable[[Index], None]) -> None:
         self.schema = schema
         self.keyspace = keyspace
         self._on_change = on_change
-        self.backlog = Backlog(keyspace, tuple(schema.prefixes), self.update, self.changed)
+        self.backlog = Backlog(keyspace, partial(scans.reader, self), self.update, self.changed)
         self.dropped = False
         self.cursors = 0
         self.uses = 0

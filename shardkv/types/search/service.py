@@ -13,6 +13,7 @@ from shardkv.values.globs import glob
 from .arguments import shown
 from .info_sections import RANKED, info_sections, statistics_of
 from .options import SearchOptions
+from .scans import Scans
 from .tally import Tally
 
 if TYPE_CHECKING:
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
 UNKNOWN_INDEX: Final = "Unknown index name"
 #: Document ids have 32 bits. An index that has nearly used them up is built again.
 LAST_ID: Final = (1 << 32) - (1 << 26)
+#: Listing this many keys costs less than a background scan of them.
+_LISTED_AT_ONCE: Final = 256
 
 
 class Indexes(Service, name="ft_index0", version=23):
@@ -33,6 +36,7 @@ class Indexes(Service, name="ft_index0", version=23):
         self.aliases: dict[bytes, bytes] = {}
         self._sizes = Tally(lambda index: {"bytes": index.live_memory(), "documents": len(index.keys)}, ("documents",))
         self.statistics = Tally(statistics_of, RANKED)
+        self._scans = Scans(keyspace)
         self._ticking: dict[Index, None] = {}  #: those that may have something to do in ``tick``
         self._expiring = False  #: the shards are being asked about temporary indexes
 
@@ -43,8 +47,13 @@ class Indexes(Service, name="ft_index0", version=23):
     def create(self, schema: Schema) -> Index:
         """Add an index, and start to index the keys that exist."""
         index = self._add(schema)
-        if not schema.skip_initial_scan:
+        if schema.skip_initial_scan:
+            return index
+        if self.keyspace.size(0) > _LISTED_AT_ONCE:
             index.backlog.start_scan()
+        else:
+            prefixes = tuple(schema.prefixes)
+            index.backlog.note(key for keys in self.keyspace.scan(0) for key in keys if key.startswith(prefixes))
         return index
 
     def drop(self, index: Index) -> list[bytes]:
@@ -58,7 +67,7 @@ class Indexes(Service, name="ft_index0", version=23):
     def _add(self, schema: Schema) -> Index:
         from .index import Index
 
-        index = self.indexes[schema.name] = Index(schema, self.keyspace, self._outdate)
+        index = self.indexes[schema.name] = Index(schema, self.keyspace, self._scans, self._outdate)
         self.keyspace.follow_for(index, schema.prefixes)
         return index
 

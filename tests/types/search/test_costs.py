@@ -7,6 +7,7 @@ from shlex import split
 import pytest
 
 from shardkv.errors import ReplyError
+from shardkv.module import Keyspace
 from shardkv.types.search.backlog import Backlog
 from shardkv.types.search.index import Index
 from shardkv.types.search.service import Indexes
@@ -94,3 +95,16 @@ def test_a_cursor_keeps_the_old_versions_that_it_has_found(client):
     assert client("FT.CURSOR", "READ", "i", cursor, "COUNT", 9) == [[1, ["n", "5"]], 0]
     client.wait(11_000)
     assert statistic(client, "gc_total_docs_not_collected") == 0
+
+
+def test_indexes_that_are_rebuilt_together_share_one_scan(client, monkeypatch):
+    for number in range(300):
+        client("HSET", f"t{number % 20}:{number}", "n", number)
+    for number in range(20):
+        client("FT.CREATE", number, "PREFIX", 1, f"t{number}", "SCHEMA", "n", "NUMERIC")
+    assert statistic(client, "number_of_active_indexes_indexing") == 0
+    scans, scan = [], Keyspace.scan
+    monkeypatch.setattr(Keyspace, "scan", lambda self, db: (scans.append(db), scan(self, db))[1])
+    client.engine.keys.services.loaded()
+    assert [client("FT.SEARCH", number, "*", "LIMIT", 0, 0)[0] for number in range(20)] == [15, 165, *[15] * 18]
+    assert scans == [0]
