@@ -69,6 +69,8 @@ class Indexes(Service, name="ft_index0", version=23):
 
         index = self.indexes[schema.name] = Index(schema, self.keyspace, self._scans, self._outdate)
         self.keyspace.follow_for(index, schema.prefixes)
+        for tally in (self._sizes, self.statistics):
+            tally.sums()  # the first measure costs most, and must not fall on another request
         return index
 
     def _outdate(self, index: Index) -> None:
