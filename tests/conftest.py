@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import random
 from collections.abc import Callable, Generator, Iterator
@@ -47,6 +48,13 @@ def pytest_collection_modifyitems(items: list[pytest.Function]) -> None:
         parameters = list(item.callspec.params.values()) if hasattr(item, "callspec") else []
         if EXTENDED_FIXTURES.intersection(item.fixturenames) or _is_additional_server(parameters):
             item.add_marker(pytest.mark.extended)
+
+
+def pytest_collection_finish() -> None:
+    """Spare the collector the imported modules and collected tests, and run it less often."""
+    gc.collect()
+    gc.freeze()
+    gc.set_threshold(20_000, 10, 10)
 
 
 @pytest.hookimpl(tryfirst=True)

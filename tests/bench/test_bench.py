@@ -112,6 +112,7 @@ def test_very_many_commands_that_take_too_long_are_a_missed_promise() -> None:
     assert bulk.missed(rows) == ["100,000 SETs in a transaction take 2.5 times Redis's time, promised 2 at most"]
 
 
+@pytest.mark.extended
 def test_no_operation_grows_with_the_data() -> None:
     """The margin is generous: a linear operation would be a hundred times slower.
 

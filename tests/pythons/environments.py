@@ -19,7 +19,7 @@ from tests.support.debian_packages import Failed
 #: All other tests run on this one.
 CURRENT: Final = f"3.{sys.version_info.minor}{'t' if sysconfig.get_config_var('Py_GIL_DISABLED') else ''}"
 VERSIONS: Final = ("3.11", "3.12", "3.13", "3.14", "3.14t")
-#: ``make test`` builds a real wheel for this one.
+#: ``make test-all`` builds a real wheel for this one.
 WHEEL_IN_CI: Final = "3.12"
 #: The tests that compare compiled code with its plain Python.
 LAWS: Final = (

@@ -21,7 +21,12 @@ from .environments import CURRENT, VERSIONS, WHEEL_IN_CI, check_laws, interprete
 
 pytestmark = pytest.mark.extended
 
-WITH_WHEELS: Final = [version for version in VERSIONS if version not in (CURRENT, WHEEL_IN_CI)]
+#: For time, ``make test-all`` covers 3.14 by its free-threaded build.
+WITH_WHEELS: Final = [
+    pytest.param(version, marks=pytest.mark.long if version == "3.14" else ())
+    for version in VERSIONS
+    if version not in (CURRENT, WHEEL_IN_CI)
+]
 #: The dependencies have no wheels for it, and to build them takes many minutes.
 WITHOUT_WHEELS: Final = "3.13t"
 #: Errors from gcc 14 on.

@@ -112,6 +112,7 @@ def test_skewed_clocks_do_no_harm(cluster: Cluster) -> None:
     cluster.until(lambda: cluster.failed("n4", "n3"), 2.5 * NODE_TIMEOUT, "n4 is marked FAIL")
 
 
+@pytest.mark.extended
 def test_a_hundred_nodes_with_a_tenth_of_all_messages_lost(seed: int) -> None:
     count, timeout = int(os.environ.get("NODES", "100")), 15.0
     world = Cluster(count, seed, node_timeout=timeout)

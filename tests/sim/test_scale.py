@@ -60,6 +60,7 @@ class Meter:
         return seconds, (world.messages - messages) / each, (world.bytes - sent) / each, used / each
 
 
+@pytest.mark.extended
 def test_a_node_has_no_more_to_do_than_in_redis_however_many_there_are(seed: int) -> None:
     """Redis pings each node once per half node timeout, with gossip about a tenth of the nodes. We send at most that,
     and pure liveness pings carry no gossip."""
