@@ -6,7 +6,7 @@ from typing import Any, cast
 
 import trio
 import trio.testing
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 from shardkv_cli.address import Address
 from shardkv_cli.client import Client
@@ -46,6 +46,7 @@ def test_keys_are_walked_no_faster_than_asked_for() -> None:
 
 
 @given(st.lists(st.tuples(st.integers(0, 30), st.integers(0, 60))), st.integers(1, 5))
+@example([(0, 0), (0, 1), (0, 3), (1, 4), (1, 2)], 1)
 def test_the_top_keys_are_each_listed_once(told: list[tuple[int, int]], limit: int) -> None:
     ranks = {key: rank for rank, key in reversed(told)}  # a key has one rank
     highest = Highest(limit)

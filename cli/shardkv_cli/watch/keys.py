@@ -54,7 +54,7 @@ class Highest:
 
     def add(self, found: Found) -> None:
         """Keep a key if it ranks in the top N."""
-        if found.rank <= self._least:
+        if found.rank < self._least:
             return
         self._found[found.database, found.key] = found
         if len(self._found) >= 4 * self._limit:
