@@ -22,6 +22,7 @@ Words = list[bytes]
 SIZES: Final = (1_000, 30_000, 1_000_000)
 BATCH: Final = 100  # operations that are timed together
 ROUNDS: Final = 7
+SMALL: Final = 1_000  # data of this size are filled again before each batch of removals, which could empty them
 #: Allowed slowdown from the smallest to the largest data. It leaves room for cache misses and logarithms; a linear
 #: operation would be hundreds of times slower.
 MOST: Final = 60.0
@@ -31,7 +32,7 @@ MOST: Final = 60.0
 class Cost:
     """An operation: the data it needs, and its request for a given size.
 
-    Removals come last, so that they do not empty the small data sets.
+    Removals come last, so that the other operations see the data whole.
     """
 
     name: str
@@ -85,6 +86,10 @@ class Subject:
         """Microseconds of one operation: the quickest of some batches, the first of which only warms up."""
         taken = []
         for _ in range(ROUNDS + 1):
+            if cost.takes and self.size <= SMALL:
+                self.run([[b"FLUSHALL"]])
+                self._filled.clear()
+                self.need(cost.needs)
             batch = [cost.request(self.rng, self.size) for _ in range(BATCH)]
             begun = time.perf_counter()
             self.run(batch)

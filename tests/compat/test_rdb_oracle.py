@@ -315,6 +315,7 @@ def test_redis_check_rdb_finds_our_files_sound(tmp_path: Path) -> None:
 _OTHER_DIGESTS = (b"timed", *SCORED)
 
 
+@pytest.mark.extended
 def test_files_and_payloads_of_valkey_are_read() -> None:
     with Valkey(**(SETTINGS | {"dbfilename": "test.rdb"})) as server, server.client() as client:
         fill(client.must)

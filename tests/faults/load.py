@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from types import TracebackType
 from typing import Self
 
-from redis.backoff import NoBackoff
+from redis.backoff import ConstantBackoff, NoBackoff
 from redis.cluster import RedisCluster
 from redis.exceptions import RedisClusterException, RedisError
 from redis.retry import Retry
@@ -26,14 +26,13 @@ PAUSE = 0.002  # seconds between two writes, and before a failed one is tried ag
 READ_BACK = 500
 
 
-def connect(addresses: Sequence[tuple[str, int]]) -> RedisCluster:
-    """redis-py's cluster client, with its defaults except for short timeouts."""
+def connect(addresses: Sequence[tuple[str, int]], retry: Retry | None = None) -> RedisCluster:
+    """redis-py's cluster client, with its defaults except for short timeouts and a single retry."""
+    retry = retry or Retry(NoBackoff(), 1)
     last: Exception | None = None
     for host, port in addresses:
         try:
-            return RedisCluster(
-                host=host, port=port, socket_timeout=0.5, socket_connect_timeout=0.5, retry=Retry(NoBackoff(), 1)
-            )
+            return RedisCluster(host=host, port=port, socket_timeout=0.5, socket_connect_timeout=0.5, retry=retry)
         except (RedisError, RedisClusterException, OSError) as error:
             last = error
     raise AssertionError(f"no node answers: {last}")
@@ -123,7 +122,8 @@ class Load:
     def missing(self) -> list[tuple[Shard, float]]:
         """The acknowledged writes that are not there, with the time of each. The load must have been stopped."""
         missing: list[tuple[Shard, float]] = []
-        with connect(self._addresses) as client:
+        # On a busy machine the nodes may take each other for failed once more, for a moment.
+        with connect(self._addresses, Retry(ConstantBackoff(0.5), 60)) as client:
             for shard in self.shards:
                 for start in range(0, len(shard.acknowledged), READ_BACK):
                     portion = shard.acknowledged[start : start + READ_BACK]

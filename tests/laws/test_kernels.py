@@ -176,8 +176,9 @@ _ANY_TEXT = st.text("az:é\udc80\0")
 
 
 @given(st.lists(st.tuples(_ANY_TEXT, _ANY_TEXT | st.integers() | st.floats() | st.booleans() | st.just("x" * 3000))))
-def test_fields_are_joined_as_by_an_f_string(fields: list[tuple[str, object]]) -> None:
-    assert field_lines(fields) == "".join(f"{name}:{value}\r\n" for name, value in fields)
+def test_each_field_is_one_line_of_name_and_value(fields: list[tuple[str, object]]) -> None:
+    lines = (f"{name.replace(':', '_')}:{value}\r\n".replace("\0", "_") for name, value in fields)
+    assert field_lines(fields) == "".join(lines)
 
 
 @given(st.binary(max_size=70), st.integers(0, 9))

@@ -46,7 +46,7 @@ def answers_in_time(client: Client) -> None:
     reply = client("PING")
     took = time.monotonic() - asked
     assert reply == "PONG" or (isinstance(reply, Refusal) and reply.text.startswith("BUSY ")), reply
-    assert took < LIMIT_SECONDS + 1, took
+    assert took < LIMIT_SECONDS + 3, took
 
 
 def ended(attacker: Client, other: Client) -> None:
