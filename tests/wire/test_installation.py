@@ -84,15 +84,15 @@ def test_the_log_warns_of_a_data_plane_that_is_not_compiled(site: Path, start_no
     assert "WARNING The data plane is not compiled" in start_node(loglevel="warning").log()
 
 
-def test_an_extension_that_cannot_be_loaded_stops_the_start_with_its_name(site: Path) -> None:
+@pytest.mark.parametrize("name", ["shardkv-node", "shardkv-admin"])
+def test_an_extension_that_cannot_be_loaded_stops_the_start_with_its_name(site: Path, name: str) -> None:
     [extension] = site.glob("shardkv/values/order.*.so")
     extension.write_text("not a library")
-    done = subprocess.run(
-        [*Node.program, "--port", str(free_port())], cwd=site, capture_output=True, text=True, check=False
-    )
+    words = [Path(sys.executable).with_name(name), "--port", str(free_port())]
+    done = subprocess.run(words, cwd=site, capture_output=True, text=True, check=False)
     assert done.returncode == 1
     [line] = done.stderr.splitlines()
-    assert line.startswith("shardkv-node: the compiled module shardkv.values.order cannot be loaded: ")
+    assert line.startswith(f"{name}: the compiled module shardkv.values.order cannot be loaded: ")
 
 
 def test_a_pure_node_loads_no_extension(start_node: Callable[..., Node], monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,17 @@
+"""The entry point of ``shardkv-admin``. Importing the subcommands can fail, so it happens here."""
+
+from __future__ import annotations
+
+import sys
+
+from shardkv.extensions import BrokenExtension
+
+
+def main() -> None:
+    """Run the subcommand that the command line names."""
+    try:
+        from . import admin
+
+        admin.main()
+    except BrokenExtension as fault:
+        sys.exit(f"shardkv-admin: {fault}")
