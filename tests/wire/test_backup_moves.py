@@ -17,7 +17,7 @@ pytestmark = pytest.mark.wire
 
 @pytest.fixture(scope="module")
 def started():
-    with shardkv.Cluster(shards=2, replicas=1) as cluster:
+    with shardkv.Cluster(shards=2, replicas=1, cluster_node_timeout=30_000) as cluster:
         yield cluster
 
 

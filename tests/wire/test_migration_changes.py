@@ -38,7 +38,9 @@ def finish(source, result="success"):
 
 @pytest.fixture(scope="module")
 def cluster():
-    with shardkv.Cluster(shards=2, replicas=1, loadmodule="tests.modules.sample") as started:
+    with shardkv.Cluster(
+        shards=2, replicas=1, cluster_node_timeout=30_000, loadmodule="tests.modules.sample"
+    ) as started:
         yield started
 
 
@@ -137,7 +139,7 @@ def test_writes_that_may_reach_a_slot_wait_for_its_handover(cluster):
 
 @pytest.mark.parametrize("loss", ["failover", "takeover", pytest.param("crash", marks=pytest.mark.long)])
 def test_the_replica_of_a_lost_target_drops_the_import(loss):
-    with shardkv.Cluster(shards=3, replicas=1) as cluster:
+    with shardkv.Cluster(shards=3, replicas=1, cluster_node_timeout=2000 if loss == "crash" else 30_000) as cluster:
         source, target = cluster.primary_of("b"), cluster.primary_of("a")
         [heir] = cluster.replicas_of(target)
         ask(source, "MSET {b}1 old {b}2 old")

@@ -49,18 +49,26 @@ def test_cluster_failover_keeps_functions(durability):
 
 
 def test_an_index_that_is_created_during_a_failover_is_on_every_shard():
-    with shardkv.Cluster(shards=2, replicas=1) as cluster:
+    with shardkv.Cluster(shards=2, replicas=1, cluster_node_timeout=30_000) as cluster:
         asked, old, _, new = cluster.nodes
+        assert asked.request("FT.CREATE", "first", "SCHEMA", "title", "TEXT") == "OK"
         new.request("CLUSTER", "FAILOVER")
-        names = set()
+        names, numbers = {"first"}, count()
         while old.request("ROLE")[0] == "master":
-            names.add(name := f"index{len(names)}")
-            assert asked.request("FT.CREATE", name, "SCHEMA", "title", "TEXT") == "OK"
-        assert set(new.request("FT._LIST")) == names
+            name = f"index{next(numbers)}"
+            [reply] = asked.request.pipeline([("FT.CREATE", name, "SCHEMA", "title", "TEXT")])
+            if reply == "OK":
+                names.add(name)
+            else:  # a node that becomes a replica disconnects its blocked clients, other nodes among them
+                assert "the request may have run on some shards only" in reply.text
+        assert names <= set(new.request("FT._LIST"))
 
 
 def test_a_failover_waits_for_a_migrate_under_way():
-    with shardkv.Cluster(shards=1, replicas=1) as cluster, socket.create_server(("127.0.0.1", 0)) as target:
+    with (
+        shardkv.Cluster(shards=1, replicas=1, cluster_node_timeout=30_000) as cluster,
+        socket.create_server(("127.0.0.1", 0)) as target,
+    ):
         old, new = cluster.nodes
         old.request("SET", "key", 1)
         with Client(old.host, old.port) as mover:
