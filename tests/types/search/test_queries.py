@@ -42,6 +42,33 @@ def test_the_default_scorer_is_bm25_with_the_parameters_of_redis_8(client: Engin
         assert list(map(float, keys(client, "red", "WITHSCORES", *scorer)[1::2])) == pytest.approx(expected)
 
 
+@pytest.mark.parametrize(
+    ("query", "error"),
+    [
+        ("red @bdy:red", "Unknown field at offset 4 near bdy"),
+        ("@body|bdy:red", "Unknown field at offset 6 near bdy"),
+        ("ismissing(@bdy)", "Unknown field at offset 10 near bdy"),
+        ("@n:red", "Expected a TEXT field at offset 0 near n"),
+        ("@n|body:red", "Expected a TEXT field at offset 0 near n"),
+        ("@body:{red}", "Expected a TAG field at offset 0 near body"),
+        ("@body:[1 2]", "Expected a NUMERIC field at offset 0 near body"),
+        ("@body > 1", "Expected a NUMERIC field at offset 0 near body"),
+        ("@n:[1 1 5 km]", "Expected a GEO field at offset 0 near n"),
+        ("@n:[VECTOR_RANGE 1 $v]", "Expected a VECTOR field at offset 0 near n"),
+        ("*=>[KNN 1 @n $v]", "Expected a VECTOR field at offset 10 near n"),
+        ("@n:[2 1]", "Invalid numeric range (min > max): @n:[2.000000 1.000000]"),
+    ],
+)
+def test_a_condition_that_does_not_fit_the_schema_is_an_error(client: EngineClient, query: str, error: str) -> None:
+    with pytest.raises(ReplyError) as raised:
+        keys(client, query, "PARAMS", 2, "v", "abcd")
+    assert raised.value.text == error
+
+
+def test_dialect_1_finds_nothing_in_an_unknown_field(client: EngineClient) -> None:
+    assert client("FT.SEARCH", "i", "@bdy:red", "DIALECT", 1) == [0]
+
+
 def test_case_is_folded_in_all_of_unicode(client: EngineClient) -> None:
     assert keys(client, "école @tags:{ПРИВЕТ} ÉC*") == ["d1"]
 

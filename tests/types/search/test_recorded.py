@@ -46,6 +46,11 @@ KNOWN = (
         accept=lambda _, have: not str(have).startswith("-"),
     ),
     Difference("a word is not stemmed for a named NOSTEM field", "text: stemming", "FT.SEARCH a @u:run"),
+    Difference(
+        "unknown fields, fields of another type and reversed ranges are errors",
+        accept=lambda _, have: str(have).startswith(("-Unknown field at", "-Expected a ", "-Invalid numeric range")),
+        request=r"FT.(SEARCH|EXPLAIN) ",
+    ),
     Difference("intersections are flat", "query: how", r"FT.EXPLAIN books a1\*"),
     # Faults of Redis Stack
     Difference("the total is always exact", request=".*(DIALECT 4|WITHOUTCOUNT)", accept=_same_rows),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from math import inf, isfinite
 from typing import Final, NamedTuple
 
@@ -172,11 +173,11 @@ def _named(tokens: Tokens, field: bytes) -> Node:
     return nodes.VectorRange(field, name, tokens.parameter(name), {}, radius=radius)
 
 
-def knn(tokens: Tokens) -> Steps[nodes.Knn]:
+def knn(tokens: Tokens, field_name: Callable[[Token, str], bytes]) -> Steps[nodes.Knn]:
     """``[KNN k @field $blob name value ... AS alias]`` with its attributes."""
     tokens.take("[")
     word, count = tokens.take("WORD"), tokens.take("NUMBER", "PARAM")
-    field, name = unescape(tokens.take("FIELD").text), tokens.take("PARAM").text
+    field, name = field_name(tokens.take("FIELD"), "VECTOR"), tokens.take("PARAM").text
     if word.text.upper() != b"KNN":
         raise tokens.error(word, "Expecting Vector Similarity command")
     node = nodes.Knn(field, name, b"", {})

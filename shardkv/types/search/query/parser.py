@@ -13,7 +13,7 @@ from ..slicing import in_slices
 from ..text.words import fold, split_in_slices
 from . import conditions, nodes
 from .conditions import PATTERNS, WORDS
-from .lexer import COMPARISONS, MAX_TOKENS, TOKENS_PER_SLICE, Tokens, unescape
+from .lexer import COMPARISONS, MAX_TOKENS, TOKENS_PER_SLICE, Token, Tokens, unescape
 from .nodes import Node
 from .restrictions import check_fields
 
@@ -23,6 +23,12 @@ if TYPE_CHECKING:
 
 MAX_DEPTH: Final = 100
 _MAX_FUZZINESS: Final = 3
+_FIELD_KINDS: Final[dict[type[Node], str]] = {
+    nodes.Range: "NUMERIC",
+    nodes.Radius: "GEO",
+    nodes.Shape: "GEOSHAPE",
+    nodes.VectorRange: "VECTOR",
+}
 _OPERAND_STARTS: Final = frozenset((*WORDS, *PATTERNS, "PARAM", "QUOTED", "FIELD", "(", "-", "~", "%", '"'))
 
 
@@ -31,7 +37,7 @@ def parse_query(text: bytes, schema: Schema, options: QueryOptions) -> Steps[Nod
     tokens = Tokens(options.dialect, options.params)
     yield from tokens.read(text)
     stopwords = schema.stopword_set() if options.stopwords else frozenset()
-    root = yield from (_Modern if tokens.modern else _Dialect1)(tokens, stopwords).query()
+    root = yield from (_Modern if tokens.modern else _Dialect1)(tokens, schema, stopwords).query()
     yield from _check(root, schema)
     yield from check_fields(root, schema, options)
     return root
@@ -73,8 +79,9 @@ def _joined(kind: type[Node], operands: Iterable[Node]) -> Node:
 class _Parser(ABC):
     """The operands, which are much the same in all dialects."""
 
-    def __init__(self, tokens: Tokens, stopwords: frozenset[bytes]) -> None:
+    def __init__(self, tokens: Tokens, schema: Schema, stopwords: frozenset[bytes]) -> None:
         self.tokens = tokens
+        self._schema = schema
         self.stopwords = stopwords
         self._depth = 0
         self._in_field = False
@@ -93,7 +100,7 @@ class _Parser(ABC):
             return nodes.Nothing()
         root = nodes.Everything() if tokens.accept("*") else (yield from self.expression("("))
         if tokens.modern and tokens.accept("=>"):
-            nearest = yield from conditions.knn(tokens)
+            nearest = yield from conditions.knn(tokens, self.field_name)
             nearest.children = [] if isinstance(root, nodes.Everything | nodes.Nothing) else [root]
             return nearest
         tokens.take("END")
@@ -146,6 +153,16 @@ class _Parser(ABC):
             return nodes.Nothing() if text in self.stopwords else nodes.Term(text)
         return nodes.Term(text, verbatim=self.tokens.modern and to_number(text) is not None)
 
+    def field_name(self, token: Token, kind: str | None = None) -> bytes:
+        """The name in a token. From dialect 2 on the schema must have that field, and of this kind if one is given."""
+        name = unescape(token.text)
+        if self.tokens.modern:
+            field = self._schema.fields.get(name)
+            if field is None or kind not in (None, field.kind):
+                fault = "Unknown field" if field is None else f"Expected a {kind} field"
+                raise ReplyError(f"{fault} at offset {token.offset} near {shown(name)}")
+        return name
+
     def _fuzzy(self) -> Node:
         distance = 0
         while distance < _MAX_FUZZINESS and self.tokens.accept("%"):
@@ -179,21 +196,26 @@ class _Parser(ABC):
 
     def _of_field(self) -> Steps[Node]:
         tokens = self.tokens
-        names = [tokens.value()]
+        first = tokens.take()
+        names = [self.field_name(first)]
         if tokens.next.kind in COMPARISONS:
-            return conditions.comparison(tokens, names[0])
+            return conditions.comparison(tokens, self.field_name(first, "NUMERIC"))
         while tokens.accept("|"):
-            names.append(unescape(tokens.take(*WORDS).text))
+            self.field_name(first, "TEXT")
+            names.append(self.field_name(tokens.take(*WORDS), "TEXT"))
             if tokens.pause_is_due():
                 yield
         tokens.take(":")
         if len(names) == 1 and tokens.accept("{"):
-            return (yield from conditions.tags(tokens, names[0]))
+            return (yield from conditions.tags(tokens, self.field_name(first, "TAG")))
         if len(names) == 1 and tokens.accept("["):
-            return conditions.bracketed(tokens, names[0])
+            condition = conditions.bracketed(tokens, names[0])
+            self.field_name(first, _FIELD_KINDS[type(condition)])
+            return condition
         self._in_field = True
         found = yield from self.expression(":")
         self._in_field = False
+        self.field_name(first, "TEXT")
         fields = frozenset(names)
         for count, node in enumerate(found.walk(), 1):
             node.fields = fields if node.fields is None else node.fields & fields
@@ -223,7 +245,7 @@ class _Modern(_Parser):
         if tokens.after_next.kind != "(" or tokens.next.kind != "WORD" or tokens.next.text.lower() != b"ismissing":
             return self.word()
         field = [tokens.take(kind) for kind in ("WORD", "(", "FIELD", ")")][2]
-        return nodes.Missing(unescape(field.text))
+        return nodes.Missing(self.field_name(field))
 
 
 #: In dialect 1, the operands that still belong to an operator when they follow its first one.

@@ -17,11 +17,13 @@ if TYPE_CHECKING:
 
 
 def check_fields(root: nodes.Node, schema: Schema, options: QueryOptions) -> Steps[None]:
-    """Raises ReplyError if a part of the query asks more of a TEXT field than its definition allows."""
+    """Raises ReplyError if a part of the query asks more of a field than its definition allows."""
     by_position = options.slop >= 0 or options.in_order
     for count, node in enumerate(root.walk(), 1):
         if type(node) is nodes.Pattern:
             _check_suffixes(node, schema)
+        elif type(node) is nodes.Range and node.low > node.high:
+            _check_reversed(node, schema)
         elif type(node) in (nodes.Intersection, nodes.Phrase) and (
             by_position or node.slop >= 0 or node.in_order is not None
         ):
@@ -37,6 +39,14 @@ def _check_suffixes(node: nodes.Pattern, schema: Schema) -> None:
     named = schema.text_fields(node.fields)
     if not all(field.suffix_trie for field in named) and any(field.suffix_trie for field in schema.text_fields()):
         raise ReplyError("Contains query on fields without WITHSUFFIXTRIE support")
+
+
+def _check_reversed(node: nodes.Range, schema: Schema) -> None:
+    """Redis looks at ranges only in an index with a TEXT or TAG field that lacks INDEXEMPTY. Others find nothing."""
+    field = schema.fields.get(node.field)
+    checked = any(each.kind in ("TEXT", "TAG") and not each.index_empty for each in schema.fields.values())
+    if checked and field is not None:
+        raise ReplyError(f"Invalid numeric range (min > max): @{shown(node.field)}:[{node.low:f} {node.high:f}]")
 
 
 def _check_order(node: nodes.Node, schema: Schema) -> None:
