@@ -79,6 +79,13 @@ def pytest_runtest_makereport(
     return report
 
 
+@pytest.fixture(autouse=True, scope="module")
+def garbage_collected() -> Iterator[None]:
+    """What a module leaves open in a cycle is reported for that module, and not for a later test."""
+    yield
+    gc.collect()
+
+
 @pytest.fixture
 def seed() -> int:
     """The seed of this run: SHARDKV_SEED, or a new one each time; printed when the test fails."""

@@ -8,7 +8,14 @@ from tests.support.recordings import Difference, check
 
 #: The requests that overflow, and those that see what the first of them did not change.
 OVERFLOWED = r"JSON.NUM\w+ k \$\.(\* 1|big \d|i -5|i 1e2)$|JSON.GET k$"
-WITHOUT_THE_KEY = (b":0\r\n", b"$-1\r\n", b"_\r\n", [[b"JSON.DEL", b"k", b"$"]], [[b"keymiss", b"k"]])
+WITHOUT_THE_KEY = (
+    b":0\r\n",
+    b"$-1\r\n",
+    b"_\r\n",
+    [[b"JSON.DEL", b"k", b"$"]],
+    [[b"keymiss", b"k"]],
+    [[b"new", b"k"], [b"json.set", b"k"]],
+)
 
 KNOWN = [
     Difference(
