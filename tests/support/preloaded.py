@@ -3,6 +3,8 @@
 import gc
 from importlib import import_module
 
+from setproctitle import getproctitle
+
 from shardkv.engine.modules.tables import tables_with
 
 for _name in (
@@ -15,5 +17,7 @@ for _name in (
 ):
     import_module(_name)
 tables_with()
+# The first call finds the command line from the address of the environment, so it must precede a fork's changes to it.
+getproctitle()
 gc.collect()
 gc.freeze()  # a collection in a fork would copy every page
