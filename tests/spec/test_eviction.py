@@ -9,6 +9,7 @@ import pytest
 
 from shardkv.config import Config
 from shardkv.engine.packing import NewCollections
+from shardkv.extensions import PURE
 from shardkv.persist.loading import LoadProgress
 from shardkv.state.keys import maxmemory
 from tests.support.engine_client import EngineClient, LaneClient, decode_all, refused
@@ -226,6 +227,7 @@ def test_a_pipeline_ends_where_its_requests_would_have_been_refused_one_by_one(p
         assert replies.endswith(b"-" + OUT.encode() + b"\r\n")
 
 
+@pytest.mark.skipif(PURE, reason="it tests the compiled lane")
 def test_room_is_made_before_a_pipeline_of_writes() -> None:
     kv = LaneClient()
     limited(kv, "allkeys-lru")

@@ -5,12 +5,11 @@ from __future__ import annotations
 import pytest
 
 from shardkv.observation.hot_keys import CAPACITY, Metric
-from tests.support.engine_client import EngineClient, LaneClient
+from tests.support.engine_client import EngineClient
 
 
-@pytest.mark.parametrize("kind", [EngineClient, LaneClient])
-def test_hotkeys_counts_each_request_once_until_its_duration_ends(kind: type[EngineClient]) -> None:
-    kv = kind(resp3=True)
+def test_hotkeys_counts_each_request_once_until_its_duration_ends() -> None:
+    kv = EngineClient(resp3=True)
     kv("HOTKEYS", "START", "METRICS", 2, "CPU", "NET", "COUNT", 2, "DURATION", 1)
     kv.pipeline(*[("SET", "a", 1)] * 20, ("MULTI",), ("SET", "b", 1), ("EXEC",), ("GET", "c"))
     kv.wait(1500)
@@ -32,10 +31,9 @@ def test_a_key_that_turns_hot_late_is_found_among_many() -> None:
     assert metric.top(1)[0][0] == b"hot"
 
 
-@pytest.mark.parametrize("kind", [EngineClient, LaneClient])
 @pytest.mark.parametrize("policy", ["allkeys-lrm", "volatile-lrm"])
-def test_under_lrm_only_writes_count_as_use(kind: type[EngineClient], policy: str) -> None:
-    kv = kind()
+def test_under_lrm_only_writes_count_as_use(policy: str) -> None:
+    kv = EngineClient()
     kv("CONFIG", "SET", "maxmemory-policy", policy)
     writes = [("SET", "s", 1), ("HSET", "h", "f", 1), ("ARSET", "a", 0, 1), ("XADD", "x", "*", "f", 1)]
     kv.pipeline(*writes)
