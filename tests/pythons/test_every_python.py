@@ -21,9 +21,9 @@ from .environments import CURRENT, VERSIONS, WHEEL_IN_CI, check_laws, interprete
 
 pytestmark = pytest.mark.extended
 
-#: For time, ``make test-all`` covers 3.14 by its free-threaded build.
+#: For time, ``make test-all`` runs the laws on the oldest two and on the newest free-threaded Python.
 WITH_WHEELS: Final = [
-    pytest.param(version, marks=pytest.mark.long if version == "3.14" else ())
+    pytest.param(version, marks=pytest.mark.long if version in ("3.13", "3.14") else ())
     for version in VERSIONS
     if version not in (CURRENT, WHEEL_IN_CI)
 ]
