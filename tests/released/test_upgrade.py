@@ -69,9 +69,10 @@ def write_all(servers: Iterable[Server]) -> None:
             answered_by(servers, words)
 
 
-def holds_everything(servers: Iterable[Server]) -> bool:
-    """Whether each of the keys is there as a whole."""
-    return all(answered_by(servers, words) == reply for words, reply in READS if words[0] != "FCALL")
+def wrong_reads(servers: Iterable[Server]) -> list[object]:
+    """The reads that do not find their key as a whole, once the key that lives for three seconds has expired."""
+    wait_for(lambda: answered_by(servers, ("PTTL", "gone")) < 0, what="the key expires")
+    return [words for words, reply in READS if words[0] != "FCALL" and answered_by(servers, words) != reply]
 
 
 def upgrade(world: World, server: Server) -> None:
@@ -104,7 +105,7 @@ def test_old_and_new_nodes_replicate_vote_and_move_slots_together(release: type[
         fill(world.servers[0], KEYS)
         for tag in (old, new):
             fail_over(world, tag, kill=True)
-            assert holds_everything(world.servers)
+            assert wrong_reads(world.servers) == []
             fail_over(world, tag, kill=False)
         (one, _), (two, _) = shard_of(world, old), shard_of(world, new)
         places = [f"{server.host}:{server.port}" for server in (one, two)]
@@ -115,7 +116,7 @@ def test_old_and_new_nodes_replicate_vote_and_move_slots_together(release: type[
             ends = ["--cluster-from", ids[giver], "--cluster-to", ids[taker], "--cluster-slots", 50]
             redis_cli("--cluster", "reshard", places[0], *ends, "--cluster-yes")
             wait_for(lambda: agree(world), 60, "all know who has the slots")
-            assert holds_everything(world.servers)
+            assert wrong_reads(world.servers) == []
             assert all_there(world.servers[0], KEYS)
 
 
@@ -133,6 +134,6 @@ def test_a_cluster_is_upgraded_node_by_node_and_no_write_is_lost(release: type[N
             restart_one_by_one(world, load)
         wait_for(lambda: agree(world), 60)
         assert sum(load.lost().values()) == 0
-        assert holds_everything(world.servers)
+        assert wrong_reads(world.servers) == []
         assert {words: answered_by(world.servers, words) for words, _ in module_reads} == dict(module_reads)
         assert versions_in_status(world) == {__version__}
