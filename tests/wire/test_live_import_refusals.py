@@ -22,7 +22,7 @@ from tests.support.processes import Node, Server
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
-#: What docs/moving.md says that a user of the source needs.
+#: What docs/migration.md says that a user of the source needs.
 RIGHTS = (
     "~* +ping +psync +replconf +info +select +scan +dump +pexpiretime +multi +exec +client|pause "
     "+client|unpause +cluster|nodes +cluster|info"
