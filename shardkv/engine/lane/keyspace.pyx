@@ -17,10 +17,15 @@ from .borrowed cimport (
 
 from ...keyspace.database import Database
 from ...keyspace.key_usage import Recency
+from ...keyspace.lazy_free import SMALL
 from ...keyspace.memory_accounting import MemoryAccounting
 from ...keyspace.size_estimate import ENTRY, EXPIRY, TEXT
 from ...keyspace.slot_tables import NO_SLOTS
 from ...keyspace.table.plain import STAMP_MAX
+from ...values.hashes import HashValue
+from ...values.lists import ListValue
+from ...values.sets import SetValue
+from ...values.zsets import ZSetValue
 
 VALUES = slot_offset(Database, b"values")
 DIRTY = slot_offset(Database, b"dirty")
@@ -44,6 +49,8 @@ cdef Py_ssize_t UNCOUNTED = slot_offset(MemoryAccounting, b"_uncounted")
 
 cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
 cdef long long ENTRY_WEIGHT = ENTRY, EXPIRY_WEIGHT = EXPIRY, TEXT_WEIGHT = TEXT
+cdef frozenset COLLECTIONS = frozenset((HashValue, ListValue, SetValue, ZSetValue))
+cdef Py_ssize_t SMALL_COLLECTION = SMALL
 
 
 cdef inline long long entry_weight(Request *request, Entry *entry) noexcept:
@@ -52,6 +59,12 @@ cdef inline long long entry_weight(Request *request, Entry *entry) noexcept:
         return 0
     cdef long long value = PyBytes_GET_SIZE(object_of(entry)) + TEXT_WEIGHT if entry.kind == AS_OBJECT else entry.value_size
     return ENTRY_WEIGHT + PyBytes_GET_SIZE(request.key) + value
+
+
+cdef bint is_freed_at_once(Entry *entry) except -1:
+    """Whether an object is a collection that ``keyspace.lazy_free`` would leave to reference counting."""
+    value = <object>object_of(entry)
+    return type(value) in COLLECTIONS and len(value) <= SMALL_COLLECTION
 
 
 cdef inline Entry *current_entry(Request *request) noexcept:
@@ -236,11 +249,12 @@ cdef class Keyspace(Output):
         """Delete a key that exists."""
         cdef Entry *entry = current_entry(request)
         request.entry = NULL
-        if entry == NULL or entry.kind == AS_OBJECT:
+        if entry == NULL or (entry.kind == AS_OBJECT and (self.accounting != NULL or not is_freed_at_once(entry))):
             (<object>self.db).discard(<object>request.key)
             return 0
         self.count_expiring(request, -<int>entry.expires)
-        self.weigh(-entry_weight(request, entry))
+        if self.accounting != NULL:
+            self.weigh(-entry_weight(request, entry))
         delete_entry(<KeyTable>request.table, first_key(request))
         slot_add(self.db, SIZE, -1)
         if not (<KeyTable>request.table).count:
