@@ -1,6 +1,6 @@
 """The hash value: fields with values and optional expiry times.
 
-A hash has one of four forms. *Packed* is one bytes object (``packing``), used for new tiny hashes and, through
+A hash has one of four forms. *Packed* is one bytes object (``packing``), used for new small hashes and, through
 ``rest``, for idle ones. *Kept* is the undecoded listpack that it was loaded from. *Live* is a dict or, when large,
 ``Buckets``. OBJECT ENCODING is tracked separately: ``listpack`` until a limit is exceeded, then always ``hashtable``.
 """
@@ -17,7 +17,7 @@ from .corruption import DamagedValue, Malformed
 from .deadlines import Deadlines
 from .listpack import Listpack, elements_of, keep
 from .memory_account import Accounted
-from .packing import TINY, pack_map, packed_length, unpack_map
+from .packing import TINY, WIDE_MAP, pack_map, pack_wide_map, packed_length, unpack_map
 from .random_picks import LARGE, pick, sample, walk
 
 if TYPE_CHECKING:
@@ -25,6 +25,10 @@ if TYPE_CHECKING:
 
 Packed: TypeAlias = "bytes | Listpack"
 Fields: TypeAlias = dict[bytes, bytes] | Buckets[bytes]
+
+#: A ``hashtable`` is packed up to this many fields, and bytes of fields and values: a record with a longer value.
+RECORD_FIELDS_MAX: Final = 64
+RECORD_BYTES_MAX: Final = 8192
 
 _OBJECT: Final = 56  #: bytes of the object itself
 _PER_FIELD: Final = 48  #: bytes of an entry in a bucket's dict, free places included
@@ -51,6 +55,12 @@ def _unpack(data: Packed) -> dict[bytes, bytes]:
     if 2 * len(fields) != len(words):
         raise DamagedValue("a field without a value, or a duplicate field")
     return fields
+
+
+def _is_record(fields: dict[bytes, bytes]) -> bool:
+    if len(fields) > RECORD_FIELDS_MAX:
+        return False
+    return sum(map(len, fields)) + sum(map(len, fields.values())) <= RECORD_BYTES_MAX
 
 
 class HashValue(Accounted):
@@ -230,9 +240,9 @@ class HashValue(Accounted):
     def rest(self) -> bool:
         """Pack the hash if it is eligible; whether it was packed."""
         data = self._data
-        if self._table or type(data) is not dict or not data:
+        if type(data) is not dict or not data or (self._table and not _is_record(data)):
             return False
-        self._data = pack_map(data)
+        self._data = pack_wide_map(data) if self._table else pack_map(data)
         return True
 
     # ---- field expiration
@@ -336,7 +346,7 @@ class HashValue(Accounted):
         """Assert the invariants."""
         data = self._data
         if isinstance(data, bytes):
-            assert not self._table
+            assert self._table == (type(data) is bytes and data[0] == WIDE_MAP)
             assert len(self) == len(_unpack(data))
         elif isinstance(data, Buckets):
             data.check()

@@ -28,10 +28,10 @@ DUMP text | COPY text new | RENAME text new
 
 HGET hash f | HEXISTS hash f | HSTRLEN hash f | HLEN hash | HMGET hash f g | HGETALL hash | HKEYS hash | HVALS hash
 HSET hash f 2 | HMSET hash f 2 | HSETNX hash h 2 | HINCRBY hash f 1 | HDEL hash f | HSCAN hash 0
-HRANDFIELD large-hash | HIMPORT SET new fields 1 2
+HRANDFIELD large-hash | HINCRBYFLOAT hash f 0.5 | HIMPORT SET new fields 1 2
 
 LPUSH list a | RPUSH list a | LPOP list | RPOP list | LMOVE list list LEFT RIGHT | RPOPLPUSH list list | LLEN list
-LRANGE list 0 -1 | LINDEX list 1 | LTRIM list 0 99 | LSET list 1 x | LPOS list b
+LRANGE list 0 -1 | LINDEX list 1 | LTRIM list 0 99 | LSET list 1 x | LPOS list b | LREM list -1 b
 
 SISMEMBER set a | SMISMEMBER set a x | SCARD set | SMEMBERS set | SADD set x | SREM large-set m1 | SPOP set
 SRANDMEMBER large-set | SMOVE set other a | SSCAN set 0 | SUNION set other | SINTER set other | SDIFF set other
@@ -40,6 +40,7 @@ SINTERCARD 2 set other
 ZCARD zset | ZSCORE zset a | ZMSCORE zset a b | ZRANK zset a | ZREVRANK zset a | ZCOUNT zset 1 2 | ZRANGE zset 0 -1
 ZREVRANGE zset 0 -1 | ZRANGEBYSCORE zset 1 2 | ZREVRANGEBYSCORE zset 2 1 | ZADD zset 4 d | ZINCRBY zset 1 a
 ZREM zset a | ZPOPMIN zset | ZRANDMEMBER large-zset 2 | ZSCAN zset 0 | ZUNION 2 zset ranks
+ZREMRANGEBYSCORE zset 1 2 | ZREMRANGEBYRANK zset 0 0
 ZINTER 2 zset ranks | ZDIFF 2 zset ranks | GEOADD places 14 38 Cefalu | GEOPOS places Palermo
 GEODIST places Palermo Catania | GEOSEARCH places FROMLONLAT 15 37 BYRADIUS 200 km ASC
 
@@ -49,7 +50,7 @@ ARMSET array 1 x 2 y | ARINSERT array x | ARRING ring 4 b | ARSEEK array 1 | ARD
 
 XADD stream * f v | XLEN stream | XRANGE stream - + | XREVRANGE stream + - | XREAD STREAMS stream 0
 XREADGROUP GROUP g c STREAMS stream > | XACK stream g 1-1 | XNACK stream g FAIL IDS 1 1-1 | XPENDING stream g
-XINFO STREAM stream
+XINFO STREAM stream | XTRIM stream MAXLEN ~ 2
 
 PUBLISH channel a | MULTI | TIME | DBSIZE | CLIENT ID | CLIENT INFO | COMMAND COUNT | CONFIG GET maxmemory | WAIT 0 0
 EVAL return(1) 0 | EVAL_RO return(1) 0 | EVALSHA <sha> 0 | EVALSHA_RO <sha> 0 | FCALL one 0 | FCALL_RO one 0

@@ -6,17 +6,19 @@ from libc.limits cimport LLONG_MAX, LLONG_MIN
 from libc.string cimport memcmp, memcpy, memmove
 
 from ...keyspace.table.compact cimport AS_PACKED_HASH, EMBEDDED_MAX, value_of
-from ...values.hashes import HashValue
+from ...resp.long_doubles import sum_of
+from ...values.hashes import RECORD_BYTES_MAX, RECORD_FIELDS_MAX, HashValue
+from ...values.packing import WIDE_MAP
 from .borrowed cimport (
     Py_None, Py_True, PyBytes_CheckExact, PyDict_CheckExact, PyDict_GET_SIZE, slot_get, slot_offset,
     Py_XDECREF, slot_set, type_of,
 )
-from .buckets cimport BUCKETS, key_count, put_element, take_element
+from .buckets cimport BUCKETS, put_element, take_element
 from .core cimport Lane
 from .keyspace cimport miss, used
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .requests cimport Request, Word, integer, word
-from .packing cimport AT_ONCE, add_collection, distinct, pack_words, write_count, write_word
+from .packing cimport AT_ONCE, add_collection, distinct, write_count, write_word
 from .elements cimport (
     Found, MISSING, THERE, UNKNOWN, add_reply_elements, add_reply_random, count_of, find_element, next_element,
 )
@@ -25,13 +27,19 @@ cdef PyObject *HASH = <PyObject *>HashValue
 cdef Py_ssize_t DATA = slot_offset(HashValue, b"_data")
 cdef Py_ssize_t TABLE = slot_offset(HashValue, b"_table")
 cdef Py_ssize_t TIMES = slot_offset(HashValue, b"times")
+cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
+cdef unsigned char HASHTABLE = WIDE_MAP
 
 cdef enum:
     MANY = 4096  #: maximum fields per reply; larger ones are left to Python
-    LIVE = 1000  #: from this size on, a dict is about to become Buckets
+    LIVE = 990  #: from this size on, one request may turn a dict into Buckets
 
 
 include "embedded_hashes.pxi"
+
+
+cdef inline bytes text_of(Word *text):
+    return PyBytes_FromStringAndSize(text.text, text.size)
 
 
 cdef inline PyObject *fields_of(Lane lane, Request *request) except? NULL:
@@ -47,55 +55,43 @@ cdef inline PyObject *fields_of(Lane lane, Request *request) except? NULL:
 
 # ---- reading
 
-cdef int hget(Lane lane, Request *request) except -1:
-    cdef PyObject *data
-    cdef Word value
-    cdef Found found
+cdef Found find_field(Lane lane, Request *request, Word *field, Word *value) except *:
+    """Look for a field of a hash that may not exist. UNKNOWN for any other value."""
     if request.value == NULL:
-        return add_reply_nil(lane) if miss(lane) else LEFT
-    data = fields_of(lane, request)
-    if data == NULL:
-        return LEFT
-    found = find_element(data, &request.word[2], &value, True)
+        return MISSING
+    cdef PyObject *data = fields_of(lane, request)
+    return UNKNOWN if data == NULL else find_element(data, field, value, True)
+
+
+cdef inline Found read_field(Lane lane, Request *request, Word *value) except *:
+    """``find_field`` for the field that a read names, with the hit or miss counted."""
+    if request.value == NULL:
+        return MISSING if miss(lane) else UNKNOWN
+    cdef Found found = find_field(lane, request, &request.word[2], value)
+    if found != UNKNOWN:
+        lane.hits += 1
+        used(lane, request)
+    return found
+
+
+cdef int hget(Lane lane, Request *request) except -1:
+    cdef Word value
+    cdef Found found = read_field(lane, request, &value)
     if found == UNKNOWN:
         return LEFT
-    lane.hits += 1
-    used(lane, request)
     return add_reply_bulk(lane, value.text, value.size) if found == THERE else add_reply_nil(lane)
 
 
 cdef int hexists(Lane lane, Request *request) except -1:
-    cdef PyObject *data
     cdef Word value
-    cdef Found found
-    if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
-    data = fields_of(lane, request)
-    if data == NULL:
-        return LEFT
-    found = find_element(data, &request.word[2], &value, True)
-    if found == UNKNOWN:
-        return LEFT
-    lane.hits += 1
-    used(lane, request)
-    return add_reply_integer(lane, found == THERE)
+    cdef Found found = read_field(lane, request, &value)
+    return LEFT if found == UNKNOWN else add_reply_integer(lane, found == THERE)
 
 
 cdef int hstrlen(Lane lane, Request *request) except -1:
-    cdef PyObject *data
     cdef Word value
-    cdef Found found
-    if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
-    data = fields_of(lane, request)
-    if data == NULL:
-        return LEFT
-    found = find_element(data, &request.word[2], &value, True)
-    if found == UNKNOWN:
-        return LEFT
-    lane.hits += 1
-    used(lane, request)
-    return add_reply_integer(lane, value.size if found == THERE else 0)
+    cdef Found found = read_field(lane, request, &value)
+    return LEFT if found == UNKNOWN else add_reply_integer(lane, value.size if found == THERE else 0)
 
 
 cdef int hlen(Lane lane, Request *request) except -1:
@@ -180,15 +176,21 @@ cdef int hvals(Lane lane, Request *request) except -1:
 
 # ---- writing
 
-cdef PyObject *live_fields(Lane lane, Request *request) except? NULL:
-    """The writable field container: a dict with room, or Buckets. NULL if Python must handle it."""
+cdef PyObject *unpacked_fields(Lane lane, Request *request) except? NULL:
+    """``fields_of``, as an object that is not packed."""
     lane.load(request)
     cdef PyObject *data = fields_of(lane, request)
+    if data == NULL or not PyBytes_CheckExact(data):
+        return data
+    (<object>request.value).fields  # unpacks it
+    return slot_get(request.value, DATA)
+
+
+cdef PyObject *live_fields(Lane lane, Request *request) except? NULL:
+    """The container to add fields to: a dict with room, or Buckets. NULL if Python must handle it."""
+    cdef PyObject *data = unpacked_fields(lane, request)
     if data == NULL:
         return NULL
-    if PyBytes_CheckExact(data):
-        (<object>request.value).fields  # unpacks it
-        data = slot_get(request.value, DATA)
     if PyDict_CheckExact(data):
         return data if PyDict_GET_SIZE(data) < LIVE else NULL
     return data if type_of(data) == BUCKETS and slot_get(request.value, TABLE) == Py_True else NULL
@@ -196,8 +198,7 @@ cdef PyObject *live_fields(Lane lane, Request *request) except? NULL:
 
 cdef inline int put_field(Lane lane, Request *request, PyObject *data, Word *field, Word *value) except -1:
     """Set a field; whether it is new."""
-    name = PyBytes_FromStringAndSize(field.text, field.size)
-    text = PyBytes_FromStringAndSize(value.text, value.size)
+    name, text = text_of(field), text_of(value)
     cdef int new = put_element(data, <PyObject *>name, <PyObject *>text)
     if slot_get(request.value, TABLE) != Py_True and (
         field.size > lane.hash_longest or value.size > lane.hash_longest or PyDict_GET_SIZE(data) > lane.hash_most
@@ -207,9 +208,11 @@ cdef inline int put_field(Lane lane, Request *request, PyObject *data, Word *fie
 
 
 cdef bint set_field(Lane lane, Request *request, Word value) except -1:
-    """Set the field that a request names, in an existing hash. False if the plain command has to."""
+    """Set the field that a request names. False if the plain command has to."""
     cdef Word[2] pair = [request.word[2], value]
     cdef int created
+    if request.value == NULL:
+        return make_of(lane, request, pair, 2)
     if set_embedded(lane, request, pair, 2, &created, False):
         return True
     cdef PyObject *data = live_fields(lane, request)
@@ -218,20 +221,38 @@ cdef bint set_field(Lane lane, Request *request, Word value) except -1:
     return data != NULL
 
 
+cdef bytes pack_pairs(Word *pairs, int count, bint table):
+    """A packed map of these words, none of which has 64 KB."""
+    cdef Py_ssize_t size = header_size(count // 2, table)
+    cdef int i
+    for i in range(count):
+        size += packed_size(&pairs[i])
+    cdef bytes packed = PyBytes_FromStringAndSize(NULL, size)
+    cdef char *at = write_header(packed, count // 2, table)
+    for i in range(count):
+        at = write_word(at, &pairs[i])
+    return packed
+
+
 cdef bint make_of(Lane lane, Request *request, Word *pairs, int count) except -1:
-    """Create a packed hash from these words. False unless it is small."""
+    """Create a hash from these words. False unless they are few and the fields distinct."""
+    cdef Py_ssize_t size = 0
+    cdef bint table = count > 2 * lane.hash_most
     cdef int i
     if set_embedded(lane, request, pairs, count, &i, True):
         return True
-    if count & 1 or count > 2 * min(AT_ONCE, lane.hash_most):
+    if count & 1 or count > 2 * AT_ONCE or not distinct(pairs, count, 2):
         return False
     for i in range(count):
-        if pairs[i].size > lane.hash_longest:
-            return False
-    if not distinct(pairs, count, 2):
-        return False
-    made = HashValue()
-    slot_set(<PyObject *>made, DATA, pack_words(pairs, count, True, False))
+        table |= pairs[i].size > lane.hash_longest
+        size += pairs[i].size
+    made = HashValue.__new__(HashValue)
+    if size <= RECORD_BYTES:
+        slot_set(<PyObject *>made, DATA, pack_pairs(pairs, count, table))
+    else:
+        slot_set(<PyObject *>made, DATA, {text_of(&pairs[i]): text_of(&pairs[i + 1]) for i in range(0, count, 2)})
+    slot_set(<PyObject *>made, TABLE, table)
+    slot_set(<PyObject *>made, TIMES, None)
     add_collection(lane, request, made)
     return True
 
@@ -281,14 +302,14 @@ cdef int hset(Lane lane, Request *request) except -1:
     if set_embedded(lane, request, &request.word[2], request.count - 2, &created, False):
         lane.changed(request, (request.count - 2) // 2)
         return add_reply_integer(lane, created)
-    if request.count & 1 or request.count > 64 or request.count - 2 > 2 * lane.hash_most:
+    if request.count & 1 or request.count > 2 * AT_ONCE + 2 or request.count - 2 > 2 * lane.hash_most:
         return LEFT
     data = fields_of(lane, request)
     if data == NULL:
         return LEFT
     rests = PyBytes_CheckExact(data)
     data = live_fields(lane, request)
-    if data == NULL or (request.count > 4 and not PyDict_CheckExact(data)):
+    if data == NULL:
         return LEFT
     if rests:
         (<object>lane.db).to_pack.append(<object>request.key)  # so that it is packed again
@@ -307,15 +328,8 @@ cdef int hmset(Lane lane, Request *request) except -1:
 
 
 cdef int hsetnx(Lane lane, Request *request) except -1:
-    cdef PyObject *data
     cdef Word value
-    cdef Found found
-    if request.value == NULL:
-        return make(lane, request)
-    data = fields_of(lane, request)
-    if data == NULL:
-        return LEFT
-    found = find_element(data, &request.word[2], &value, True)
+    cdef Found found = find_field(lane, request, &request.word[2], &value)
     if found == UNKNOWN:
         return LEFT
     if found == THERE:
@@ -328,17 +342,13 @@ cdef int hsetnx(Lane lane, Request *request) except -1:
 
 
 cdef int hincrby(Lane lane, Request *request) except -1:
-    cdef PyObject *data
     cdef Word value
     cdef Found found
     cdef long long by, number = 0
     cdef char[24] text
-    if request.value == NULL or not integer(&request.word[3], &by):
+    if not integer(&request.word[3], &by):
         return LEFT
-    data = fields_of(lane, request)
-    if data == NULL:
-        return LEFT
-    found = find_element(data, &request.word[2], &value, True)
+    found = find_field(lane, request, &request.word[2], &value)
     if found == UNKNOWN or (found == THERE and not integer(&value, &number)):
         return LEFT
     number += by  # both have at most 18 digits
@@ -353,32 +363,51 @@ cdef int hincrby(Lane lane, Request *request) except -1:
     return add_reply_integer(lane, number)
 
 
-cdef int hdel(Lane lane, Request *request) except -1:
-    """HDEL of one field that is not the last."""
-    cdef PyObject *data
+cdef int hincrbyfloat(Lane lane, Request *request) except -1:
+    """Propagated as HSET of the sum."""
+    cdef Word[4] rewritten
     cdef Word value
-    cdef Found found
-    if request.count != 3:
-        return LEFT
-    if request.value == NULL:
-        return add_reply_integer(lane, 0)
-    data = fields_of(lane, request)
-    if data == NULL:
-        return LEFT
-    found = find_element(data, &request.word[2], &value, True)
+    cdef Found found = find_field(lane, request, &request.word[2], &value)
     if found == UNKNOWN:
         return LEFT
-    if found == MISSING:
-        used(lane, request)
+    cdef bytes total = sum_of(text_of(&value) if found == THERE else b"0", text_of(&request.word[3]))
+    if total is None or not set_field(lane, request, word(total, len(total))):
+        return LEFT
+    used(lane, request)
+    lane.add_dirty(1)
+    rewritten[0], rewritten[1] = word(b"HSET", 4), request.word[1]
+    rewritten[2], rewritten[3] = request.word[2], word(total, len(total))
+    lane.propagate_words(rewritten, 4)
+    return add_reply_bulk(lane, total, len(total))
+
+
+cdef int hdel(Lane lane, Request *request) except -1:
+    cdef Word value
+    cdef Found found
+    cdef int i, deleted = 0
+    cdef bint emptied = False
+    if request.value == NULL:
         return add_reply_integer(lane, 0)
-    if not delete_embedded(lane, request, &request.word[2]):
-        data = live_fields(lane, request)
-        if data == NULL or key_count(data) == 1:
+    for i in range(2, request.count):
+        found = find_field(lane, request, &request.word[i], &value)
+        if found == UNKNOWN:  # for the first field or for none
             return LEFT
-        name = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
-        take_element(data, <PyObject *>name)
-    lane.changed(request, 1)
-    return add_reply_integer(lane, 1)
+        if found == MISSING:
+            continue
+        deleted += 1
+        emptied = count_of(fields_of(lane, request)) == 1
+        if emptied:
+            break
+        if not delete_embedded(lane, request, &request.word[i]):
+            name = text_of(&request.word[i])
+            take_element(unpacked_fields(lane, request), <PyObject *>name)
+    if deleted:
+        lane.changed(request, deleted)
+    else:
+        used(lane, request)
+    if emptied:
+        lane.remove(request)
+    return add_reply_integer(lane, deleted)
 
 
 cdef int hrandfield(Lane lane, Request *request) except -1:
@@ -407,6 +436,7 @@ def install(Lane lane):
     lane.add_entry_path("hmset", hmset)
     lane.add_entry_path("hsetnx", hsetnx)
     lane.add_entry_path("hincrby", hincrby)
+    lane.add_entry_path("hincrbyfloat", hincrbyfloat)
     lane.add_entry_path("hdel", hdel)
     lane.add_entry_path("hrandfield", hrandfield)
     lane.add_entry_path("himport|set", himport_set)

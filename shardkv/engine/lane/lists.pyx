@@ -23,12 +23,14 @@ cdef Py_ssize_t BACK = slot_offset(ListValue, b"_back")
 cdef Py_ssize_t INNER = slot_offset(ListValue, b"_inner")
 cdef Py_ssize_t NODES = slot_offset(ListValue, b"_nodes")
 cdef Py_ssize_t COUNTS = slot_offset(ListValue, b"_counts")
+cdef Py_ssize_t SUMS = slot_offset(ListValue, b"_sums")
 cdef Py_ssize_t PACKED = slot_offset(ListValue, b"_packed")
 cdef Py_ssize_t WHOLE = slot_offset(ListValue, b"_whole")
 cdef Py_ssize_t SIZE = slot_offset(ListValue, b"_size")
 
 cdef enum:
     MANY = 4096  #: maximum elements per reply; larger ones are left to Python
+    FEW = 64  #: up to this length, moving all elements is cheaper than dividing them between the ends
 
 cdef long LIVE_MOST = LIVE
 cdef long HEAD = HEADER, PACKED_MOST = PACKED_MAX
@@ -43,6 +45,22 @@ for _place in range(5):
 
 cdef inline bint is_list(PyObject *value) noexcept:
     return type_of(value) == LIST
+
+
+cdef object new_list():
+    """``ListValue()``."""
+    made = ListValue.__new__(ListValue)
+    cdef PyObject *held = <PyObject *>made
+    slot_set(held, FRONT, [])
+    slot_set(held, BACK, [])
+    slot_set(held, INNER, 0)
+    slot_set(held, NODES, None)
+    slot_set(held, COUNTS, None)
+    slot_set(held, SUMS, None)
+    slot_set(held, PACKED, None)
+    slot_set(held, WHOLE, True)
+    slot_set(held, SIZE, HEAD)
+    return made
 
 
 cdef inline long length(PyObject *value) noexcept:
@@ -102,7 +120,7 @@ cdef int push(Lane lane, Request *request, bint left) except -1:
     if new and request.count > 3:
         return push_many(lane, request, left)
     if new:
-        made = ListValue()
+        made = new_list()
         held = <PyObject *>made
     elif not is_list(held):
         return LEFT
@@ -137,7 +155,7 @@ cdef int push_many(Lane lane, Request *request, bint left) except -1:
     cdef long entries, added
     if count > AT_ONCE or not measure(request, &entries, &added) or added > PACKED_MOST - 5 * (AT_ONCE + 1):
         return LEFT
-    made = ListValue()
+    made = new_list()
     slot_set(<PyObject *>made, PACKED, pack_words(&request.word[2], count, False, left))
     slot_set(<PyObject *>made, FRONT, NO_ELEMENTS)
     slot_set(<PyObject *>made, BACK, NO_ELEMENTS)
@@ -162,13 +180,12 @@ cdef bytes take_end(Lane lane, PyObject *held, bint left):
     cdef PyObject *end
     cdef long entry
     end = slot_get(held, FRONT if left else BACK)
-    if not PyList_GET_SIZE(end):
-        if left:
-            (<object>held)._take_left()
-        else:
-            (<object>held)._take_right()
-        end = slot_get(held, FRONT if left else BACK)
-    element = (<list>end).pop()
+    if PyList_GET_SIZE(end):
+        element = (<list>end).pop()
+    elif not slot_int(held, INNER) and length(held) <= FEW:
+        element = (<list>slot_get(held, BACK if left else FRONT)).pop(0)
+    else:
+        element = (<object>held)._pop_left() if left else (<object>held)._pop_right()
     if slot_get(held, NODES) == Py_None:
         entry = entry_size(PyBytes_AS_STRING(<PyObject *>element), PyBytes_GET_SIZE(<PyObject *>element))
         if slot_get(held, WHOLE) == Py_True and slot_int(held, SIZE) >= 0 and entry > 0:
@@ -207,7 +224,7 @@ cdef int pop(Lane lane, Request *request, bint left) except -1:
     add_reply_bulk(lane, element, len(element))
     lane.changed(request, 1)
     if not length(held):
-        (<object>lane.db).remove(<object>request.key)
+        lane.remove(request)
     return DONE
 
 
@@ -229,7 +246,7 @@ cdef int rpop(Lane lane, Request *request) except -1:
 
 cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except -1:
     """Take an element from one list and add it to another, or the same, in whichever form they are."""
-    cdef Request other
+    cdef Request other = request[0]
     cdef bint made = False
     other.key = NULL
     try:
@@ -237,7 +254,7 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
             return LEFT
         if request.value == NULL:
             return add_reply_nil(lane)
-        if not is_list(request.value) or lane.accounting != NULL:
+        if not is_list(request.value):
             return LEFT
         source = <object>request.value
         if other.value == request.value and not (
@@ -246,7 +263,7 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
             element = source.rotate(lane.list_fill, from_left=from_left, to_left=to_left)
         else:
             if other.value == NULL:
-                target = ListValue()
+                target = new_list()
                 made = True
             elif is_list(other.value):
                 target = <object>other.value
@@ -259,9 +276,11 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
                 add_collection(lane, &other, target)
             add_end(lane, <PyObject *>target, element, to_left)
         used(lane, &other)
+        if lane.accounting != NULL:
+            lane.settle(&other)
         lane.changed(request, 1)
         if not length(request.value):
-            (<object>lane.db).remove(<object>request.key)
+            lane.remove(request)
         return add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>element), PyBytes_GET_SIZE(<PyObject *>element))
     finally:
         Py_XDECREF(other.key)
@@ -448,12 +467,47 @@ cdef int lset(Lane lane, Request *request) except -1:
     return add_reply(lane, b"+OK\r\n", 5)
 
 
+cdef inline bint is_equal(bytes element, Word *wanted) noexcept:
+    return len(element) == wanted.size and memcmp(<char *>element, wanted.text, wanted.size) == 0
+
+
+cdef int lrem(Lane lane, Request *request) except -1:
+    """In a listpack."""
+    cdef PyObject *held = request.value
+    cdef Word *wanted = &request.word[3]
+    cdef long long count, place
+    cdef long passed = 0, removed = 0, entry = entry_size(wanted.text, wanted.size)
+    if entry < 0 or not integer(&request.word[2], &count):
+        return LEFT
+    if held == NULL:
+        return add_reply_integer(lane, 0)
+    if not is_list(held) or slot_get(held, WHOLE) != Py_True:
+        return LEFT
+    if slot_get(held, PACKED) != Py_None:
+        (<object>held)._wake()
+    while passed < length(held) and (not count or removed < max(count, -count)):
+        place = length(held) - 1 - passed if count < 0 else passed
+        end = end_holding(held, &place)
+        if is_equal(end[place], wanted):
+            del end[place]
+            removed += 1
+        else:
+            passed += 1
+    if not removed:
+        used(lane, request)
+        return add_reply_integer(lane, 0)
+    slot_add(held, SIZE, -entry * removed)
+    lane.changed(request, removed)
+    if not length(held):
+        lane.remove(request)
+    return add_reply_integer(lane, removed)
+
+
 cdef int lpos(Lane lane, Request *request) except -1:
     """In a listpack, without options."""
     cdef PyObject *held = request.value
     cdef Word *wanted = &request.word[2]
     cdef long long index, place
-    cdef bytes element
     if request.count != 3 or held == NULL or not is_list(held) or not is_live_listpack(held):
         return LEFT
     lane.hits += 1
@@ -461,8 +515,7 @@ cdef int lpos(Lane lane, Request *request) except -1:
     for index in range(length(held)):
         place = index
         end = end_holding(held, &place)
-        element = end[place]
-        if len(element) == wanted.size and memcmp(<char *>element, wanted.text, wanted.size) == 0:
+        if is_equal(end[place], wanted):
             return add_reply_integer(lane, index)
     return add_reply_nil(lane)
 
@@ -480,4 +533,5 @@ def install(Lane lane):
     lane.add_path("lindex", lindex)
     lane.add_path("ltrim", ltrim)
     lane.add_path("lset", lset)
+    lane.add_path("lrem", lrem)
     lane.add_path("lpos", lpos)

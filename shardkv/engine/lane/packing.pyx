@@ -14,7 +14,9 @@ cdef double SHORT = 4294967296.0  #: integral scores below this magnitude are pa
 cdef int add_collection(Lane lane, Request *request, object value) except -1:
     """Store a new collection at the first key, which must not exist."""
     lane.put(request, value)
-    (<object>lane.db).to_pack.append(<object>request.key)
+    to_pack = (<object>lane.db).to_pack
+    if not to_pack or to_pack[len(to_pack) - 1] != <object>request.key:  # a queue's key comes and goes with every job
+        to_pack.append(<object>request.key)
     return 0
 
 

@@ -9,7 +9,7 @@ from .borrowed cimport (
     Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_DelItem,
     PyDict_GET_SIZE, slot_get, slot_offset, slot_set, type_of,
 )
-from .buckets cimport BUCKETS, key_count, pop_random, put_element, take_element
+from .buckets cimport BUCKETS, pop_random, put_element, take_element
 from .core cimport Lane
 from .keyspace cimport miss, used
 from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
@@ -98,9 +98,10 @@ cdef int smembers(Lane lane, Request *request) except -1:
 
 
 cdef int make(Lane lane, Request *request) except -1:
-    """Create a small set: an intset, or a packed set of strings."""
+    """Create a small set: an intset, a packed set of strings, or a dict if one of them is long."""
     cdef long long[AT_ONCE] numbers
     cdef int i, count = request.count - 2
+    cdef bint table = False
     if count > AT_ONCE:
         return LEFT
     if count <= lane.intset_most and integer(&request.word[2], &numbers[0]):
@@ -110,14 +111,17 @@ cdef int make(Lane lane, Request *request) except -1:
         data = intset_of({number for number in numbers[:count]})
         count = len(data)
     else:
-        if count > lane.set_most or not distinct(&request.word[2], count, 1):
+        if count > lane.set_most or may_be_long_integer(&request.word[2]) or not distinct(&request.word[2], count, 1):
             return LEFT
         for i in range(2, request.count):
-            if request.word[i].size > lane.set_longest or (i == 2 and may_be_long_integer(&request.word[i])):
-                return LEFT
-        data = pack_words(&request.word[2], count, False, False)
-    made = SetValue()
+            table |= request.word[i].size > lane.set_longest
+        if table:
+            data = {request.word[i].text[: request.word[i].size]: True for i in range(2, request.count)}
+        else:
+            data = pack_words(&request.word[2], count, False, False)
+    made = SetValue.__new__(SetValue)
     slot_set(<PyObject *>made, DATA, data)
+    slot_set(<PyObject *>made, TABLE, table)
     add_collection(lane, request, made)
     lane.changed(request, count)
     return add_reply_integer(lane, count)
@@ -125,7 +129,7 @@ cdef int make(Lane lane, Request *request) except -1:
 
 cdef inline bint may_be_long_integer(Word *member) noexcept:
     """Whether it may be one that ``integer`` leaves to Python."""
-    return member.size > 18 and (c"0" <= member.text[0] <= c"9" or member.text[0] == c"-")
+    return 18 < member.size <= 20 and (c"0" <= member.text[0] <= c"9" or member.text[0] == c"-")
 
 
 cdef int sadd(Lane lane, Request *request) except -1:
@@ -168,26 +172,37 @@ cdef int sadd(Lane lane, Request *request) except -1:
 
 
 cdef int srem(Lane lane, Request *request) except -1:
-    """SREM of one member that is not the last."""
     cdef PyObject *data
     cdef Found found
-    if request.count != 3:
-        return LEFT
+    cdef int i, removed = 0
+    cdef bint emptied = False
     if request.value == NULL:
         return add_reply_integer(lane, 0)
     if type_of(request.value) != SET:
         return LEFT
-    found = has(request, &request.word[2])
-    if found == MISSING:
+    for i in range(2, request.count):
+        found = has(request, &request.word[i])
+        if found == MISSING:
+            continue
+        member = PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size)
+        if found == UNKNOWN and member not in <object>request.value:
+            continue
+        data = slot_get(request.value, DATA)
+        removed += 1
+        emptied = count_of(data) == 1
+        if emptied:
+            break
+        if PyDict_CheckExact(data) or type_of(data) == BUCKETS:
+            take_element(data, <PyObject *>member)
+        else:
+            (<object>request.value).remove(member)
+    if removed:
+        lane.changed(request, removed)
+    else:
         used(lane, request)
-        return add_reply_integer(lane, 0)
-    data = slot_get(request.value, DATA)
-    if found == UNKNOWN or not (PyDict_CheckExact(data) or type_of(data) == BUCKETS) or key_count(data) == 1:
-        return LEFT
-    member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
-    take_element(data, <PyObject *>member)
-    lane.changed(request, 1)
-    return add_reply_integer(lane, 1)
+    if emptied:
+        lane.remove(request)
+    return add_reply_integer(lane, removed)
 
 
 cdef int smove(Lane lane, Request *request) except -1:
@@ -243,7 +258,7 @@ cdef int spop(Lane lane, Request *request) except -1:
     used(lane, request)
     lane.add_dirty(1)
     if not count_of(slot_get(request.value, DATA)):
-        (<object>lane.db).remove(<object>request.key)
+        lane.remove(request)
     rewritten[0] = word(b"SREM", 4)
     rewritten[1] = request.word[1]
     rewritten[2] = word(PyBytes_AS_STRING(<PyObject *>member), PyBytes_GET_SIZE(<PyObject *>member))

@@ -4,7 +4,7 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.float cimport PyFloat_FromDouble
 from cpython.list cimport PyList_Insert
 from cpython.object cimport PyObject
-from libc.math cimport INFINITY, nextafter
+from libc.math cimport INFINITY, isfinite, nextafter
 from libc.string cimport memcmp
 
 from ...values.geohash import LATITUDES, LONGITUDES
@@ -18,7 +18,7 @@ from .borrowed cimport (
 )
 from .buckets cimport bucket_of, put_element, take_element
 from .core cimport Lane
-from .doubles cimport add_reply_double, parse_short_double
+from .doubles cimport add_reply_double, parse_double, parse_short_double
 from .keyspace cimport miss, used
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .packing cimport AT_ONCE, add_collection, distinct, pack_scores
@@ -42,6 +42,18 @@ cdef enum:
     MANY = 4096  #: maximum members per reply; larger ones are left to Python
     PLAIN = 1000  #: from this size on, the list is about to become an Order
     SHORT = 64  #: maximum member length in a new sorted set
+
+
+cdef object new_sorted_set():
+    """``ZSetValue()``."""
+    made = ZSetValue.__new__(ZSetValue)
+    cdef PyObject *held = <PyObject *>made
+    slot_set(held, SCORES, {})
+    slot_set(held, ORDERED, [])
+    slot_set(held, PACKED, None)
+    slot_set(held, COUNT, 0)
+    slot_set(held, LISTPACK, True)
+    return made
 
 
 cdef inline bint wake(PyObject *held) except -1:
@@ -106,8 +118,11 @@ cdef int leave_order(PyObject *order, double score, PyObject *member) except -1:
     return 0
 
 
-cdef int add_reply_entries(Lane lane, PyObject *order, Py_ssize_t start, Py_ssize_t end, bint backwards, bint scored) except -1:
-    """Write the entries from ``start`` to before ``end``, the last first if ``backwards``."""
+cdef int add_reply_entries(
+    Lane lane, PyObject *order, Py_ssize_t start, Py_ssize_t end, bint backwards, bint scored, bint paired
+) except -1:
+    """Write the entries from ``start`` to before ``end``, the last first if ``backwards``. If they are ``paired``, each
+    member is in an array with its score."""
     cdef Py_ssize_t left = end - start
     cdef PyObject *entry
     cdef PyObject *member
@@ -134,7 +149,7 @@ cdef int add_reply_entries(Lane lane, PyObject *order, Py_ssize_t start, Py_ssiz
                 if place == (<Order>order).blocks[at].count:
                     at += 1
                     place = 0
-        if scored and lane.resp3:
+        if paired:
             add_reply_number(lane, c"*", 2)
         add_reply_bulk(lane, PyBytes_AS_STRING(member), PyBytes_GET_SIZE(member))
         if scored:
@@ -143,12 +158,13 @@ cdef int add_reply_entries(Lane lane, PyObject *order, Py_ssize_t start, Py_ssiz
 
 
 cdef int add_reply_places(Lane lane, Request *request, Py_ssize_t start, Py_ssize_t end, bint backwards, bint scored) except -1:
-    """Reply with a rank range, and count the keyspace hit."""
-    end = max(start, end)
+    """Reply with a rank range, and count the keyspace hit or miss."""
+    if request.value == NULL:
+        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else LEFT
     if end - start > MANY:
         return LEFT
     add_reply_number(lane, c"*", (end - start) * (2 if scored and not lane.resp3 else 1))
-    add_reply_entries(lane, slot_get(request.value, ORDERED), start, end, backwards, scored)
+    add_reply_entries(lane, slot_get(request.value, ORDERED), start, end, backwards, scored, scored and lane.resp3)
     lane.hits += 1
     used(lane, request)
     return DONE
@@ -245,53 +261,65 @@ cdef bint bound(Word *text, double *score, bint low) noexcept:
     ):
         score[0] = -INFINITY
         return not without and low
-    if not parse_short_double(&number, score):
+    if not parse_double(&number, score):
         return False
     if without == low:
         score[0] = nextafter(score[0], INFINITY)
-    return True
+    return isfinite(score[0])
 
 
-cdef bint span(Request *request, Word *low, Word *high, Py_ssize_t *start, Py_ssize_t *end) noexcept:
-    """The rank range of a score range. False if Python must parse it."""
-    cdef PyObject *order = slot_get(request.value, ORDERED)
+cdef bint score_span(Request *request, Word *low, Word *high, Py_ssize_t *start, Py_ssize_t *end) except -1:
+    """The rank range of a score range, empty for a missing key. False if Python must handle it."""
     cdef double least, beyond
     if not bound(low, &least, True) or not bound(high, &beyond, False):
         return False
+    start[0] = end[0] = 0
+    if request.value == NULL:
+        return True
+    if not wake(request.value):
+        return False
+    cdef PyObject *order = slot_get(request.value, ORDERED)
     start[0] = rank_of(order, least, b"", 0)
-    end[0] = size_of(order) if beyond == INFINITY else rank_of(order, beyond, b"", 0)
+    end[0] = max(start[0], size_of(order) if beyond == INFINITY else rank_of(order, beyond, b"", 0))
+    return True
+
+
+cdef bint rank_span(Request *request, bint backwards, Py_ssize_t *start, Py_ssize_t *end) except -1:
+    """Like ``score_span``, for the two ranks that follow the key."""
+    cdef long long first, last
+    if not integer(&request.word[2], &first) or not integer(&request.word[3], &last):
+        return False
+    start[0] = end[0] = 0
+    if request.value == NULL:
+        return True
+    if not wake(request.value):
+        return False
+    cdef Py_ssize_t size = size_of(slot_get(request.value, ORDERED))
+    if first < 0:
+        first = max(0, first + size)
+    last = min(last + size if last < 0 else last, size - 1)
+    if first <= last:
+        start[0] = size - 1 - last if backwards else first
+        end[0] = size - first if backwards else last + 1
     return True
 
 
 cdef int zcount(Lane lane, Request *request) except -1:
     cdef Py_ssize_t start, end
-    if request.value == NULL or not wake(request.value):
+    if not score_span(request, &request.word[2], &request.word[3], &start, &end):
         return LEFT
-    if not span(request, &request.word[2], &request.word[3], &start, &end):
-        return LEFT
+    if request.value == NULL:
+        return add_reply_integer(lane, 0) if miss(lane) else LEFT
     lane.hits += 1
     used(lane, request)
-    return add_reply_integer(lane, max(0, end - start))
+    return add_reply_integer(lane, end - start)
 
 
 cdef int by_place(Lane lane, Request *request, bint backwards, bint scored) except -1:
-    cdef long long start, stop
-    cdef Py_ssize_t size
-    if not integer(&request.word[2], &start) or not integer(&request.word[3], &stop):
+    cdef Py_ssize_t start, end
+    if not rank_span(request, backwards, &start, &end):
         return LEFT
-    if request.value == NULL:
-        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else LEFT
-    if not wake(request.value):
-        return LEFT
-    size = size_of(slot_get(request.value, ORDERED))
-    if start < 0:
-        start = max(0, start + size)
-    stop = min(stop + size if stop < 0 else stop, size - 1) + 1
-    if start >= stop:
-        start = stop = 0
-    if backwards:
-        start, stop = size - stop, size - start
-    return add_reply_places(lane, request, start, stop, backwards, scored)
+    return add_reply_places(lane, request, start, end, backwards, scored)
 
 
 cdef int by_score(Lane lane, Request *request, bint backwards, bint scored, int limit) except -1:
@@ -300,11 +328,8 @@ cdef int by_score(Lane lane, Request *request, bint backwards, bint scored, int 
     cdef long long offset = 0, count = -1
     if limit and not (integer(&request.word[limit], &offset) and integer(&request.word[limit + 1], &count)):
         return LEFT
-    if offset < 0 or request.value == NULL or not wake(request.value):
+    if offset < 0 or not score_span(request, &request.word[2 + backwards], &request.word[3 - backwards], &start, &end):
         return LEFT
-    if not span(request, &request.word[3 if backwards else 2], &request.word[2 if backwards else 3], &start, &end):
-        return LEFT
-    end = max(start, end)
     offset = min(offset, end - start)
     if count < 0:
         count = end - start
@@ -403,7 +428,7 @@ cdef PyObject *at_hand(Lane lane, Request *request) except? NULL:
     """Get or create the sorted set to add to. NULL if Python must handle it."""
     if request.value != NULL:
         return request.value if wake(request.value) and is_roomy(request.value) else NULL
-    made = ZSetValue()
+    made = new_sorted_set()
     add_collection(lane, request, made)
     return <PyObject *>made  # the keyspace keeps it alive
 
@@ -413,13 +438,22 @@ cdef enum Given:
     MOVED = 1
     NEW = 2
 
+cdef enum:  #: options of ZADD
+    NX = 1
+    XX = 2
+    GT = 4
+    LT = 8
+    CH = 16
 
-cdef Given give(Lane lane, PyObject *held, Word *name, double score) except *:
-    """Set a member's score, and reply with the change."""
-    cdef PyObject *old
+
+cdef Given give(Lane lane, PyObject *held, Word *name, double score, int options) except *:
+    """Set a member's score if the options allow it."""
     member = PyBytes_FromStringAndSize(name.text, name.size)
-    old = score_of(held, <PyObject *>member)
-    if old != NULL and PyFloat_AS_DOUBLE(old) == score:
+    cdef PyObject *old = score_of(held, <PyObject *>member)
+    if old == NULL:
+        if options & XX:
+            return SAME
+    elif PyFloat_AS_DOUBLE(old) == score or options & (NX | (GT if score < PyFloat_AS_DOUBLE(old) else LT)):
         return SAME
     put(lane, held, <PyObject *>member, old, score)
     return NEW if old == NULL else MOVED
@@ -438,7 +472,7 @@ cdef int zadd_many(Lane lane, Request *request) except -1:
         return LEFT
     for i in range(count):
         member = request.word[2 * i + 3]
-        if not parse_short_double(&request.word[2 * i + 2], &score) or member.size > min(lane.zset_longest, SHORT):
+        if not parse_double(&request.word[2 * i + 2], &score) or member.size > min(lane.zset_longest, SHORT):
             return LEFT
         score += 0.0  # no -0
         at = i
@@ -446,7 +480,7 @@ cdef int zadd_many(Lane lane, Request *request) except -1:
             scores[at], members[at] = scores[at - 1], members[at - 1]
             at -= 1
         scores[at], members[at] = score, member
-    made = ZSetValue()
+    made = new_sorted_set()
     slot_set(<PyObject *>made, PACKED, pack_scores(members, scores, count))
     slot_set(<PyObject *>made, COUNT, count)
     slot_set(<PyObject *>made, SCORES, NO_SCORES)
@@ -461,24 +495,41 @@ cdef inline bint is_before(Word *one, Word *other) noexcept:
     return way < 0 or (way == 0 and one.size < other.size)
 
 
+cdef int option_of(Word *name) noexcept:
+    if name.size != 2:
+        return 0
+    return (
+        NX * is_word(name, b"NX", 2) | XX * is_word(name, b"XX", 2) | GT * is_word(name, b"GT", 2)
+        | LT * is_word(name, b"LT", 2) | CH * is_word(name, b"CH", 2)
+    )
+
+
 cdef int zadd(Lane lane, Request *request) except -1:
-    """ZADD of one member, or of a few to a new sorted set."""
+    """ZADD of one member, or without options of a few to a new sorted set."""
     cdef PyObject *held
     cdef Given given
     cdef double score
-    if request.count != 4:
-        return zadd_many(lane, request)
-    if not parse_short_double(&request.word[2], &score) or not lane.zset_most:
+    cdef int at = 2, options = 0
+    while at < request.count - 2 and option_of(&request.word[at]):
+        options |= option_of(&request.word[at])
+        at += 1
+    if at != request.count - 2:
+        return LEFT if options else zadd_many(lane, request)
+    if (options & NX and options & (XX | GT | LT)) or (options & GT and options & LT):
         return LEFT
+    if not parse_double(&request.word[at], &score) or not lane.zset_most:
+        return LEFT
+    if options & XX and request.value == NULL:
+        return add_reply_integer(lane, 0)
     held = at_hand(lane, request)
     if held == NULL:
         return LEFT
-    given = give(lane, held, &request.word[3], score)
+    given = give(lane, held, &request.word[at + 1], score, options)
     if given == SAME:
         used(lane, request)
     else:
         lane.changed(request, 1)
-    return add_reply_integer(lane, given == NEW)
+    return add_reply_integer(lane, given == NEW or (given == MOVED and options & CH != 0))
 
 
 cdef int geoadd(Lane lane, Request *request) except -1:
@@ -498,7 +549,7 @@ cdef int geoadd(Lane lane, Request *request) except -1:
     if held == NULL:
         return LEFT
     score = hash_of(longitude, latitude)
-    given = give(lane, held, &request.word[4], score)
+    given = give(lane, held, &request.word[4], score, 0)
     used(lane, request)
     if given == SAME:
         return add_reply_integer(lane, 0)
@@ -515,7 +566,7 @@ cdef int zincrby(Lane lane, Request *request) except -1:
     cdef PyObject *held
     cdef PyObject *old
     cdef double score
-    if not parse_short_double(&request.word[2], &score):
+    if not parse_double(&request.word[2], &score):
         return LEFT
     held = at_hand(lane, request)
     if held == NULL:
@@ -531,50 +582,77 @@ cdef int zincrby(Lane lane, Request *request) except -1:
     return add_reply_double(lane, score)
 
 
+cdef int record_removal(Lane lane, Request *request, Py_ssize_t count) except -1:
+    """Record that this many members were removed. An empty sorted set is deleted."""
+    if not count:
+        return used(lane, request)
+    lane.changed(request, count)
+    return 0 if size_of(slot_get(request.value, ORDERED)) else lane.remove(request)
+
+
 cdef int zrem(Lane lane, Request *request) except -1:
-    """ZREM of one member that is not the last."""
     cdef PyObject *old
-    if request.count != 3:
-        return LEFT
+    cdef int i, removed = 0
     if request.value == NULL:
         return add_reply_integer(lane, 0)
     if not wake(request.value):
         return LEFT
-    member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
-    old = score_of(request.value, <PyObject *>member)
-    if old == NULL:
-        used(lane, request)
-        return add_reply_integer(lane, 0)
-    if size_of(slot_get(request.value, ORDERED)) == 1:
+    for i in range(2, request.count):
+        member = PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size)
+        old = score_of(request.value, <PyObject *>member)
+        if old != NULL:
+            leave_order(slot_get(request.value, ORDERED), PyFloat_AS_DOUBLE(old), <PyObject *>member)
+            take_element(slot_get(request.value, SCORES), <PyObject *>member)
+            removed += 1
+    record_removal(lane, request, removed)
+    return add_reply_integer(lane, removed)
+
+
+cdef int remove_at(PyObject *held, Py_ssize_t rank) except -1:
+    cdef PyObject *order = slot_get(held, ORDERED)
+    cdef int at, place
+    if PyList_CheckExact(order):
+        member = (<list>order).pop(rank)[1]
+    else:
+        place = (<Order>order).place_of(rank, &at)
+        member = <object>(<Order>order).blocks[at].member[place]
+        (<Order>order).delete(at, place)
+    return take_element(slot_get(held, SCORES), <PyObject *>member)
+
+
+cdef int remove_range(Lane lane, Request *request, Py_ssize_t start, Py_ssize_t end) except -1:
+    if end - start > MANY:
         return LEFT
-    leave_order(slot_get(request.value, ORDERED), PyFloat_AS_DOUBLE(old), <PyObject *>member)
-    take_element(slot_get(request.value, SCORES), <PyObject *>member)
-    lane.changed(request, 1)
-    return add_reply_integer(lane, 1)
+    if request.value != NULL:
+        for _ in range(end - start):
+            remove_at(request.value, start)
+        record_removal(lane, request, end - start)
+    return add_reply_integer(lane, end - start)
+
+
+cdef int zremrangebyscore(Lane lane, Request *request) except -1:
+    cdef Py_ssize_t start, end
+    if not score_span(request, &request.word[2], &request.word[3], &start, &end):
+        return LEFT
+    return remove_range(lane, request, start, end)
+
+
+cdef int zremrangebyrank(Lane lane, Request *request) except -1:
+    cdef Py_ssize_t start, end
+    return remove_range(lane, request, start, end) if rank_span(request, False, &start, &end) else LEFT
 
 
 cdef int zpopmin(Lane lane, Request *request) except -1:
-    cdef PyObject *order
-    cdef double score
     if request.count != 2:
         return LEFT
     if request.value == NULL:
         return add_reply(lane, b"*0\r\n", 4)
     if not wake(request.value):
         return LEFT
-    order = slot_get(request.value, ORDERED)
     add_reply_number(lane, c"*", 2)
-    if PyList_CheckExact(order):
-        score, member = (<list>order).pop(0)
-    else:
-        score, member = (<Order>order).blocks[0].score[0], <object>(<Order>order).blocks[0].member[0]
-        (<Order>order).delete(0, 0)
-    take_element(slot_get(request.value, SCORES), <PyObject *>member)
-    add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>member), PyBytes_GET_SIZE(<PyObject *>member))
-    add_reply_double(lane, score)
-    lane.changed(request, 1)
-    if not size_of(order):
-        (<object>lane.db).remove(<object>request.key)
+    add_reply_entries(lane, slot_get(request.value, ORDERED), 0, 1, False, True, False)
+    remove_at(request.value, 0)
+    record_removal(lane, request, 1)
     return DONE
 
 
@@ -596,7 +674,7 @@ cdef int zrandmember(Lane lane, Request *request) except -1:
         places[<Py_ssize_t>(<double>random() * size_of(order))] = None
     add_reply_number(lane, c"*", count * (2 if scored and not lane.resp3 else 1))
     for place in places:
-        add_reply_entries(lane, order, place, place + 1, False, scored)
+        add_reply_entries(lane, order, place, place + 1, False, scored, scored and lane.resp3)
     lane.hits += 1
     used(lane, request)
     return DONE
@@ -618,5 +696,7 @@ def install(Lane lane):
     lane.add_path("geoadd", geoadd)
     lane.add_path("zincrby", zincrby)
     lane.add_path("zrem", zrem)
+    lane.add_path("zremrangebyscore", zremrangebyscore)
+    lane.add_path("zremrangebyrank", zremrangebyrank)
     lane.add_path("zpopmin", zpopmin)
     lane.add_path("zrandmember", zrandmember)

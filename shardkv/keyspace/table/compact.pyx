@@ -14,6 +14,7 @@ from libc.string cimport memcpy, memmove, memset
 from ...values.hashes import HashValue
 from ...values.listpack import Listpack
 from ...values.memory_account import Account
+from ...values.packing import WIDE_MAP
 from ..hash_slots cimport crc32
 from .plain import DUE_MAX, LARGE_SLOT, STAMP_MAX, Costs
 

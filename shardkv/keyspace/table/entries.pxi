@@ -137,6 +137,7 @@ cdef int delete_entry(KeyTable table, Key key) except -1:
 # ---- values as objects
 
 cdef object HASH = HashValue
+cdef unsigned char HASHTABLE = WIDE_MAP
 
 
 cdef object embeddable(object value):
@@ -159,7 +160,7 @@ cdef object view_value(Entry *entry):
         return data
     value = PyType_GenericAlloc(HASH, 0)
     value._data = data if kind == AS_PACKED_HASH else Listpack(data)
-    value._table = False
+    value._table = kind == AS_PACKED_HASH and <unsigned char>value_of(entry)[0] == HASHTABLE
     value.times = None
     return value
 

@@ -451,6 +451,18 @@ cdef bint add_packed_score(Sheet *pack, Packed *packed) except -1:
     return True
 
 
+cdef bint put_strings(Sheet *out, Packed *packed, Py_ssize_t count, Py_ssize_t before, bint compressed) except -1:
+    """Write packed strings one by one. If one is no string, the output is cut back to ``before``."""
+    cdef const char *text = NULL
+    cdef Py_ssize_t size = 0
+    for _ in range(count):
+        if not next_string(packed, &text, &size):
+            out.size = before
+            return False
+        put_text(out, text, size, NULL, compressed)
+    return True
+
+
 # ---- values: each gives its type, or BY_PYTHON with nothing written
 
 cdef int put_hash(Sheet *out, Sheet *pack, PyObject *value, bint compressed) except -1:
@@ -458,7 +470,7 @@ cdef int put_hash(Sheet *out, Sheet *pack, PyObject *value, bint compressed) exc
     cdef PyObject *times = field_of(value, HASH_TIMES)
     cdef PyObject *field
     cdef PyObject *held
-    cdef Py_ssize_t place = 0, i, size = 0
+    cdef Py_ssize_t place = 0, i, size = 0, before = out.size
     cdef const char *text = NULL
     cdef Packed packed
     if times != Py_None and len(<object>times):
@@ -480,6 +492,9 @@ cdef int put_hash(Sheet *out, Sheet *pack, PyObject *value, bint compressed) exc
         return TYPE_HASH_LISTPACK if put_pack(out, pack, 2 * PyDict_GET_SIZE(data), compressed) else BY_PYTHON
     if not PyBytes_CheckExact(data) or not open_packed(data, &packed):
         return BY_PYTHON
+    if field_of(value, HASH_TABLE) == Py_True:
+        put_length(out, packed.count)
+        return TYPE_HASH if put_strings(out, &packed, 2 * packed.count, before, compressed) else BY_PYTHON
     begin_pack(pack)
     for i in range(2 * packed.count):
         if pack.size >= DISPUTED_MIN or not next_string(&packed, &text, &size):
@@ -492,8 +507,7 @@ cdef int put_set(Sheet *out, Sheet *pack, PyObject *value, bint compressed) exce
     cdef PyObject *data = field_of(value, SET_DATA)
     cdef PyObject *member
     cdef PyObject *held
-    cdef Py_ssize_t place = 0, i, size = 0, before = out.size
-    cdef const char *text = NULL
+    cdef Py_ssize_t place = 0, before = out.size
     cdef Packed packed
     cdef Py_buffer numbers
     cdef uint32_t[2] head
@@ -501,12 +515,7 @@ cdef int put_set(Sheet *out, Sheet *pack, PyObject *value, bint compressed) exce
         if not open_packed(data, &packed):
             return BY_PYTHON
         put_length(out, packed.count)
-        for i in range(packed.count):
-            if not next_string(&packed, &text, &size):
-                out.size = before
-                return BY_PYTHON
-            put_text(out, text, size, NULL, compressed)
-        return TYPE_SET
+        return TYPE_SET if put_strings(out, &packed, packed.count, before, compressed) else BY_PYTHON
     if PyDict_CheckExact(data):
         put_length(out, PyDict_GET_SIZE(data))
         while PyDict_Next(data, &place, &member, &held):

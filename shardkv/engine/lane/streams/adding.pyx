@@ -1,4 +1,4 @@
-"""The path of XADD. Starting a node and trimming are rare, and use the value's own methods."""
+"""The paths of XADD and XTRIM. Starting a node and trimming are rare, and use the value's own methods."""
 
 from cpython.object cimport PyObject
 from libc.string cimport memcmp, memcpy
@@ -16,7 +16,7 @@ from ..borrowed cimport (
 from ..core cimport Lane
 from ..keyspace cimport used
 from ..packing cimport add_collection
-from ..output cimport LEFT, add_reply_bulk, digits
+from ..output cimport LEFT, add_reply_bulk, add_reply_integer, digits
 from ..requests cimport Request, Word, integer, is_word, word
 from .entries cimport (
     ADDED, FIRST_ID, HELD, Id, LAST_ID, LENGTH, NODE, NODES, PRODUCERS, PyByteArray_CheckExact, PyByteArray_Resize,
@@ -217,10 +217,35 @@ cdef bint is_duplicate(Lane lane, Request *request, bint named, int data_at, Id 
     return True
 
 
+cdef int parse_threshold(Request *request, int at, long long *most, bint *roughly) noexcept:
+    """Parse ``[~|=] length`` from the word ``at`` on. Returns the word of the length, 0 if Python must parse it."""
+    cdef Word *sign = &request.word[at]
+    roughly[0] = sign.size == 1 and sign.text[0] == c"~"
+    at += roughly[0] or (sign.size == 1 and sign.text[0] == c"=")
+    return at if at < request.count and integer(&request.word[at], most) and most[0] >= 0 else 0
+
+
+cdef bint needs_trimming(PyObject *held, long long most, bint roughly) noexcept:
+    cdef long long excess = slot_int(held, LENGTH) - most
+    return excess > 0 and (not roughly or excess >= slot_int(PyList_GET_ITEM(slot_get(held, NODES), 0), NODE.count))
+
+
+cdef int xtrim(Lane lane, Request *request) except -1:
+    """XTRIM MAXLEN that deletes nothing, the usual case for a capped stream."""
+    cdef long long most
+    cdef bint roughly
+    if not is_word(&request.word[2], b"MAXLEN", 6) or parse_threshold(request, 3, &most, &roughly) != request.count - 1:
+        return LEFT
+    if request.value != NULL:
+        if type_of(request.value) != STREAM or needs_trimming(request.value, most, roughly):
+            return LEFT
+        used(lane, request)
+    return add_reply_integer(lane, 0)
+
+
 cdef int xadd(Lane lane, Request *request) except -1:
     """XADD with ``*`` or a whole id; before it IDMP or IDMPAUTO, then MAXLEN without LIMIT."""
     cdef PyObject *held = request.value
-    cdef PyObject *nodes
     cdef Word[REWRITTEN_MAX] rewritten
     cdef char[48] text
     cdef char[24] length
@@ -237,14 +262,10 @@ cdef int xadd(Lane lane, Request *request) except -1:
         if held == NULL or slot_get(held, PRODUCERS) == Py_None or not (request.word[3].size and request.word[4].size):
             return LEFT
     if count > at + 3 and is_word(&request.word[at], b"MAXLEN", 6):
-        at += 1
-        if request.word[at].size == 1 and (request.word[at].text[0] == c"~" or request.word[at].text[0] == c"="):
-            roughly = request.word[at].text[0] == c"~"
-            at += 1
-        if not integer(&request.word[at], &most) or most < 0:
+        threshold = parse_threshold(request, at + 1, &most, &roughly)
+        if not threshold:
             return LEFT
-        threshold = at
-        at += 1
+        at = threshold + 1
     star = at
     at += 1
     if at >= count or (count - at) & 1 or (count > REWRITTEN_MAX and PyList_GET_SIZE(<PyObject *>lane.sinks)):
@@ -272,12 +293,8 @@ cdef int xadd(Lane lane, Request *request) except -1:
         held = <PyObject *>made
         add_collection(lane, request, made)
     append(lane, held, id, &request.word[at], count - at)
-    if 0 <= most < slot_int(held, LENGTH):
-        nodes = slot_get(held, NODES)
-        if not roughly:
-            (<object>held).trim_length(most)
-        elif slot_int(held, LENGTH) - slot_int(PyList_GET_ITEM(nodes, 0), NODE.count) >= most:
-            (<object>held).trim_length(most, approximately=True, limit=limit_of(lane.engine.config))
+    if threshold and needs_trimming(held, most, roughly):
+        (<object>held).trim_length(most, approximately=roughly, limit=limit_of(lane.engine.config) if roughly else 0)
     used(lane, request)
     lane.add_dirty(1)
     at = write_id(text, id) - text
@@ -296,3 +313,4 @@ cdef int xadd(Lane lane, Request *request) except -1:
 def install(Lane lane):
     """Register the paths."""
     lane.add_path("xadd", xadd)
+    lane.add_path("xtrim", xtrim)
