@@ -31,7 +31,7 @@ cdef enum:
     MUCH = 1024 * 1024  #: bytes of replies between checks of the script's time limit
 
 #: Integers below this are formatted without an exponent.
-cdef double PLAIN = 1e15
+cdef double PLAIN = 1e18
 
 cdef Py_ssize_t ASKED = slot_offset(Session, b"commands")
 
