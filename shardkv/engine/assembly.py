@@ -106,8 +106,8 @@ def assemble(
         readiness, time, stats, sessions, sharding, databases, limits, access, observers, transactions
     )
 
-    expiring = Expiring(config, call, readiness, time, databases, propagation, statistics, observers)
-    evicting = Evicting(config, rng, time, databases, propagation, statistics, observers)
+    expiring = Expiring(config, call, readiness, time, databases, propagation, statistics, observers, sharding.locks)
+    evicting = Evicting(config, rng, time, databases, propagation, statistics, observers, sharding.locks)
     footprint = Footprint(config, world, readiness, stats, sessions, history, primary, databases, limits)
     memory = MemoryLimit(config, rng, readiness, time, databases, interests, evicting, footprint)
     keyspace = partial(Keyspace, config, world, time, sharding, databases, commands, expiring, memory)

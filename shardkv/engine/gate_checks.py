@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from ..cluster.proxy.remote_requests import LOCKED
 from ..commands.server.protection import refusal_of
 from ..declaration.flags import Flags
 from ..declaration.spec import NOT_QUEUED, Command
@@ -174,6 +175,20 @@ def not_migrating(ctx: Context, session: Session, command: Command, words: list[
     if not ctx.commands.routes.may_reach_migrating(session, command, words):
         return None
     ctx.sharding.migrating_keys.hold(session, words)
+    return POSTPONED
+
+
+def not_locked(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
+    """Postpone a request for keys that a transaction across shards has locked."""
+    locks = ctx.sharding.locks
+    if not (locks.holds or locks.keys) or session.is_primary or (session.queue is not None and command.name != "exec"):
+        return None
+    claim = ctx.commands.routes.claim(session, command, words)
+    if not (claim.keys or claim.slots) or not locks.stops(claim):
+        return None
+    if session.shares_link:
+        return ReplyError(LOCKED)
+    locks.postpone(session, words, claim)
     return POSTPONED
 
 

@@ -17,6 +17,7 @@ from ..declaration.spec import Command
 from ..errors import ReplyError
 from ..state.context import Context
 from ..state.session import Session
+from ..state.sharding.routing import MOVES_SLOTS
 from . import gate_checks as checks
 
 Gate: TypeAlias = Callable[[Context, Session, Command, list[bytes]], Any]
@@ -43,6 +44,7 @@ GATES: Final[tuple[Gate, ...]] = (
     checks.not_monitoring,  # key access from a MONITOR client
     checks.not_paused,  # CLIENT PAUSE
     checks.not_migrating,  # writes to unnamed keys while keys leave
+    checks.not_locked,  # keys of a transaction across shards
     checks.queued,  # QUEUED
 )
 
@@ -86,6 +88,8 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
         without |= {checks.enough_replicas, checks.writable_here, checks.not_migrating}
     if not may_write and not command.flags & Flags.READONLY:
         without.add(checks.has_quorum)
+    if not (may_write or command.keys or command.name in MOVES_SLOTS):
+        without.add(checks.not_locked)
     if command.flags & Flags.STALE and command.name != "exec":
         without.add(checks.fresh_enough)
     if command.flags & Flags.ALLOW_BUSY:

@@ -40,10 +40,14 @@ class Objection(IntEnum):
     MIN_REPLICAS = auto()
     NO_QUORUM = auto()
     KEYS_IN_TRANSIT = auto()  #: keys are leaving that a write could change without naming them
+    LOCKED_KEYS = auto()  #: transactions across shards have locks here: ``Locks.keys``, or only on a slot
+    LOCKED_SHARD = auto()  #: one of them has locked all keys
 
 
 #: Objections that do not affect reads on a replica.
-_HARMLESS_TO_READS: Final = frozenset({Objection.REPLICA, Objection.MIN_REPLICAS, Objection.NO_QUORUM})
+_HARMLESS_TO_READS: Final = frozenset(
+    {Objection.REPLICA, Objection.MIN_REPLICAS, Objection.NO_QUORUM, Objection.LOCKED_KEYS, Objection.LOCKED_SHARD}
+)
 
 
 class Readiness:

@@ -13,7 +13,7 @@ import click
 
 from shardkv.persist.rdb.events import Aux, Ended, Event, Library, Opened, Select
 from shardkv.persist.rdb.faults import RdbFault
-from shardkv.state.sharding.revisions import FIELD
+from shardkv.state.sharding import ledger, revisions
 from shardkv.values.stored import type_name
 
 from ..access import json_option
@@ -57,7 +57,8 @@ class Findings:
             case Opened(version, valkey):
                 self.version = f"{version}{' of Valkey' if valkey else ''}"
             case Aux(name, text):
-                self.remarks[readable(name)] = f"{len(text)} bytes" if name == FIELD else readable(text)
+                packed = name in (revisions.FIELD, ledger.FIELD)
+                self.remarks[readable(name)] = f"{len(text)} bytes" if packed else readable(text)
             case Select(index):
                 self.database = index
                 self._seen = set()

@@ -294,6 +294,7 @@ class AppendOnly:
             engine.keys.flushed(None)
             engine.scripts.flush_functions()
             engine.sharding.revisions.clear()
+            engine.sharding.ledger.replace()
             for database in engine.keys.databases.opened:
                 database.clear()
             self.folder.read()

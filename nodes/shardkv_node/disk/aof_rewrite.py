@@ -18,6 +18,7 @@ from shardkv.engine.engine import Engine
 from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.rewriting import CommandSnapshot
 from shardkv.persist.aof.state import REWRITING_CHILD
+from shardkv.state.sharding import ledger
 from shardkv.state.sharding.revisions import replicated
 
 from ..process import clock
@@ -162,6 +163,8 @@ class AofRewriter:
         seconds = clock.unix_ms() // 1000 if config.aof_timestamp_enabled else None
         revisions = self._engine.sharding.revisions
         revising = [replicated(revisions.packed(clock.unix_ms()))] if revisions else []
+        if self._engine.sharding.ledger:
+            revising.append(ledger.replicated(self._engine.sharding.ledger.packed()))
         return CommandSnapshot(
             self._engine.keys.databases,
             self._engine.scripts.library_codes(),

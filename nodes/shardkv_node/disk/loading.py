@@ -14,6 +14,7 @@ from shardkv.keyspace.database import Database
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.proof import RdbProof
+from shardkv.state.sharding import ledger
 from shardkv.state.sharding.revisions import FIELD
 from shardkv.values.corruption import Malformed
 
@@ -79,6 +80,8 @@ def restore_definitions(
         revisions = stored_revisions(loader) if isinstance(loader, RdbLoader) else None
         services = engine.keys.services.read(loader.module_data, engine.modules.tables.services)
         engine.scripts.restore_libraries(loader.libraries, flush=flush, replace=replace, patient=True)
+        if isinstance(loader, RdbLoader):
+            engine.sharding.ledger.replace(loader.remarks.get(ledger.FIELD) if engine.config.cluster_enabled else None)
     except ReplyError as error:
         reason = error.text.removeprefix("ERR ")
         raise RdbFault(loader.offset, f"one of its function libraries cannot be loaded: {reason}") from None

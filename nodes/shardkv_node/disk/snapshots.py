@@ -21,6 +21,7 @@ from shardkv.persist.loading import LoadProgress
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.writer import Snapshot
+from shardkv.state.sharding import ledger
 from shardkv.state.sharding.revisions import FIELD
 from shardkv.state.versions import REDIS_VERSION
 
@@ -101,6 +102,8 @@ class Snapshots:
         revisions = self._engine.sharding.revisions
         if revisions and not without_data:
             remarks.append((FIELD, revisions.packed(clock.unix_ms())))
+        if self._engine.sharding.ledger and not without_data:
+            remarks.append((ledger.FIELD, self._engine.sharding.ledger.packed()))
         databases = [] if without_data else self._engine.keys.databases
         libraries = [] if without_functions else self._engine.scripts.library_codes()
         stepwise = config.rdb_key_save_delay != 0

@@ -55,12 +55,18 @@ class Verdict(Enum):
     ELSEWHERE = 2  #: another node has the slot (MOVED)
     ASK = 3  #: another node has the keys already (ASK)
     LATER = 4  #: retry later
+    ALONE = 5  #: its keys are locked: wait for them on a dedicated connection
+
+
+#: The error for a locked key on a shared connection, where waiting would delay other clients.
+LOCKED: Final = "TRYAGAIN A key is locked by a transaction across shards"
 
 
 #: Errors that mean a request was not executed. Matched exactly, since a script may return similar ones.
 _REFUSALS: Final = (
     (b"-MOVED ", Verdict.ELSEWHERE),
     (b"-ASK ", Verdict.ASK),
+    (b"-" + LOCKED.encode(), Verdict.ALONE),
     (b"-TRYAGAIN Multiple keys request during rehashing", Verdict.LATER),
     (b"-CLUSTERDOWN The cluster is down", Verdict.LATER),
     (b"-CLUSTERDOWN Hash slot not served", Verdict.LATER),
@@ -87,7 +93,7 @@ def judge(remote: RemoteRequest, replies: Sequence[bytes]) -> tuple[Verdict, byt
         verdict = _verdict(reply)
         if verdict is not Verdict.DONE:
             final = remote.node is not None or (remote.divided and verdict is Verdict.ASK)
-            return Verdict.DONE if final else verdict, reply
+            return Verdict.DONE if final and verdict is not Verdict.ALONE else verdict, reply
     return Verdict.DONE, b"".join(replies) if remote.all_replies else replies[-1]
 
 

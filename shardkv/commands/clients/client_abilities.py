@@ -27,6 +27,7 @@ def client_capa(ctx: Context, *capabilities: bytes) -> Simple:
     words = set(map(bytes.lower, capabilities))
     ctx.session.redirects |= b"redirect" in words
     ctx.session.knows_cluster |= b"cluster" in words
+    ctx.session.shares_link |= b"shared-link" in words
     return OK
 
 

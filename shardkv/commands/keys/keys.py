@@ -140,7 +140,7 @@ def unlink(ctx: Context, *names: bytes) -> int:
 )
 def randomkey(ctx: Context) -> bytes | None:
     """Returns a random key, or null when there are none."""
-    tries = _RANDOM_TRIES if ctx.keys.expiring.suspended else 0
+    tries = _RANDOM_TRIES if ctx.keys.expiring.suspended or ctx.sharding.locks.holds else 0
     while (name := ctx.db.choose(ctx.rng)) is not None:
         tries -= 1
         if ctx.peek(name) is not None or tries == 0:

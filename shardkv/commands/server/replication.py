@@ -15,7 +15,7 @@ from ...replication.replica import READS, READS_EXTENDED
 from ...resp.numbers import parse_int, parse_int_or
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ...state.context import Context
-from ...state.sharding import revisions
+from ...state.sharding import ledger, revisions
 from ...values.corruption import Malformed
 from .debug import debug
 
@@ -176,6 +176,8 @@ def replconf(ctx: Context, words: list[bytes]) -> Any:
         name, text = words[at].lower(), words[at + 1]
         if name == b"ack" and ctx.session.is_primary and words[at + 2 : at + 3] == [revisions.FIELD]:
             return _set_revisions(ctx, words)
+        if name == b"ack" and ctx.session.is_primary and words[at + 2 : at + 3] == [ledger.FIELD]:
+            return _apply_to_ledger(ctx, words)
         if name == b"ack":
             return _acknowledged(ctx, words, at)
         if name == b"getack":
@@ -202,6 +204,18 @@ def _acknowledged(ctx: Context, words: list[bytes], at: int) -> Any:
             replication = ctx.replication
             replication.downstream.introduce(ctx.session).copy = (node, life)
         ctx.replication.acks.acknowledged(ctx.session, offset, logged)
+    return NO_REPLY
+
+
+def _apply_to_ledger(ctx: Context, words: list[bytes]) -> Any:
+    """See ``ledger.replicated``."""
+    try:
+        if ctx.config.cluster_enabled:  # elsewhere nothing would ever release the locks
+            ctx.sharding.ledger.apply(words[-1])
+    except Malformed as malformed:
+        raise ReplyError(f"ERR {malformed}") from None
+    ctx.propagate()
+    ctx.replicate(*words)
     return NO_REPLY
 
 

@@ -12,6 +12,7 @@ from ...keyspace.eviction import Policy, eviction
 from ..batch_time import BatchTime
 from ..observers.observers import Observers
 from ..replication.propagation import Propagation, deletion
+from ..sharding.locks import Locks
 from ..statistics.statistics import Statistics
 from .databases import Databases
 
@@ -39,7 +40,9 @@ class Evicting:
         propagation: Propagation,
         statistics: Statistics,
         observers: Observers,
+        locks: Locks,
     ) -> None:
+        self._locks = locks
         self._config = config
         self._rng = rng
         self._time = time
@@ -84,6 +87,8 @@ class Evicting:
         for database, chosen in self._eviction.choose(
             self._databases.opened, samples, min(wanted, -(-LOOKED_AT // samples))
         ):
+            if self._locks.holds:
+                chosen = [key for key in chosen if not self._locks.covers(key)]
             gone = self._evict_keys(database, accounting, chosen)
             if gone:
                 self._report(database, gone)

@@ -17,6 +17,7 @@ from ..call import Call
 from ..observers.observers import Observers
 from ..readiness import Readiness
 from ..replication.propagation import Propagation, deletion
+from ..sharding.locks import Locks
 from ..statistics.statistics import Statistics
 from .databases import Databases
 
@@ -38,6 +39,7 @@ class Expiring:
         "_call",
         "_config",
         "_databases",
+        "_locks",
         "_observers",
         "_propagation",
         "_readiness",
@@ -58,7 +60,9 @@ class Expiring:
         propagation: Propagation,
         statistics: Statistics,
         observers: Observers,
+        locks: Locks,
     ) -> None:
+        self._locks = locks
         self._config = config
         self._call = call
         self._readiness = readiness
@@ -96,7 +100,9 @@ class Expiring:
 
     def expire(self, database: Database, key: bytes) -> None:
         """Delete an expired key, publish ``expired`` and propagate DEL or UNLINK. While expiration is suspended, only a
-        client's write deletes it."""
+        client's write deletes it. A locked key is left to its transaction, which has a time of its own."""
+        if self._locks.holds and self._locks.covers(key):
+            return
         may_write = not self._readiness.following or not self._config.replica_read_only
         if not self.suspended or (may_write and self._call.command.is_write):
             self._expire(database, key)
@@ -141,6 +147,9 @@ class Expiring:
             left -= 1
             held = db.get(names[0])
             if type(held) is not HashValue:
+                continue
+            if self._locks.covers(names[0]):
+                db.note_fields(names[0], now)
                 continue
             gone = held.expire_fields(now, min(HDEL_FIELDS, left + 1))
             left -= len(gone)

@@ -165,6 +165,9 @@ class SteppedCommand:
             return None
         if self._commands.routes.may_reach_migrating(session, command, words):
             return POSTPONED
+        locks = self._sharding.locks
+        if (locks.holds or locks.keys) and locks.stops(self._commands.routes.claim(session, command, words)):
+            return POSTPONED
         refusal = None
         if self._sharding.routing and (positions := command.key_positions(words)):
             refusal = self._commands.routes.refusal(session, command, words, key_slot(words[positions[0]]))

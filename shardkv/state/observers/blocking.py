@@ -60,6 +60,7 @@ class Waiting:
         "_time",
         "_world",
         "after_fault",
+        "deferred",
         "ready",
     )
 
@@ -93,6 +94,7 @@ class Waiting:
         self._begun = 0  #: a sequence number that orders equal deadlines
         self._deadlines: list[tuple[int, int, Session, Blocked]] = []
         self.ready: dict[tuple[int, bytes], None] = {}
+        self.deferred: dict[tuple[int, bytes], None] = {}  #: ready, but their next client waits for a locked key
         self.after_fault: Callable[[], None] = lambda: None  #: propagates what an attempt that raised has changed
 
     def __len__(self) -> int:
@@ -221,10 +223,27 @@ class Waiting:
                 blocked = self._blocked.get(session)
                 if blocked is not None:
                     blocked.woken_by = place[1]
+                    if self._is_locked(blocked):
+                        self.deferred[place] = None
+                        break
                     if self._must_wait(session, blocked):
                         self._remember(session, blocked, self._time.now + _RETRY_MS)
                     else:
                         self._try(session, blocked)
+
+    def serve_deferred(self) -> None:
+        """Locks were released: try the keys that have waited for them."""
+        self.ready |= self.deferred
+        self.deferred.clear()
+        self.serve()
+
+    def _is_locked(self, blocked: Blocked) -> bool:
+        """Whether a transaction across shards has locked a key that serving a client would use."""
+        locks, words = self._sharding.locks, blocked.words
+        if not (locks.holds or locks.keys):
+            return False
+        named = (words[at] for at in blocked.command.key_positions(words))
+        return locks.covers(blocked.woken_by) or any(map(locks.covers, named))
 
     def _must_wait(self, session: Session, blocked: Blocked) -> bool:
         """Whether serving a client would write during a pause, or to a migrating key."""
@@ -270,7 +289,7 @@ class Waiting:
             _, _, session, blocked = heappop(self._deadlines)
             if blocked.deadline is not None and blocked.deadline <= now:
                 self.end(session, blocked.on_timeout)
-            elif self._must_wait(session, blocked):
+            elif self._must_wait(session, blocked) or (blocked.keys and self._is_locked(blocked)):
                 self._remember(session, blocked, now + _RETRY_MS)
             else:
                 self.retry(session, blocked)

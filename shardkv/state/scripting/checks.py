@@ -25,6 +25,7 @@ _NOT_HERE: Final = ReplyError("ERR This Redis command is not allowed from script
 _READ_ONLY: Final = ReplyError("ERR Write commands are not allowed from read-only scripts.")
 _FOREIGN: Final = ReplyError("ERR Script attempted to access a non local key in a cluster node")
 _MIGRATING: Final = ReplyError("TRYAGAIN Script attempted to write a key that is being migrated")
+_LOCKED: Final = ReplyError("TRYAGAIN Script attempted to access an undeclared key that a transaction has locked")
 _SCATTERED: Final = ReplyError("ERR Script attempted to access keys that do not hash to the same slot")
 _STALE: Final = ReplyError("ERR Can not execute the command on a stale replica")
 _DOWN: Final = ReplyError("ERR Script attempted to execute a command while the cluster is down")
@@ -116,6 +117,9 @@ class ScriptChecks:
             if refusal.text.startswith("CLUSTERDOWN The cluster is down"):
                 return _DOWN_READ_ONLY if "read commands" in refusal.text else _DOWN
             return _FOREIGN
+        locks = self._sharding.locks
+        if (locks.holds or locks.keys) and any(locks.covers(words[at]) for at in command.key_positions(words)):
+            return _LOCKED
         if self._sharding.cluster is None or run.flags & (ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_KEYS):
             return None
         for position in command.key_positions(words):

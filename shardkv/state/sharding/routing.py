@@ -15,10 +15,13 @@ from ..client_pause import POSTPONED
 from ..ports import ModulesPort
 from ..scripting.store import ScriptStore
 from ..session import Blocked, Session
+from .locks import EVERYTHING, Claim
 from .sharding import Sharding
 
 #: Core commands that may update the keys which a module's value refers to.
 _RENAMES: Final = frozenset({"rename", "renamenx"})
+#: Commands that give a slot away or open it, which waits until the slot has no locks.
+MOVES_SLOTS: Final = frozenset({"cluster|setslot"})
 
 
 class Elsewhere(Enum):
@@ -110,6 +113,21 @@ class Routes:
             return False
         return self._sharding.cluster is None or migrating.in_slot(key_slot(keys[0]))
 
+    def claim(self, session: Session, command: Command, words: list[bytes]) -> Claim:
+        """What must not be locked while a request runs. A script or SORT may use any key of its slot."""
+        keys: list[bytes] = []
+        slots = 0
+        for each, request in (session.queue or ()) if command.name == "exec" else ((command, words),):
+            named = [request[position] for position in each.key_positions(request)]
+            keys += named
+            if named and (each.runs_script or each.name in ("sort", "sort_ro")):
+                slots |= 1 << key_slot(named[0])
+            elif each.name in MOVES_SLOTS:
+                slots |= 1 << int(request[2]) if request[2].isdigit() and len(request[2]) <= 5 else 0
+            elif not named and each.is_write and each.group != "cluster" and each.parent != "function":
+                slots = EVERYTHING
+        return Claim(keys, slots)
+
     def _is_for_primaries(self, session: Session, command: Command) -> bool:
         """Whether this is a module's write without keys, and this node a replica."""
         cluster = self._sharding.cluster
@@ -134,7 +152,8 @@ class Routes:
 
         def missing(key: bytes) -> bool:
             slot = slots[0]  # only called when all keys have one slot
-            return key not in database.values[slot] or database.expired(key, slot)
+            absent = key not in database.values[slot] or database.expired(key, slot)
+            return absent and not self._sharding.locks.covers(key)  # its transaction may create it here
 
         asker = RequestTraits(
             write=self._store.writes(session, command, words),

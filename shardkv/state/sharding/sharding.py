@@ -12,6 +12,8 @@ from ..ports import ClusterPort, ForwarderPort
 from ..readiness import Objection, Readiness
 from ..session import Session
 from ..world import World
+from .ledger import Ledger
+from .locks import Locks
 from .migrating_keys import MigratingKeys
 from .replica_reads import ReplicaReads
 from .revisions import Revisions
@@ -37,6 +39,8 @@ class Sharding:
         self.migrating_keys = MigratingKeys(world, self.served, self.configure)
         self.replica_reads = ReplicaReads(readiness)
         self.revisions = Revisions(config)
+        self.locks = Locks(world, readiness)
+        self.ledger = Ledger(self.locks, time)
 
     def configure(self) -> None:
         """Call after the node has joined a cluster, or a migration has started or ended."""
@@ -70,6 +74,7 @@ class Sharding:
     def forget(self, session: Session) -> None:
         """Drop the postponed and forwarded requests of a disconnected client."""
         self.migrating_keys.forget(session)
+        self.locks.forget(session)
         if self.forwarder is not None:
             self.forwarder.leave(session)
 
