@@ -268,9 +268,9 @@ class Api:
         at = text.find(wanted, begin - 1)
         return at + 1 if at >= 0 else None
 
-    def keep_frames(self, dump: bytes) -> bytes | None:
+    def keep_frames(self, dump: bytes, replaced: bytes) -> bytes | None:
         """Patch compiled code to keep the stack frames that error messages need (see ``bytecode``)."""
-        return keep_frames(dump, GUARDED)
+        return keep_frames(dump, GUARDED.union(replaced.split()))
 
     def functions(self) -> dict[bytes, Callable[..., Any]]:
         """All callbacks for the sandbox, by name."""
@@ -288,7 +288,7 @@ def _integer(value: Any) -> int:
             value = float(value)
         except ValueError:
             return 0
-    if isinstance(value, int | float) and value == value and abs(value) < 2**63:
+    if isinstance(value, int | float) and value == value and abs(float(value)) < 2**63:
         return int(value)
     return 0
 

@@ -19,6 +19,8 @@ _HEXADECIMAL: Final = re.compile(
     rb"[ \t-\r]*([+-]?0[xX](?:[0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)(?:[pP][+-]?\d+)?)[ \t-\r]*"
 )
 _UNUSUAL: Final = re.compile(rb"[ \t-\r]*([+-]?(?:inf(?:inity)?|nan))[ \t-\r]*", re.IGNORECASE)
+#: On arm64 lupa passes the number 2^63 as this integer, which no double equals.
+SATURATED: Final = 2**63 - 1
 _NAMES: Final = {type(None): b"nil", bool: b"boolean", int: b"number", float: b"number", bytes: b"string"}
 
 
@@ -50,7 +52,7 @@ def number(arguments: tuple[Any, ...], place: int) -> int | float:
     """``luaL_checknumber``."""
     value = arguments[place - 1] if place <= len(arguments) else None
     if type(value) is int or type(value) is float:
-        return value
+        return 2.0**63 if value == SATURATED else value
     if type(value) is bytes and (read := text_number(value)) is not None:
         return read
     raise wrong_type(arguments, place, b"number")

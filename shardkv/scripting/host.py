@@ -1,7 +1,7 @@
 """Compiles and runs untrusted scripts in a sandboxed Lua interpreter.
 
-``sandbox.lua`` and ``patterns.lua`` are the scripts' environment. This module owns the interpreter and passes values in
-and out. It handles three risks:
+``sandbox.lua``, ``patterns.lua`` and ``platforms.lua`` are the scripts' environment. This module owns the interpreter
+and passes values in and out. It handles three risks:
 
 - The allocator enforces ``lua-memory-limit``. A failed allocation is an error inside a protected call but aborts the
   process outside one. So values are pushed only if they fit (``has_room``), and ``REFERENCES`` registry slots are
@@ -21,6 +21,7 @@ from lupa.lua51 import LuaError, LuaRuntime
 from ..errors import ReplyError
 from ..resp.replies import OK
 from .api import CONSTANTS, EVAL_ONLY, NAMES, Api
+from .arguments import SATURATED
 from .cache import Script
 from .debugger import Debugger
 from .failure import ScriptError
@@ -82,6 +83,7 @@ class Sandbox:
                 b"constants": self._lua.table_from(CONSTANTS | versions),
                 b"api": self._lua.table_from(names),
                 b"patterns": self._load("patterns.lua"),
+                b"platforms": self._load("platforms.lua"),
                 b"libraries": install(self._lua, self.api.no_memory),
                 b"quicken": quicken,
             }
@@ -193,7 +195,7 @@ class Sandbox:
         except LuaError as error:
             return self.aborted(str(error))
         kind = type(result)
-        if kind is bytes or kind is int or result is None:
+        if kind is bytes or (kind is int and result != SATURATED) or result is None:
             return result
         return self.outcome(name, result)
 
@@ -207,8 +209,8 @@ class Sandbox:
         self.collect_if_needed()
         if result is True:
             return OK
-        if type(result) is float:
-            return truncated(result)
+        if type(result) is float or type(result) is int:
+            return truncated(float(result))
         if result[1] is not None:
             return result
         return _failure(name, result[2:])

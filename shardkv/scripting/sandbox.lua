@@ -26,8 +26,7 @@ local getinfo, sethook = debug.getinfo, debug.sethook
 local type, select, next, error, rawget, rawset, tostring = type, select, next, error, rawget, rawset, tostring
 local setmetatable, getmetatable, setfenv, loadstring = setmetatable, getmetatable, setfenv, loadstring
 local native_pcall, native_xpcall, native_pairs, unpack = pcall, xpcall, pairs, unpack
-local format, concat, gsub, match, sub, native_rep =
-  string.format, table.concat, string.gsub, string.match, string.sub, string.rep
+local concat, gsub, match, sub, native_rep = table.concat, string.gsub, string.match, string.sub, string.rep
 local clock, collect, dump = os.clock, collectgarbage, string.dump
 
 local OWN = getinfo(1, "S").source
@@ -343,6 +342,7 @@ function base.collectgarbage(what, argument)
 end
 
 local env  -- the globals of scripts, set below
+local replaced  -- the names of the functions that platforms.lua has replaced, set below
 
 --- Compile text. Bytecode would start with ESC: after a leading space it is a syntax error, as it is for Redis.
 local function compile(text, name)
@@ -352,7 +352,7 @@ local function compile(text, name)
   charge(#text * 20)
   local fn, message = loadstring(text, name)
   if fn then
-    local kept = py.keep_frames(dump(fn))
+    local kept = py.keep_frames(dump(fn), replaced)
     if kept then
       fn = loadstring(kept)
     end
@@ -580,6 +580,8 @@ for name, fn in native_pairs(patterns) do
   strings[name] = fn
 end
 strings.gfind = strings.gmatch
+replaced = concat(options.platforms(base, strings, complain), " ")
+local format_portably = strings.format
 
 local function no_global(_, name)
   error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
@@ -629,7 +631,7 @@ local function integer(number)
   if number ~= number or number >= 2 ^ 63 or number < -2 ^ 63 then
     return ":-9223372036854775808\r\n"
   end
-  return format(":%d\r\n", number)
+  return format_portably(":%d\r\n", number)
 end
 
 local function one_line(text)
