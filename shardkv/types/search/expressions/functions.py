@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 from ....errors import ReplyError
 from ....values.geo import distance
 from ..arguments import shown, to_number
+from . import time_format
 from .values import NULL, Value, as_number, as_text
 
 #: The longest result of ``format``; without a limit, a few APPLY steps could double a string until memory runs out.
@@ -22,7 +23,6 @@ TOO_MUCH_TEXT: Final = f"An expression may process at most {MAX_TEXT_BYTES} byte
 _BYTES_PER_FIND: Final = 32
 _MAX_PARTS: Final = 1024
 _MAX_DIRECTIVES: Final = 4096
-_MAX_TIME_FORMAT: Final = 1024
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _LAST_SECOND: Final = 253_402_300_799  # of the year 9999
 _TYPE_CODES: Final = {float: 1, bytes: 3, tuple: 6}
@@ -155,19 +155,14 @@ def _date_part(part: Callable[[datetime], float], value: Value) -> Value:
 
 def _timefmt(value: Value, template: bytes = b"%Y-%m-%dT%H:%M:%SZ") -> Value:
     moment = _moment(value)
-    if moment is None or len(template) > _MAX_TIME_FORMAT:
+    if moment is None or len(template) > time_format.MAX_LENGTH:
         return NULL
-    # The C library would compute %s in the local time zone.
-    template = _DIRECTIVE.sub(lambda found: b"%d" % moment.timestamp() if found[1] == b"s" else found[0], template)
-    try:
-        text = moment.strftime(template.decode()).encode()
-    except ValueError:
-        return NULL
-    return text if 0 < len(text) < _MAX_TIME_FORMAT else NULL
+    text = time_format.format_time(template, moment)
+    return text if 0 < len(text) < time_format.MAX_LENGTH else NULL
 
 
 def _parsetime(text: bytes, template: bytes) -> Value:
-    if max(len(text), len(template)) > _MAX_TIME_FORMAT:
+    if max(len(text), len(template)) > time_format.MAX_LENGTH:
         return NULL
     template = _DIRECTIVE.sub(lambda found: _TIME_SHORTHANDS.get(found[1], found[0]), template)
     try:
