@@ -109,8 +109,8 @@ def _pieces(held: list[bytes]) -> Iterator[None]:
     A BytesIO truncates its bytes in place if it has the only reference. A string that is still being sent to a client
     is instead freed whole with its last reference.
     """
-    text = held.pop()
-    if getrefcount(text) > 2:  # here, and as an argument
+    text, unshared = held.pop(), object()
+    if getrefcount(text) > getrefcount(unshared):  # what a local variable counts for depends on Python's version
         return
     left = len(text)
     buffer = BytesIO(text)
