@@ -14,8 +14,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import islice
+from sys import getsizeof
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 from zlib import crc32
+
+from ..extensions import is_compiled
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -25,6 +28,7 @@ V = TypeVar("V")
 
 _TARGET: Final = 64  #: mean bucket size: small enough for one scan step, large enough for low overhead
 _SPARSE: Final = 16  #: below this mean size, random keys are found by iteration
+_PER_KEY: Final = 48  #: bytes of an entry in a bucket's dict, free places included
 _HASHES: Final = 1 << 32
 #: A practical upper bound of a bucket's size, relative to its expected size.
 _ROOM: Final = 1.4
@@ -36,7 +40,7 @@ class Buckets(Generic[V]):
 
     __slots__ = ("_count", "_dicts", "_full", "_level", "_low", "_split")
 
-    def __init__(self, items: Mapping[bytes, V]) -> None:
+    def __init__(self, items: Mapping[bytes, V] | Buckets[V]) -> None:
         self._level = max(1, (len(items) // _TARGET).bit_length())
         self._low = (1 << self._level) - 1  #: the bits of a hash that name a bucket
         self._split = 0
@@ -201,6 +205,13 @@ class Buckets(Generic[V]):
                 key = next(islice(self, int(random() * self._count), None))
                 return self._bucket(key), key
 
+    def memory(self, samples: int | None) -> int:
+        """The approximate size in bytes, from a sample of pairs (None: all)."""
+        sizes = [
+            getsizeof(key) + (value is not True and getsizeof(value)) for key, value in islice(self.items(), samples)
+        ]
+        return _PER_KEY * self._count + sum(sizes) * self._count // max(1, len(sizes))
+
     def check(self) -> None:
         """Assert the invariants."""
         assert self._count == sum(len(bucket) for bucket in self._dicts)
@@ -210,6 +221,12 @@ class Buckets(Generic[V]):
         for index, bucket in enumerate(self._dicts):
             bits = self._level + (1 if index < self._split or index >= 1 << self._level else 0)
             assert all(crc32(key) & ((1 << bits) - 1) == index for key in bucket)
+
+
+#: What holds the elements of a large hash, set or sorted set.
+Elements = Buckets
+if not TYPE_CHECKING and is_compiled(".compact_buckets", __package__):
+    from .compact_buckets import CompactBuckets as Elements  # noqa: F401  # for the other modules
 
 
 def portion(held: dict[bytes, V], cursor: int, count: int) -> tuple[int, dict[bytes, V]]:

@@ -12,7 +12,7 @@ from itertools import islice
 from sys import getsizeof
 from typing import TYPE_CHECKING, ClassVar, Final, Protocol, TypeAlias
 
-from .buckets import Buckets
+from .buckets import Elements
 from .corruption import DamagedValue, Malformed
 from .deadlines import Deadlines
 from .listpack import Listpack, elements_of, keep
@@ -24,14 +24,13 @@ if TYPE_CHECKING:
     from random import Random
 
 Packed: TypeAlias = "bytes | Listpack"
-Fields: TypeAlias = dict[bytes, bytes] | Buckets[bytes]
+Fields: TypeAlias = "dict[bytes, bytes] | Elements[bytes]"
 
 #: A ``hashtable`` is packed up to this many fields, and bytes of fields and values: a record with a longer value.
 RECORD_FIELDS_MAX: Final = 64
 RECORD_BYTES_MAX: Final = 8192
 
 _OBJECT: Final = 56  #: bytes of the object itself
-_PER_FIELD: Final = 48  #: bytes of an entry in a bucket's dict, free places included
 
 
 class HashLimits(Protocol):
@@ -181,6 +180,11 @@ class HashValue(Accounted):
             return _unpack(data)
         return dict(data.items())
 
+    def items(self) -> Iterable[tuple[bytes, bytes]]:
+        """All pairs, without a copy of a large hash. The hash must not change meanwhile."""
+        data = self._data
+        return (_unpack(data) if isinstance(data, bytes) else data).items()
+
     def pick(self, rng: Random) -> bytes:
         """A random field. The hash must not be empty."""
         return pick(self.fields, rng)
@@ -198,7 +202,7 @@ class HashValue(Accounted):
     def update(self, pairs: Sequence[bytes], limits: HashLimits, *, keep_times: bool = False) -> int:
         """Set field, value, field, value ...; how many fields are new. They lose their TTLs unless ``keep_times``."""
         data = self._data
-        if type(data) is Buckets and self.times is None and self._table and len(pairs) == 2:
+        if type(data) is Elements and self.times is None and self._table and len(pairs) == 2:
             return int(data.put(pairs[0], pairs[1]))
         if isinstance(data, bytes):
             data = self.fields
@@ -218,7 +222,7 @@ class HashValue(Accounted):
             # A long argument list converts to a hashtable even if it repeats fields.
             self._table = after > most or len(pairs) > 2 * most or size > longest
         if after > LARGE and type(data) is dict:
-            self._data = Buckets(data)
+            self._data = Elements(data)
         if self.times is not None and not keep_times:
             for field in pairs[::2]:
                 self.times.drop(field)
@@ -311,22 +315,21 @@ class HashValue(Accounted):
         if isinstance(data, bytes):
             made._data = data
         else:
-            fields = self.as_dict()
-            made._data = Buckets(fields) if len(fields) > LARGE else fields
+            made._data = Elements(data) if len(data) > LARGE else self.as_dict()
         made._table = self._table
         made.times = None if self.times is None else self.times.copy()
         return made
 
     def take_apart(self) -> Iterator[object]:
         """Free the hash incrementally, one batch per iteration. It must not be used afterwards."""
-        if isinstance(self._data, Buckets):
+        if isinstance(self._data, Elements):
             yield from self._data.take_apart()
         if self.times is not None:
             yield from self.times.take_apart()
 
     def digest_items(self) -> Iterator[tuple[bytes, bytes]]:
         """All pairs, for DEBUG DIGEST."""
-        return iter(self.as_dict().items())
+        return iter(self.items())
 
     def memory(self, samples: int | None = 8) -> int:
         """The approximate size in bytes. A live hash is estimated from a sample of fields (None: all)."""
@@ -334,13 +337,14 @@ class HashValue(Accounted):
         times = 0 if self.times is None else self.times.memory()
         if isinstance(data, bytes):
             return _OBJECT + getsizeof(data) + times
+        if isinstance(data, Elements):
+            return _OBJECT + data.memory(samples) + times
         size = len(data)
         if not size:
             return _OBJECT + getsizeof(data) + times
         pairs = list(islice(data.items(), samples))
         each = sum(getsizeof(field) + getsizeof(value) for field, value in pairs) / len(pairs)
-        table = getsizeof(data) if type(data) is dict else _PER_FIELD * size
-        return _OBJECT + table + int(each * size) + times
+        return _OBJECT + getsizeof(data) + int(each * size) + times
 
     def check(self) -> None:
         """Assert the invariants."""
@@ -348,7 +352,7 @@ class HashValue(Accounted):
         if isinstance(data, bytes):
             assert self._table == (type(data) is bytes and data[0] == WIDE_MAP)
             assert len(self) == len(_unpack(data))
-        elif isinstance(data, Buckets):
+        elif isinstance(data, Elements):
             data.check()
         else:
             assert type(data) is dict

@@ -1,6 +1,6 @@
 """The order of a large sorted set."""
 
-from cpython.object cimport PyObject
+from .compact_buckets cimport CompactBuckets, Element
 
 
 cdef enum:
@@ -10,10 +10,11 @@ cdef enum:
 cdef struct Block:
     int count
     double[ROOM] score
-    PyObject *member[ROOM]
+    Element *member[ROOM]
 
 
 cdef class Order:
+    cdef CompactBuckets scores  #: has the elements that are shared; may be None
     cdef Block **blocks
     cdef double *last  #: the greatest score of each block
     cdef int *sums  #: how many entries blocks have: a Fenwick tree
@@ -24,8 +25,8 @@ cdef class Order:
     cdef int find(self, double score, const char *text, Py_ssize_t length, int *block) noexcept
     cdef Py_ssize_t rank(self, int block, int place) noexcept
     cdef int place_of(self, Py_ssize_t rank, int *block) noexcept
-    cdef int insert(self, double score, PyObject *member) except -1
-    cdef bint take_out(self, double score, PyObject *member) except -1
+    cdef int insert(self, double score, Element *member) except -1
+    cdef bint take_out(self, double score, const char *text, Py_ssize_t length) except -1
     cdef int delete(self, int block, int place) except -1
     cdef int add_block(self, int at, Block *block) except -1
     cdef int drop_block(self, int at) except -1

@@ -2,25 +2,34 @@
 
 Entries are stored in blocks with parallel score and member arrays, so a search compares adjacent numbers and reads a
 member only on a tie. A Fenwick tree counts the entries before each block, so a rank costs O(log n), as in Redis's skip
-list.
+list. A member is the element that holds its score in the sorted set's ``CompactBuckets``.
 """
 
 from cpython.mem cimport PyMem_Free, PyMem_Malloc, PyMem_Realloc
-from cpython.object cimport PyObject
-from cpython.ref cimport Py_INCREF
 from libc.string cimport memcmp, memcpy, memmove
 
-cdef extern from "Python.h":
-    char *text_of "PyBytes_AS_STRING"(PyObject *) noexcept
-    Py_ssize_t length_of "PyBytes_GET_SIZE"(PyObject *) noexcept
-    void Py_DECREF(PyObject *)
+from .compact_buckets cimport AS_TRUE, SHARED, Text, bytes_of, key_of, new_element, release, text_of
+
+cdef extern from *:
+    void prefetch_line "__builtin_prefetch"(const void *) noexcept
 
 
-cdef inline bint before(PyObject *member, const char *text, Py_ssize_t length) noexcept:
-    """Whether a member sorts before another with the same score."""
-    cdef Py_ssize_t own = length_of(member)
-    cdef int way = memcmp(text_of(member), text, own if own < length else length)
-    return way < 0 if way else own < length
+cdef inline int compare(Element *member, const char *text, Py_ssize_t length) noexcept:
+    """Below 0 if a member sorts before another with the same score, 0 if it is the same."""
+    cdef Text own = key_of(member)
+    cdef int way = memcmp(own.start, text, min(own.size, length))
+    return way if way else (own.size > length) - (own.size < length)
+
+
+cdef inline bint before(Element *member, const char *text, Py_ssize_t length) noexcept:
+    return compare(member, text, length) < 0
+
+
+cdef void free_block(Block *block) noexcept:
+    cdef int place
+    for place in range(block.count):
+        release(block.member[place])
+    PyMem_Free(block)
 
 
 cdef class Order:
@@ -35,8 +44,16 @@ cdef class Order:
 
     def __init__(self, entries=()):
         """``entries`` may be in any order; sorted input is fastest."""
-        for score, member in entries:
-            self.insert(score, <PyObject *>member)
+        for entry in entries:
+            self.add(entry)
+
+    @staticmethod
+    def over(CompactBuckets scores, entries):
+        """An order that shares its members with ``scores``, where each must be before it is added."""
+        cdef Order made = Order()
+        made.scores = scores
+        made.__init__(entries)
+        return made
 
     def __dealloc__(self):
         self.forget()
@@ -45,13 +62,9 @@ cdef class Order:
         PyMem_Free(self.sums)
 
     cdef void forget(self) noexcept:
-        cdef int at, place
-        cdef Block *block
+        cdef int at
         for at in range(self.many):
-            block = self.blocks[at]
-            for place in range(block.count):
-                Py_DECREF(block.member[place])
-            PyMem_Free(block)
+            free_block(self.blocks[at])
         self.many = 0
 
     # ---- blocks
@@ -154,9 +167,11 @@ cdef class Order:
 
     # ---- changing
 
-    cdef int insert(self, double score, PyObject *member) except -1:
-        """Add an entry that is not there."""
-        cdef int at, place = self.find(score, text_of(member), length_of(member), &at)
+    cdef int insert(self, double score, Element *member) except -1:
+        """Add an entry that is not there, and share its element."""
+        if member.flags & SHARED:
+            raise ValueError("the member is in an order already")
+        cdef int at, place = self.find(score, key_of(member).start, key_of(member).size, &at)
         cdef int half
         cdef Block *block = self.blocks[at]
         cdef Block *after
@@ -168,7 +183,7 @@ cdef class Order:
             half = ROOM - 1 if at == self.many - 1 and place == ROOM else ROOM // 2
             after.count = ROOM - half
             memcpy(after.score, &block.score[half], after.count * sizeof(double))
-            memcpy(after.member, &block.member[half], after.count * sizeof(PyObject *))
+            memcpy(after.member, &block.member[half], after.count * sizeof(Element *))
             block.count = half
             self.last[at] = block.score[half - 1]
             self.add_block(at + 1, after)
@@ -177,8 +192,8 @@ cdef class Order:
                 at += 1
                 block = after
         memmove(&block.score[place + 1], &block.score[place], (block.count - place) * sizeof(double))
-        memmove(&block.member[place + 1], &block.member[place], (block.count - place) * sizeof(PyObject *))
-        Py_INCREF(<object>member)
+        memmove(&block.member[place + 1], &block.member[place], (block.count - place) * sizeof(Element *))
+        member.flags |= SHARED
         block.score[place] = score
         block.member[place] = member
         block.count += 1
@@ -191,10 +206,10 @@ cdef class Order:
         """Remove the entry at a position."""
         cdef Block *block = self.blocks[at]
         cdef Block *after
-        cdef PyObject *gone = block.member[place]
+        cdef Element *gone = block.member[place]
         block.count -= 1
         memmove(&block.score[place], &block.score[place + 1], (block.count - place) * sizeof(double))
-        memmove(&block.member[place], &block.member[place + 1], (block.count - place) * sizeof(PyObject *))
+        memmove(&block.member[place], &block.member[place + 1], (block.count - place) * sizeof(Element *))
         self.size -= 1
         self.count(at, -1)
         if not block.count:
@@ -205,23 +220,18 @@ cdef class Order:
             if block.count < ROOM // 4 and at + 1 < self.many and block.count + self.blocks[at + 1].count <= ROOM // 2:
                 after = self.blocks[at + 1]
                 memcpy(&block.score[block.count], after.score, after.count * sizeof(double))
-                memcpy(&block.member[block.count], after.member, after.count * sizeof(PyObject *))
+                memcpy(&block.member[block.count], after.member, after.count * sizeof(Element *))
                 block.count += after.count
                 self.last[at] = block.score[block.count - 1]
                 self.drop_block(at + 1)
-        Py_DECREF(gone)
+        release(gone)
         return 0
 
-    cdef bint take_out(self, double score, PyObject *member) except -1:
+    cdef bint take_out(self, double score, const char *text, Py_ssize_t length) except -1:
         """Remove an entry; whether it existed."""
-        cdef int at, place = self.find(score, text_of(member), length_of(member), &at)
+        cdef int at, place = self.find(score, text, length, &at)
         cdef Block *block = self.blocks[at]
-        if (
-            place == block.count
-            or block.score[place] != score
-            or length_of(block.member[place]) != length_of(member)
-            or memcmp(text_of(block.member[place]), text_of(member), length_of(member)) != 0
-        ):
+        if place == block.count or block.score[place] != score or compare(block.member[place], text, length):
             return False
         self.delete(at, place)
         return True
@@ -231,19 +241,27 @@ cdef class Order:
     def add(self, entry):
         """Add an entry that is not there."""
         score, member = entry
-        self.insert(score, <PyObject *>member)
+        cdef Element *element = NULL if self.scores is None else self.scores.find(text_of(member))
+        if element != NULL:
+            self.insert(score, element)
+            return
+        element = new_element(text_of(member), AS_TRUE, Text(b"", 0))
+        try:
+            self.insert(score, element)
+        finally:
+            release(element)
 
     def remove(self, entry):
         """Remove an entry. Raises ValueError if it is not there."""
         score, member = entry
-        if not self.take_out(score, <PyObject *>member):
+        if not self.take_out(score, <bytes?>member, len(<bytes>member)):
             raise ValueError(f"{entry!r} is not in the order")
 
     def bisect_left(self, entry):
         """The number of entries before this one, which need not exist."""
         cdef int at, place
         score, member = entry
-        place = self.find(score, text_of(<PyObject *>member), length_of(<PyObject *>member), &at)
+        place = self.find(score, <bytes?>member, len(<bytes>member), &at)
         return self.rank(at, place)
 
     def pop(self, Py_ssize_t rank):
@@ -276,7 +294,8 @@ cdef class Order:
                         at += 1
                         place = 0
                         block = self.blocks[at]
-                    found.append((block.score[place], <object>block.member[place]))
+                    prefetch_line(block.member[min(place + 8, block.count - 1)])
+                    found.append((block.score[place], bytes_of(key_of(block.member[place]))))
                     place += 1
             return found
         rank = which
@@ -285,7 +304,7 @@ cdef class Order:
         if not 0 <= rank < self.size:
             raise IndexError(which)
         place = self.place_of(rank, &at)
-        return self.blocks[at].score[place], <object>self.blocks[at].member[place]
+        return self.blocks[at].score[place], bytes_of(key_of(self.blocks[at].member[place]))
 
     def __delitem__(self, which):
         cdef Py_ssize_t rank, start, stop, step
@@ -304,16 +323,15 @@ cdef class Order:
 
     def take_apart(self):
         """Free the entries incrementally, one batch per iteration. They must not be used afterwards."""
-        cdef int place
-        cdef Block *block
         while self.many:
             self.many -= 1
-            block = self.blocks[self.many]
-            self.size -= block.count
-            for place in range(block.count):
-                Py_DECREF(block.member[place])
-            PyMem_Free(block)
+            self.size -= self.blocks[self.many].count
+            free_block(self.blocks[self.many])
             yield None
+
+    def memory(self):
+        """The size in bytes, without the members."""
+        return self.many * (sizeof(Block) + 32)
 
     def _check(self):
         """Assert the invariants."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from typing import Self
 
 from sortedcontainers import SortedList
 
@@ -14,6 +15,15 @@ class PlainOrder(SortedList):  # type: ignore[misc]  # sortedcontainers has no t
     """
 
     DEFAULT_LOAD_FACTOR = 256
+
+    @classmethod
+    def over(cls, _scores: object, entries: Iterable[tuple[float, bytes]]) -> Self:
+        """An order of members that are also the keys of a mapping, with which it shares them."""
+        return cls(entries)
+
+    def memory(self) -> int:
+        """The approximate size in bytes, without the members and scores."""
+        return 64 * len(self)
 
     def take_apart(self) -> Iterator[object]:
         """Free the entries incrementally, one batch per iteration. They must not be used afterwards."""

@@ -5,13 +5,13 @@ from __future__ import annotations
 from itertools import islice
 from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
 
-from .buckets import Buckets, portion
+from .buckets import Elements, portion
 
 if TYPE_CHECKING:
     from random import Random
 
 V = TypeVar("V")
-Keyed: TypeAlias = "dict[bytes, V] | Buckets[V]"
+Keyed: TypeAlias = "dict[bytes, V] | Elements[V]"
 
 #: Larger dicts become ``Buckets``, which support incremental scans and fast random picks.
 LARGE: Final = 1024
@@ -25,7 +25,7 @@ def pick(held: Keyed[V], rng: Random) -> bytes:
     """A random key of a mapping that is not empty, each about as likely."""
     if type(held) is dict:
         return next(islice(held, int(rng.random() * len(held)), None))
-    assert isinstance(held, Buckets)
+    assert isinstance(held, Elements)
     return held.choose(rng)
 
 
@@ -60,7 +60,7 @@ def walk(held: Keyed[V], cursor: int, count: int) -> tuple[int, dict[bytes, V]]:
     """
     if type(held) is dict:
         return (0, held) if len(held) <= FEW else portion(held, cursor, count)
-    assert isinstance(held, Buckets)
+    assert isinstance(held, Elements)
     found: dict[bytes, V] = {}
     while True:
         cursor, bucket = held.step(cursor)

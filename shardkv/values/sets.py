@@ -15,7 +15,7 @@ from sys import getsizeof
 from typing import TYPE_CHECKING, ClassVar, Final, Protocol, TypeAlias
 
 from ..resp.numbers import integer_of
-from .buckets import Buckets
+from .buckets import Elements
 from .corruption import Malformed
 from .intset import IntSet, added, holds, intset_of, removed
 from .memory_account import Accounted
@@ -25,10 +25,9 @@ from .random_picks import LARGE, pick, sample, walk
 if TYPE_CHECKING:
     from random import Random
 
-Members: TypeAlias = dict[bytes, bool] | Buckets[bool]
+Members: TypeAlias = "dict[bytes, bool] | Elements[bool]"
 
 _OBJECT: Final = 48  #: bytes of the object itself
-_PER_MEMBER: Final = 48  #: bytes of an entry in a bucket's dict, free places included
 #: More integers than this are never an intset, regardless of the configuration.
 _INTSET_MOST: Final = 1 << 30
 
@@ -102,7 +101,7 @@ class SetValue(Accounted):
         made = cls()
         if len(members) > max(limits.set_max_intset_entries, limits.set_max_listpack_entries):
             held = dict.fromkeys(members, True)
-            made._data = Buckets(held) if len(held) > LARGE else held
+            made._data = Elements(held) if len(held) > LARGE else held
             made._table = True
             return made
         if integers:
@@ -230,7 +229,7 @@ class SetValue(Accounted):
         """Add a member; whether it is new."""
         data = self._data
         kind = type(data)
-        if kind is Buckets and self._table:
+        if kind is Elements and self._table:
             return data.put(member, True)  # type: ignore[union-attr]  # checked by `kind`
         if kind is array:
             return self._add_to_intset(member, limits)
@@ -244,7 +243,7 @@ class SetValue(Accounted):
         if not self._table:
             self._table = after > limits.set_max_listpack_entries or len(member) > limits.set_max_listpack_value
         if after > LARGE and kind is dict:
-            self._data = Buckets(data)  # type: ignore[arg-type]  # a dict, by `kind`
+            self._data = Elements(data)  # type: ignore[arg-type]  # a dict, by `kind`
         return True
 
     def _add_to_intset(self, member: bytes, limits: SetLimits) -> bool:
@@ -271,7 +270,7 @@ class SetValue(Accounted):
         data = self._data
         if type(data) is array:
             held = dict.fromkeys([b"%d" % number for number in data], True)
-            self._data = Buckets(held) if len(held) > LARGE else held
+            self._data = Elements(held) if len(held) > LARGE else held
 
     def _become_table(self) -> None:
         self._become_members()
@@ -292,7 +291,7 @@ class SetValue(Accounted):
         if type(data) is array:
             return b"%d" % data.pop(int(rng.random() * len(data)))
         live = self._live()
-        if isinstance(live, Buckets):
+        if isinstance(live, Elements):
             return live.pop_random(rng)
         member = pick(live, rng)
         del live[member]
@@ -322,14 +321,13 @@ class SetValue(Accounted):
         elif type(data) is array:
             made._data = array(data.typecode, data)
         else:
-            held = dict.fromkeys(self, True)
-            made._data = Buckets(held) if len(held) > LARGE else held
+            made._data = Elements(self._live()) if len(self) > LARGE else dict.fromkeys(self, True)
         made._table = self._table
         return made
 
     def take_apart(self) -> Iterator[object]:
         """Free the set incrementally, one batch per iteration. It must not be used afterwards."""
-        if isinstance(self._data, Buckets):
+        if isinstance(self._data, Elements):
             yield from self._data.take_apart()
 
     def digest_items(self) -> Iterator[bytes]:
@@ -344,13 +342,14 @@ class SetValue(Accounted):
     def memory(self, samples: int | None = 8) -> int:
         """The approximate size in bytes. A live set is estimated from a sample of members (None: all)."""
         data = self._data
+        if isinstance(data, Elements):
+            return _OBJECT + data.memory(samples)
         size = len(self)
         if type(data) is array or type(data) is bytes or not size:
             return _OBJECT + getsizeof(data)
         some = list(islice(self, samples))
         each = sum(map(getsizeof, some)) / len(some)
-        table = getsizeof(data) if type(data) is dict else _PER_MEMBER * size
-        return _OBJECT + table + int(each * size)
+        return _OBJECT + getsizeof(data) + int(each * size)
 
     def check(self) -> None:
         """Assert the invariants."""
@@ -361,7 +360,7 @@ class SetValue(Accounted):
         elif type(data) is bytes:
             assert not self._table
             assert len(self) == len(set(unpack_list(data)))
-        elif isinstance(data, Buckets):
+        elif isinstance(data, Elements):
             data.check()
         else:
             assert type(data) is dict

@@ -18,7 +18,7 @@ from operator import lt
 from typing import TYPE_CHECKING, Any, Final, Self, TypeAlias
 
 from ..extensions import is_compiled
-from .buckets import Buckets
+from .buckets import Elements
 from .corruption import DamagedValue, Malformed
 from .listpack import Listpack, elements_of, keep
 from .memory_account import Accounted
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from ..config import Config
 
 Entry: TypeAlias = tuple[float, bytes]
-Scores: TypeAlias = "dict[bytes, float] | Buckets[float]"
+Scores: TypeAlias = "dict[bytes, float] | Elements[float]"
 #: A lexicographic bound: just before or after (True) a member. With None, before or after all members.
 Cut: TypeAlias = tuple["bytes | None", bool]
 
@@ -144,11 +144,12 @@ class ZSetValue(Accounted):
         made._listpack = True
         return made
 
-    def _fill(self, scores: dict[bytes, float], order: list[Entry]) -> None:
+    def _fill(self, scores: Scores, order: list[Entry]) -> None:
         if len(order) <= PLAIN_MAX:
             self._scores, self._order = scores, order
         else:
-            self._scores, self._order = Buckets(scores), Order(order)
+            self._scores = Elements(scores)
+            self._order = Order.over(self._scores, order)
 
     def __len__(self) -> int:
         return len(self._scores) + self._count
@@ -215,7 +216,8 @@ class ZSetValue(Accounted):
                 flat: list[Any] = unpack_list(self._packed)
                 return flat[::2], flat[1::2]
             return self._unpacked(self._packed)
-        return [member for _, member in self._order], [score for score, _ in self._order]
+        entries = self._order[:]
+        return [member for _, member in entries], [score for score, _ in entries]
 
     @property
     def scores(self) -> Scores:
@@ -263,9 +265,7 @@ class ZSetValue(Accounted):
             insort(order, (score, member))
             if len(order) > PLAIN_MAX:
                 # Buckets grow without ever copying all, and can be walked at once.
-                self._order = Order(order)
-                if type(scores) is dict:
-                    self._scores = Buckets(scores)
+                self._fill(scores, order)
         else:
             order.add((score, member))
 
@@ -414,7 +414,7 @@ class ZSetValue(Accounted):
 
     def take_apart(self) -> Iterator[object]:
         """Free the set incrementally, one batch per iteration. It must not be used afterwards."""
-        if isinstance(self._scores, Buckets):
+        if isinstance(self._scores, Elements):
             yield from self._scores.take_apart()
             yield from self._order.take_apart()
 
@@ -428,6 +428,8 @@ class ZSetValue(Accounted):
         if self._packed is not None:
             return 120 + len(self._packed)
         size = len(self._order)
+        if isinstance(self._scores, Elements):
+            return 300 + self._scores.memory(samples) + int(self._order.memory())
         some = [len(member) for _, member in islice(self._order, samples)]
         mean = sum(some) // len(some) if some else 0
         return 300 + size * (mean + 33 + 24 + 56 + 8 + 100)
@@ -446,7 +448,7 @@ class ZSetValue(Accounted):
         assert order == sorted(order)
         assert {member: score for score, member in order} == dict(self._scores.items())
         assert len(order) == len(self._scores)
-        if isinstance(self._scores, Buckets):
+        if isinstance(self._scores, Elements):
             self._scores.check()
         if not isinstance(self._order, list):
             self._order._check()

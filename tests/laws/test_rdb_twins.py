@@ -19,7 +19,7 @@ from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.plain_slot_writer import write_slot
 from shardkv.persist.rdb.writer import Snapshot
-from shardkv.values.buckets import Buckets
+from shardkv.values.buckets import Elements
 from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
 from shardkv.values.sets import SetValue
@@ -73,7 +73,7 @@ def anatomy(value: Any) -> Any:
         return type(value), value
     if isinstance(value, array):
         return value.typecode, value.tolist()
-    if isinstance(value, dict | Buckets):
+    if isinstance(value, dict | Elements):
         return [(anatomy(key), anatomy(held)) for key, held in value.items()]
     slots = [name for kind in type(value).__mro__ for name in getattr(kind, "__slots__", ())]
     if slots:

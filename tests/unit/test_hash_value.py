@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
-from shardkv.values.buckets import Buckets
+from shardkv.values.buckets import Elements
 from shardkv.values.hashes import HashValue
 
 
@@ -142,7 +142,7 @@ def test_a_field_with_a_time_makes_a_listpackex_for_good() -> None:
 @settings(max_examples=5, deadline=None)
 def test_a_walk_in_steps_meets_every_field_that_stays(size: int, count: int) -> None:
     held = HashValue.of([b"%d" % number for number in range(2 * size)], Limits())
-    assert isinstance(held.fields, Buckets)
+    assert isinstance(held.fields, Elements)
     seen: dict[bytes, bytes] = {}
     cursor, step = 0, 0
     while True:
@@ -162,5 +162,5 @@ def test_a_large_hash_shrinks_back_and_stays_cheap_to_pick_from() -> None:
     while len(held) > 3:
         assert held.delete(held.pick(rng))
     held.check()
-    assert isinstance(held.fields, Buckets)
-    assert len(held.fields._dicts) == 2
+    assert isinstance(held.fields, Elements)
+    assert held.fields.step(held.fields.step(0)[0])[0] == 0  # two buckets

@@ -276,7 +276,7 @@ def hgetall(ctx: Context, name: bytes) -> dict[bytes, bytes]:
 def hkeys(ctx: Context, name: bytes) -> list[bytes]:
     """Returns all fields of a hash."""
     held = read_hash(ctx, name)
-    return [] if held is None else list(held.as_dict())
+    return [] if held is None else [field for field, _ in held.items()]
 
 
 @command(
@@ -291,7 +291,7 @@ def hkeys(ctx: Context, name: bytes) -> list[bytes]:
 def hvals(ctx: Context, name: bytes) -> list[bytes]:
     """Returns all values of a hash."""
     held = read_hash(ctx, name)
-    return [] if held is None else list(held.as_dict().values())
+    return [] if held is None else [text for _, text in held.items()]
 
 
 @command(
@@ -401,7 +401,7 @@ def hscan(ctx: Context, words: list[bytes]) -> list[Any]:
 
 @digests(HashValue, 4)
 def _digest(digest: bytes, held: HashValue) -> bytes:
-    for field, text in held.as_dict().items():
+    for field, text in held.items():
         pair = mix(mix(ZERO, field), text)
         digest = xor(digest, pair if held.expiry(field) is None else xor(pair, b"!!hexpire!!"))
     return digest

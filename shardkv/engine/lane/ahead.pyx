@@ -3,13 +3,13 @@
 from cpython.object cimport PyObject
 
 from ...commands import TABLE
+from ...values.compact_buckets cimport Search, prefetch_searches
 from ...values.hashes import HashValue
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
-from ...keyspace.prefetch cimport Seek, prefetch
 from ...keyspace.table.compact cimport AS_OBJECT, Entry, KeyTable, find_entry, object_of
-from .borrowed cimport hash_of, slot_get, slot_offset, type_of
-from .buckets cimport BUCKETS, bucket_of
+from .borrowed cimport slot_get, slot_offset, type_of
+from .buckets cimport as_text, is_buckets
 from .core cimport Known, Lane
 from .keyspace cimport first_key
 from .requests cimport Request
@@ -49,11 +49,11 @@ cdef PyObject *buckets_at(Request *request) except? NULL:
         data = slot_get(value, SCORES)
     else:
         return NULL
-    return data if type_of(data) == BUCKETS else NULL
+    return data if is_buckets(data) else NULL
 
 
 cdef int fetch_elements(Lane lane, Request *requests, int count) except -1:
-    cdef Seek[WINDOW] seeks
+    cdef Search[WINDOW] searches
     cdef Request *request
     cdef PyObject *key = NULL
     cdef PyObject *data = NULL
@@ -69,11 +69,11 @@ cdef int fetch_elements(Lane lane, Request *requests, int count) except -1:
             key = request.key
             data = buckets_at(request)
         if data != NULL:
-            seeks[seen].dict = bucket_of(data, request.word[place].text, request.word[place].size)
-            seeks[seen].hash = hash_of(request.word[place].text, request.word[place].size)
+            searches[seen].buckets = data
+            searches[seen].key = as_text(&request.word[place])
             seen += 1
     if seen > 1:
-        prefetch(seeks, seen)
+        prefetch_searches(searches, seen)
     return 0
 
 

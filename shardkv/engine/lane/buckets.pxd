@@ -1,27 +1,39 @@
-"""``Buckets`` in C, for large collections."""
+"""Changes of a collection's live elements, which are in a dict or in ``CompactBuckets``."""
 
 from cpython.object cimport PyObject
 
-from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_GetItemWithError
+from ...values.compact_buckets cimport AS_BYTES, AS_TRUE, CompactBuckets, Text
+from .borrowed cimport PyDict_CheckExact, PyDict_GET_SIZE, type_of
+from .requests cimport Word
 
 
-cdef PyObject *BUCKETS  #: the class
-
-cdef PyObject *bucket_of(PyObject *buckets, const char *text, Py_ssize_t size) noexcept
-cdef Py_ssize_t key_count(PyObject *held) noexcept
-cdef PyObject *dicts_of(PyObject *buckets) noexcept
-cdef int put_element(PyObject *data, PyObject *key, PyObject *value) except -1
-cdef int take_element(PyObject *data, PyObject *key) except -1
-cdef PyObject *key_at(PyObject *held, Py_ssize_t place) noexcept
-cdef PyObject *draw(PyObject *buckets, object rng, PyObject **bucket) except NULL
-cdef object pop_random(PyObject *buckets, object rng)
+cdef inline bint is_buckets(PyObject *data) noexcept:
+    return type_of(data) == <PyObject *>CompactBuckets
 
 
-cdef inline PyObject *dict_at(PyObject *held, PyObject *key) noexcept:
-    """The dict that a key of a dict or of ``Buckets`` is in, or would be."""
-    return held if PyDict_CheckExact(held) else bucket_of(held, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
+cdef inline Text as_text(Word *word) noexcept:
+    return Text(word.text, word.size)
 
 
-cdef inline PyObject *look(PyObject *held, PyObject *key) except? NULL:
-    """Look up a key in a dict or ``Buckets``. The reference is borrowed."""
-    return PyDict_GetItemWithError(dict_at(held, key), key)
+cdef inline bint put_element(PyObject *data, Word *key, Word *value) except -1:
+    """Store a field, or with ``value`` NULL a member; whether it is new."""
+    cdef Py_ssize_t before
+    if PyDict_CheckExact(data):
+        before = PyDict_GET_SIZE(data)
+        (<dict>data)[key.text[: key.size]] = <object>True if value == NULL else <object>value.text[: value.size]
+        return PyDict_GET_SIZE(data) > before
+    before = (<CompactBuckets>data).count
+    if value == NULL:
+        (<CompactBuckets>data).store(as_text(key), AS_TRUE, Text(b"", 0))
+    else:
+        (<CompactBuckets>data).store(as_text(key), AS_BYTES, as_text(value))
+    return (<CompactBuckets>data).count > before
+
+
+cdef inline int take_element(PyObject *data, Text key) except -1:
+    """Delete an existing element."""
+    if PyDict_CheckExact(data):
+        del (<dict>data)[key.start[: key.size]]
+    else:
+        (<CompactBuckets>data).discard(key)
+    return 0

@@ -5,11 +5,14 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.string cimport memcmp
 
 from ...values import random_picks
+from ...values.compact_buckets cimport (
+    Bucket, CompactBuckets, Element, Text, bytes_of, element_at, key_of, prefetch_elements, value_of,
+)
 from .borrowed cimport (
     PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_GET_SIZE,
-    PyDict_GetItemWithError, PyDict_Next, PyList_GET_ITEM, PyList_GET_SIZE, type_of,
+    PyDict_GetItemWithError, PyDict_Next,
 )
-from .buckets cimport BUCKETS, bucket_of, dicts_of, draw, key_at, key_count
+from .buckets cimport as_text, is_buckets
 from .output cimport DONE, LEFT, add_reply_bulk, add_reply_number
 from .requests cimport integer
 
@@ -90,7 +93,7 @@ cdef Py_ssize_t count_of(PyObject *data) except -1:
     if PyBytes_CheckExact(data):
         packed_elements(data, &count)
         return count
-    return len(<object>data)
+    return (<CompactBuckets>data).count if is_buckets(data) else len(<object>data)
 
 
 cdef Found find_element(PyObject *data, Word *key, Word *value, bint pairs) except *:
@@ -99,6 +102,7 @@ cdef Found find_element(PyObject *data, Word *key, Word *value, bint pairs) exce
     cdef Word one
     cdef Py_ssize_t i, count
     cdef PyObject *held
+    cdef Element *element
     if PyBytes_CheckExact(data):
         at = packed_elements(data, &count)
         for i in range(count):
@@ -110,22 +114,36 @@ cdef Found find_element(PyObject *data, Word *key, Word *value, bint pairs) exce
             if one.size == key.size and memcmp(one.text, key.text, one.size) == 0:
                 return THERE
         return MISSING
-    if PyDict_CheckExact(data):
-        held = data
-    elif type_of(data) == BUCKETS:
-        held = bucket_of(data, key.text, key.size)
-    elif isinstance(<object>data, array.array):
-        return find_number(data, key)
-    else:
-        return UNKNOWN
+    if is_buckets(data):
+        element = (<CompactBuckets>data).find(as_text(key))
+        if element != NULL and pairs:
+            value.text, value.size = value_of(element).start, value_of(element).size
+        return MISSING if element == NULL else THERE
+    if not PyDict_CheckExact(data):
+        return find_number(data, key) if isinstance(<object>data, array.array) else UNKNOWN
     text = PyBytes_FromStringAndSize(key.text, key.size)
-    held = PyDict_GetItemWithError(held, <PyObject *>text)
+    held = PyDict_GetItemWithError(data, <PyObject *>text)
     if held == NULL:
         return MISSING
     if pairs:
         value.text = PyBytes_AS_STRING(held)
         value.size = PyBytes_GET_SIZE(held)
     return THERE
+
+
+cdef inline int add_reply_text(Lane lane, Text text) except -1:
+    return add_reply_bulk(lane, text.start, text.size)
+
+
+cdef int add_reply_bucket(Lane lane, Bucket *bucket, bint keys, bint values) except -1:
+    cdef unsigned int place
+    prefetch_elements(bucket)
+    for place in range(bucket.count):
+        if keys:
+            add_reply_text(lane, key_of(element_at(bucket, place)))
+        if values:
+            add_reply_text(lane, value_of(element_at(bucket, place)))
+    return DONE
 
 
 cdef bint add_reply_elements(Lane lane, PyObject *data, bint pairs, bint keys, bint values) except -1:
@@ -136,7 +154,6 @@ cdef bint add_reply_elements(Lane lane, PyObject *data, bint pairs, bint keys, b
     cdef const unsigned char *at
     cdef Word key, value
     cdef Py_ssize_t i, count, place
-    cdef PyObject *held
     cdef PyObject *name
     cdef PyObject *text
     cdef size_t before = lane.size
@@ -154,10 +171,9 @@ cdef bint add_reply_elements(Lane lane, PyObject *data, bint pairs, bint keys, b
             if values:
                 add_reply_bulk(lane, value.text, value.size)
         return True
-    if type_of(data) == BUCKETS:
-        held = dicts_of(data)
-        for i in range(PyList_GET_SIZE(held)):
-            add_reply_elements(lane, PyList_GET_ITEM(held, i), pairs, keys, values)
+    if is_buckets(data):
+        for i in range((<CompactBuckets>data).bucket_count):
+            add_reply_bucket(lane, &(<CompactBuckets>data).buckets[i], keys, values)
         return True
     if not PyDict_CheckExact(data):
         return False
@@ -172,25 +188,25 @@ cdef bint add_reply_elements(Lane lane, PyObject *data, bint pairs, bint keys, b
 
 cdef int add_reply_random(Lane lane, PyObject *data, Word *wanted) except -1:
     """Write a random key, or ``wanted`` distinct ones if they are a small part of the collection."""
-    cdef PyObject *held
-    cdef PyObject *key
+    cdef PyObject *key = NULL
+    cdef PyObject *value
+    cdef Py_ssize_t at = 0
     cdef long long count
     cdef dict found = {}
     rng = lane.engine.rng
-    if wanted == NULL:
-        if PyDict_CheckExact(data):
-            key = key_at(data, <Py_ssize_t>(<double>rng.random() * PyDict_GET_SIZE(data)))
-        elif type_of(data) == BUCKETS:
-            key = draw(data, rng, &held)
-        else:
-            return LEFT
+    if wanted == NULL and PyDict_CheckExact(data):
+        for _ in range(<Py_ssize_t>(<double>rng.random() * PyDict_GET_SIZE(data)) + 1):
+            PyDict_Next(data, &at, &key, &value)
         return add_reply_bulk(lane, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
-    if type_of(data) != BUCKETS or not integer(wanted, &count):
+    if not is_buckets(data):
         return LEFT
-    if not 0 < count <= DRAWN or key_count(data) <= LARGE or count * SPARSE > key_count(data):
+    cdef CompactBuckets held = <CompactBuckets>data
+    if wanted == NULL:
+        return add_reply_text(lane, key_of(held.draw(rng)))
+    if not integer(wanted, &count) or not 0 < count <= DRAWN or held.count <= LARGE or count * SPARSE > held.count:
         return LEFT
-    while PyDict_GET_SIZE(<PyObject *>found) < count:
-        found[<object>draw(data, rng, &held)] = None
+    while len(found) < count:
+        found[bytes_of(key_of(held.draw(rng)))] = None
     add_reply_number(lane, c"*", count)
     for name in found:
         add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>name), PyBytes_GET_SIZE(<PyObject *>name))

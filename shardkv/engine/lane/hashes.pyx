@@ -13,7 +13,7 @@ from .borrowed cimport (
     Py_None, Py_True, PyBytes_CheckExact, PyDict_CheckExact, PyDict_GET_SIZE, slot_get, slot_offset,
     Py_XDECREF, slot_set, type_of,
 )
-from .buckets cimport BUCKETS, put_element, take_element
+from .buckets cimport as_text, is_buckets, put_element, take_element
 from .core cimport Lane
 from .keyspace cimport miss, used
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
@@ -145,7 +145,7 @@ cdef int add_reply_hash(Lane lane, Request *request, bint keys, bint values) exc
             return LEFT
         return add_reply_number(lane, c"%" if both and lane.resp3 else c"*", 0)
     data = fields_of(lane, request)
-    if data == NULL or not (PyBytes_CheckExact(data) or PyDict_CheckExact(data) or type_of(data) == BUCKETS):
+    if data == NULL or not (PyBytes_CheckExact(data) or PyDict_CheckExact(data) or is_buckets(data)):
         return LEFT
     count = count_of(data)
     if count > MANY:
@@ -193,13 +193,12 @@ cdef PyObject *live_fields(Lane lane, Request *request) except? NULL:
         return NULL
     if PyDict_CheckExact(data):
         return data if PyDict_GET_SIZE(data) < LIVE else NULL
-    return data if type_of(data) == BUCKETS and slot_get(request.value, TABLE) == Py_True else NULL
+    return data if is_buckets(data) and slot_get(request.value, TABLE) == Py_True else NULL
 
 
 cdef inline int put_field(Lane lane, Request *request, PyObject *data, Word *field, Word *value) except -1:
     """Set a field; whether it is new."""
-    name, text = text_of(field), text_of(value)
-    cdef int new = put_element(data, <PyObject *>name, <PyObject *>text)
+    cdef int new = put_element(data, field, value)
     if slot_get(request.value, TABLE) != Py_True and (
         field.size > lane.hash_longest or value.size > lane.hash_longest or PyDict_GET_SIZE(data) > lane.hash_most
     ):
@@ -399,8 +398,7 @@ cdef int hdel(Lane lane, Request *request) except -1:
         if emptied:
             break
         if not delete_embedded(lane, request, &request.word[i]):
-            name = text_of(&request.word[i])
-            take_element(unpacked_fields(lane, request), <PyObject *>name)
+            take_element(unpacked_fields(lane, request), as_text(&request.word[i]))
     if deleted:
         lane.changed(request, deleted)
     else:

@@ -6,10 +6,10 @@ from cpython.object cimport PyObject
 from ...values.intset import intset_of
 from ...values.sets import SetValue
 from .borrowed cimport (
-    Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_DelItem,
+    Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_CheckExact,
     PyDict_GET_SIZE, slot_get, slot_offset, slot_set, type_of,
 )
-from .buckets cimport BUCKETS, pop_random, put_element, take_element
+from .buckets cimport as_text, is_buckets, put_element, take_element
 from .core cimport Lane
 from .keyspace cimport miss, used
 from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
@@ -24,7 +24,7 @@ cdef Py_ssize_t TABLE = slot_offset(SetValue, b"_table")
 cdef enum:
     MANY = 4096  #: maximum members per reply; larger ones are left to Python
     FEW = 64  #: maximum members checked per request
-    LIVE = 1000  #: from this size on, a dict is about to become Buckets
+    LIVE = 960  #: from this size on, one request may turn a dict into Buckets
 
 
 cdef inline Found has(Request *request, Word *member) except *:
@@ -146,7 +146,7 @@ cdef int sadd(Lane lane, Request *request) except -1:
         data = slot_get(held, DATA)
     if not (
         (PyDict_CheckExact(data) and PyDict_GET_SIZE(data) < LIVE)
-        or (type_of(data) == BUCKETS and slot_get(held, TABLE) == Py_True)
+        or (is_buckets(data) and slot_get(held, TABLE) == Py_True)
     ):
         if request.count > 3:
             return LEFT
@@ -157,8 +157,7 @@ cdef int sadd(Lane lane, Request *request) except -1:
         added = (<object>held).add(member, lane.engine.config)
     else:
         for i in range(2, request.count):
-            member = PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size)
-            if put_element(data, <PyObject *>member, Py_True):
+            if put_element(data, &request.word[i], NULL):
                 added += 1
                 if slot_get(held, TABLE) != Py_True and (
                     request.word[i].size > lane.set_longest or PyDict_GET_SIZE(data) > lane.set_most
@@ -184,18 +183,17 @@ cdef int srem(Lane lane, Request *request) except -1:
         found = has(request, &request.word[i])
         if found == MISSING:
             continue
-        member = PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size)
-        if found == UNKNOWN and member not in <object>request.value:
+        if found == UNKNOWN and request.word[i].text[: request.word[i].size] not in <object>request.value:
             continue
         data = slot_get(request.value, DATA)
         removed += 1
         emptied = count_of(data) == 1
         if emptied:
             break
-        if PyDict_CheckExact(data) or type_of(data) == BUCKETS:
-            take_element(data, <PyObject *>member)
+        if PyDict_CheckExact(data) or is_buckets(data):
+            take_element(data, as_text(&request.word[i]))
         else:
-            (<object>request.value).remove(member)
+            (<object>request.value).remove(request.word[i].text[: request.word[i].size])
     if removed:
         lane.changed(request, removed)
     else:
@@ -237,10 +235,9 @@ cdef int move(Lane lane, Request *request, Request *target) except -1:
         return LEFT
     if PyDict_GET_SIZE(data) >= min(LIVE, lane.set_most) or request.word[3].size > lane.set_longest:
         return LEFT
-    member = PyBytes_FromStringAndSize(request.word[3].text, request.word[3].size)
-    PyDict_DelItem(source, <PyObject *>member)
+    take_element(source, as_text(&request.word[3]))
     used(lane, target)
-    lane.changed(request, 1 + put_element(data, <PyObject *>member, Py_True))
+    lane.changed(request, 1 + put_element(data, &request.word[3], NULL))
     return add_reply_integer(lane, 1)
 
 
@@ -254,7 +251,8 @@ cdef int spop(Lane lane, Request *request) except -1:
     if type_of(request.value) != SET:
         return LEFT
     data = slot_get(request.value, DATA)
-    member = pop_random(data, lane.engine.rng) if type_of(data) == BUCKETS else (<object>request.value).pop(lane.engine.rng)
+    rng = lane.engine.rng
+    member = (<object>data).pop_random(rng) if is_buckets(data) else (<object>request.value).pop(rng)
     used(lane, request)
     lane.add_dirty(1)
     if not count_of(slot_get(request.value, DATA)):

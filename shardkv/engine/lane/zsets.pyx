@@ -4,9 +4,10 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.float cimport PyFloat_FromDouble
 from cpython.list cimport PyList_Insert
 from cpython.object cimport PyObject
-from libc.math cimport INFINITY, isfinite, nextafter
+from libc.math cimport INFINITY, NAN, isfinite, isnan, nextafter
 from libc.string cimport memcmp
 
+from ...values.compact_buckets cimport AS_FLOAT, CompactBuckets, Element, Text, float_of, key_of, text_of
 from ...values.geohash import LATITUDES, LONGITUDES
 from ...values.geohash import score_of as hash_of
 from ...values.order cimport Order
@@ -16,7 +17,7 @@ from .borrowed cimport (
     Py_None, Py_True, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_GetItemWithError,
     PyFloat_AS_DOUBLE, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, slot_get, slot_offset, slot_set, type_of,
 )
-from .buckets cimport bucket_of, put_element, take_element
+from .buckets cimport take_element
 from .core cimport Lane
 from .doubles cimport add_reply_double, parse_double, parse_short_double
 from .keyspace cimport miss, used
@@ -65,11 +66,22 @@ cdef inline bint wake(PyObject *held) except -1:
     return PyList_CheckExact(slot_get(held, ORDERED)) or type_of(slot_get(held, ORDERED)) == ORDER
 
 
-cdef PyObject *score_of(PyObject *held, PyObject *member) except? NULL:
+cdef double score_of(PyObject *held, bytes member) except? -1:
+    """A member's score; NaN if it has none."""
     cdef PyObject *scores = slot_get(held, SCORES)
-    if not PyDict_CheckExact(scores):
-        scores = bucket_of(scores, PyBytes_AS_STRING(member), PyBytes_GET_SIZE(member))
-    return PyDict_GetItemWithError(scores, member)
+    if PyDict_CheckExact(scores):
+        score = PyDict_GetItemWithError(scores, <PyObject *>member)
+        return NAN if score == NULL else PyFloat_AS_DOUBLE(score)
+    cdef Element *element = (<CompactBuckets>scores).find(text_of(member))
+    return NAN if element == NULL else float_of(element)
+
+
+cdef inline int add_reply_score(Lane lane, double score) except -1:
+    return add_reply_nil(lane) if isnan(score) else add_reply_double(lane, score)
+
+
+cdef inline bytes word_at(Request *request, int index):
+    return PyBytes_FromStringAndSize(request.word[index].text, request.word[index].size)
 
 
 # ---- the order, in both of its forms
@@ -108,13 +120,11 @@ cdef Py_ssize_t rank_of(PyObject *order, double score, const char *text, Py_ssiz
     return low
 
 
-cdef int leave_order(PyObject *order, double score, PyObject *member) except -1:
-    cdef Py_ssize_t rank
+cdef int leave_order(PyObject *order, double score, bytes member) except -1:
     if PyList_CheckExact(order):
-        rank = rank_of(order, score, PyBytes_AS_STRING(member), PyBytes_GET_SIZE(member))
-        del (<list>order)[rank]
+        del (<list>order)[rank_of(order, score, member, len(member))]
     else:
-        (<Order>order).take_out(score, member)
+        (<Order>order).take_out(score, member, len(member))
     return 0
 
 
@@ -125,7 +135,7 @@ cdef int add_reply_entries(
     member is in an array with its score."""
     cdef Py_ssize_t left = end - start
     cdef PyObject *entry
-    cdef PyObject *member
+    cdef Text member
     cdef double score
     cdef int at = 0, place = 0
     if not PyList_CheckExact(order) and left:
@@ -134,10 +144,10 @@ cdef int add_reply_entries(
         left -= 1
         if PyList_CheckExact(order):
             entry = PyList_GET_ITEM(order, start + left if backwards else end - 1 - left)
-            member = tuple_item(entry, 1)
+            member = text_of(<bytes>tuple_item(entry, 1))
             score = PyFloat_AS_DOUBLE(tuple_item(entry, 0))
         else:
-            member = (<Order>order).blocks[at].member[place]
+            member = key_of((<Order>order).blocks[at].member[place])
             score = (<Order>order).blocks[at].score[place]
             if left and backwards:
                 place -= 1
@@ -151,7 +161,7 @@ cdef int add_reply_entries(
                     place = 0
         if paired:
             add_reply_number(lane, c"*", 2)
-        add_reply_bulk(lane, PyBytes_AS_STRING(member), PyBytes_GET_SIZE(member))
+        add_reply_bulk(lane, member.start, member.size)
         if scored:
             add_reply_double(lane, score)
     return DONE
@@ -183,20 +193,16 @@ cdef int zcard(Lane lane, Request *request) except -1:
 
 
 cdef int zscore(Lane lane, Request *request) except -1:
-    cdef PyObject *score
     if request.value == NULL:
         return add_reply_nil(lane) if miss(lane) else LEFT
     if not wake(request.value):
         return LEFT
-    member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
-    score = score_of(request.value, <PyObject *>member)
     lane.hits += 1
     used(lane, request)
-    return add_reply_nil(lane) if score == NULL else add_reply_double(lane, PyFloat_AS_DOUBLE(score))
+    return add_reply_score(lane, score_of(request.value, word_at(request, 2)))
 
 
 cdef int zmscore(Lane lane, Request *request) except -1:
-    cdef PyObject *score
     cdef int i
     if request.value == NULL or not wake(request.value):
         return LEFT
@@ -204,17 +210,11 @@ cdef int zmscore(Lane lane, Request *request) except -1:
     used(lane, request)
     add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
-        member = PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size)
-        score = score_of(request.value, <PyObject *>member)
-        if score == NULL:
-            add_reply_nil(lane)
-        else:
-            add_reply_double(lane, PyFloat_AS_DOUBLE(score))
+        add_reply_score(lane, score_of(request.value, word_at(request, i)))
     return DONE
 
 
 cdef int rank(Lane lane, Request *request, bint backwards) except -1:
-    cdef PyObject *score
     cdef PyObject *order
     cdef Py_ssize_t found
     if request.count != 3:
@@ -223,14 +223,13 @@ cdef int rank(Lane lane, Request *request, bint backwards) except -1:
         return add_reply_nil(lane) if miss(lane) else LEFT
     if not wake(request.value):
         return LEFT
-    member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
-    score = score_of(request.value, <PyObject *>member)
+    cdef double score = score_of(request.value, word_at(request, 2))
     lane.hits += 1
     used(lane, request)
-    if score == NULL:
+    if isnan(score):
         return add_reply_nil(lane)
     order = slot_get(request.value, ORDERED)
-    found = rank_of(order, PyFloat_AS_DOUBLE(score), request.word[2].text, request.word[2].size)
+    found = rank_of(order, score, request.word[2].text, request.word[2].size)
     return add_reply_integer(lane, size_of(order) - 1 - found if backwards else found)
 
 
@@ -396,26 +395,22 @@ cdef int zrevrangebyscore(Lane lane, Request *request) except -1:
 
 # ---- writing
 
-cdef int put(Lane lane, PyObject *held, PyObject *member, PyObject *old, double score) except -1:
-    """Set a member's score. ``old`` is its current score, or NULL for a new member."""
+cdef int put(Lane lane, PyObject *held, bytes member, double old, double score) except -1:
+    """Set a member's score. ``old`` is its current score, or NaN for a new member."""
     cdef PyObject *order = slot_get(held, ORDERED)
-    cdef Py_ssize_t length = PyBytes_GET_SIZE(member)
+    cdef PyObject *scores = slot_get(held, SCORES)
     if slot_get(held, LISTPACK) == Py_True:
-        if old == NULL and (size_of(order) >= lane.zset_most or length > lane.zset_longest):
+        if isnan(old) and (size_of(order) >= lane.zset_most or len(member) > lane.zset_longest):
             slot_set(held, LISTPACK, False)
         else:
             score += 0.0  # a listpack holds -0 as the integer 0
-    if old != NULL:
-        leave_order(order, PyFloat_AS_DOUBLE(old), member)
-    number = PyFloat_FromDouble(score)
-    put_element(slot_get(held, SCORES), member, <PyObject *>number)
+    if not isnan(old):
+        leave_order(order, old, member)
     if PyList_CheckExact(order):
-        PyList_Insert(
-            <object>order, rank_of(order, score, PyBytes_AS_STRING(member), length), (number, <object>member)
-        )
-    else:
-        (<Order>order).insert(score, member)
-    return 0
+        (<dict>scores)[member] = number = PyFloat_FromDouble(score)
+        return PyList_Insert(<object>order, rank_of(order, score, member, len(member)), (number, member))
+    element = (<CompactBuckets>scores).store(text_of(member), AS_FLOAT, Text(<char *>&score, sizeof(score)))
+    return (<Order>order).insert(score, element)
 
 
 cdef inline bint is_roomy(PyObject *held) noexcept:
@@ -449,14 +444,14 @@ cdef enum:  #: options of ZADD
 cdef Given give(Lane lane, PyObject *held, Word *name, double score, int options) except *:
     """Set a member's score if the options allow it."""
     member = PyBytes_FromStringAndSize(name.text, name.size)
-    cdef PyObject *old = score_of(held, <PyObject *>member)
-    if old == NULL:
+    cdef double old = score_of(held, member)
+    if isnan(old):
         if options & XX:
             return SAME
-    elif PyFloat_AS_DOUBLE(old) == score or options & (NX | (GT if score < PyFloat_AS_DOUBLE(old) else LT)):
+    elif old == score or options & (NX | (GT if score < old else LT)):
         return SAME
-    put(lane, held, <PyObject *>member, old, score)
-    return NEW if old == NULL else MOVED
+    put(lane, held, member, old, score)
+    return NEW if isnan(old) else MOVED
 
 
 cdef int zadd_many(Lane lane, Request *request) except -1:
@@ -564,20 +559,19 @@ cdef int geoadd(Lane lane, Request *request) except -1:
 
 cdef int zincrby(Lane lane, Request *request) except -1:
     cdef PyObject *held
-    cdef PyObject *old
-    cdef double score
+    cdef double old, score
     if not parse_double(&request.word[2], &score):
         return LEFT
     held = at_hand(lane, request)
     if held == NULL:
         return LEFT
-    member = PyBytes_FromStringAndSize(request.word[3].text, request.word[3].size)
-    old = score_of(held, <PyObject *>member)
-    if old != NULL:
-        score += PyFloat_AS_DOUBLE(old)
-        if score != score or score == PyFloat_AS_DOUBLE(old):
+    member = word_at(request, 3)
+    old = score_of(held, member)
+    if not isnan(old):
+        score += old
+        if isnan(score) or score == old:
             return LEFT
-    put(lane, held, <PyObject *>member, old, score)
+    put(lane, held, member, old, score)
     lane.changed(request, 1)
     return add_reply_double(lane, score)
 
@@ -591,18 +585,18 @@ cdef int record_removal(Lane lane, Request *request, Py_ssize_t count) except -1
 
 
 cdef int zrem(Lane lane, Request *request) except -1:
-    cdef PyObject *old
+    cdef double old
     cdef int i, removed = 0
     if request.value == NULL:
         return add_reply_integer(lane, 0)
     if not wake(request.value):
         return LEFT
     for i in range(2, request.count):
-        member = PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size)
-        old = score_of(request.value, <PyObject *>member)
-        if old != NULL:
-            leave_order(slot_get(request.value, ORDERED), PyFloat_AS_DOUBLE(old), <PyObject *>member)
-            take_element(slot_get(request.value, SCORES), <PyObject *>member)
+        member = word_at(request, i)
+        old = score_of(request.value, member)
+        if not isnan(old):
+            leave_order(slot_get(request.value, ORDERED), old, member)
+            take_element(slot_get(request.value, SCORES), text_of(member))
             removed += 1
     record_removal(lane, request, removed)
     return add_reply_integer(lane, removed)
@@ -612,12 +606,11 @@ cdef int remove_at(PyObject *held, Py_ssize_t rank) except -1:
     cdef PyObject *order = slot_get(held, ORDERED)
     cdef int at, place
     if PyList_CheckExact(order):
-        member = (<list>order).pop(rank)[1]
-    else:
-        place = (<Order>order).place_of(rank, &at)
-        member = <object>(<Order>order).blocks[at].member[place]
-        (<Order>order).delete(at, place)
-    return take_element(slot_get(held, SCORES), <PyObject *>member)
+        del (<dict>slot_get(held, SCORES))[(<list>order).pop(rank)[1]]
+        return 0
+    place = (<Order>order).place_of(rank, &at)
+    take_element(slot_get(held, SCORES), key_of((<Order>order).blocks[at].member[place]))
+    return (<Order>order).delete(at, place)
 
 
 cdef int remove_range(Lane lane, Request *request, Py_ssize_t start, Py_ssize_t end) except -1:

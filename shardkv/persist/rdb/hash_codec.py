@@ -27,11 +27,11 @@ def encode_hash(value: HashValue, out: list[bytes], packing: Packing) -> int:
     if kept is not None and not timed:
         out.append(packing.blob(kept))
         return opcodes.HASH_LISTPACK
-    fields = value.as_dict()
     if timed:
         encode = _encode_valkey_hash if packing.valkey else _encode_timed_hash
-        return encode(value, fields, out, packing)
+        return encode(value, value.as_dict(), out, packing)
     if value.encoding != "hashtable":
+        fields = value.as_dict()
         parts: list[bytes] = [b""] * (2 * len(fields))
         parts[::2] = listpack.entries(fields)
         parts[1::2] = listpack.entries(fields.values())
@@ -39,9 +39,9 @@ def encode_hash(value: HashValue, out: list[bytes], packing: Packing) -> int:
         if not listpack.any_disputed(parts, len(blob)):
             out.append(packing.blob(blob))
             return opcodes.HASH_LISTPACK
-    out.append(length_bytes(len(fields)))
+    out.append(length_bytes(len(value)))
     text = packing.text
-    out += [text(field) + text(held) for field, held in fields.items()]
+    out += [text(field) + text(held) for field, held in value.items()]
     return opcodes.HASH
 
 

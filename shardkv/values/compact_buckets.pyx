@@ -1,0 +1,427 @@
+"""``Buckets`` with one block of memory per element, for values that are bytes, floats or True.
+
+It has the same buckets, order, cursors and random choices, and ``buckets.py`` documents the methods. A bucket is
+searched by its tags, which lie in one or two cache lines. They come from Python's keyed hash, so keys that are made to
+share a bucket still differ in them. Reading changes no memory, so a forked child copies no pages.
+"""
+
+from itertools import chain
+
+from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc, PyMem_Realloc
+from libc.string cimport memchr, memcmp, memmove
+
+cdef extern from "Python.h":
+    ctypedef struct PyHash_FuncDef:
+        Py_ssize_t (*hash)(const void *, Py_ssize_t) noexcept
+    PyHash_FuncDef *PyHash_GetFuncDef() noexcept
+    void prefetch_line "__builtin_prefetch"(const void *) noexcept
+
+include "crc32.pxi"
+
+cdef enum:  # the first two as in ``buckets.py``
+    TARGET = 64
+    SPARSE = 16
+    CELL_SIZE = 9  #: bytes of a cell with its tag
+
+cdef double ROOM = 1.4
+cdef PyHash_FuncDef *KEYED = PyHash_GetFuncDef()
+
+
+# ---- elements
+
+cdef inline bint is_long(Py_ssize_t key_size, Py_ssize_t value_size) noexcept:
+    return key_size >= LONG or value_size > LONG
+
+
+cdef inline Py_ssize_t block_size(Py_ssize_t key_size, Py_ssize_t value_size) noexcept:
+    """Rounded up as Python's allocator does."""
+    return sizeof(Element) + is_long(key_size, value_size) * 2 * sizeof(Py_ssize_t) + key_size + value_size + 15 & ~15
+
+
+cdef inline Py_ssize_t size_of(Element *element) noexcept:
+    return block_size(key_of(element).size, value_of(element).size)
+
+
+cdef Element *new_element(Text key, int kind, Text value) except NULL:
+    cdef Py_ssize_t[2] sizes = [key.size, value.size]
+    cdef Element *element = <Element *>PyMem_Malloc(block_size(key.size, value.size))
+    if element == NULL or <uint64_t><uintptr_t>element >> CHECK_SHIFT:
+        PyMem_Free(element)
+        raise MemoryError
+    element.key_size, element.value_size, element.flags = key.size, value.size, kind
+    if is_long(key.size, value.size):
+        element.key_size = LONG
+        memcpy(element + 1, sizes, sizeof(sizes))
+    memcpy(<char *>key_of(element).start, key.start, key.size)
+    memcpy(<char *>value_of(element).start, value.start, value.size)
+    return element
+
+
+cdef void release(Element *element) noexcept:
+    """Give up one of at most two references."""
+    if element.flags & SHARED:
+        element.flags &= ~SHARED
+    else:
+        PyMem_Free(element)
+
+
+cdef object value_object(Element *element):
+    if element.flags & AS_BYTES:
+        return bytes_of(value_of(element))
+    return <object>float_of(element) if element.flags & AS_FLOAT else <object>True
+
+
+# ---- one bucket
+
+cdef inline uint8_t *tags_of(Bucket *bucket) noexcept:
+    return <uint8_t *>(bucket.cells + bucket.capacity)
+
+
+cdef inline size_t digest_of(Text key) noexcept:
+    """Its lowest byte is the tag, and the next two are in the cell."""
+    return <size_t>KEYED.hash(key.start, key.size)
+
+
+cdef inline uint32_t next_match(Bucket *bucket, uint32_t place, size_t digest) noexcept:
+    """The first place from this one on that has the tag, or the bucket's count."""
+    cdef uint8_t *tags = tags_of(bucket)
+    cdef uint8_t *found = <uint8_t *>memchr(tags + place, digest & 255, bucket.count - place) if bucket.count else NULL
+    return bucket.count if found == NULL else found - tags
+
+
+cdef uint32_t place_of(Bucket *bucket, Text key, size_t digest) noexcept:
+    """Where a key is, or the bucket's count."""
+    cdef uint32_t place = next_match(bucket, 0, digest)
+    cdef Text other
+    while place < bucket.count:
+        if bucket.cells[place] >> CHECK_SHIFT == digest >> 8 & 0xFFFF:
+            other = key_of(element_at(bucket, place))
+            if other.size == key.size and memcmp(other.start, key.start, key.size) == 0:
+                break
+        place = next_match(bucket, place + 1, digest)
+    return place
+
+
+cdef inline void append(Bucket *bucket, uint64_t cell, uint8_t tag) noexcept:
+    bucket.cells[bucket.count] = cell
+    tags_of(bucket)[bucket.count] = tag
+    bucket.count += 1
+
+
+cdef bint resize(Bucket *bucket, uint32_t count) noexcept:
+    """Make room for a few more than ``count`` elements. False, with nothing changed, if there is no memory."""
+    cdef Bucket resized = Bucket(NULL, bucket.count, count + count // 8 + 8 & ~7)
+    resized.cells = <uint64_t *>PyMem_Malloc(<size_t>resized.capacity * CELL_SIZE)
+    if resized.cells == NULL:
+        return False
+    if bucket.count:
+        memcpy(resized.cells, bucket.cells, bucket.count * sizeof(uint64_t))
+        memcpy(tags_of(&resized), tags_of(bucket), bucket.count)
+    PyMem_Free(bucket.cells)
+    bucket[0] = resized
+    return True
+
+
+cdef void prefetch_elements(Bucket *bucket) noexcept:
+    cdef uint32_t place
+    for place in range(bucket.count):
+        prefetch_line(element_at(bucket, place))
+
+
+cdef void empty(CompactBuckets held, Bucket *bucket) noexcept:
+    cdef uint32_t place
+    prefetch_elements(bucket)
+    for place in range(bucket.count):
+        held.size -= size_of(element_at(bucket, place))
+        release(element_at(bucket, place))
+    held.count -= bucket.count
+    PyMem_Free(bucket.cells)
+    bucket[0] = Bucket(NULL, 0, 0)
+
+
+# ---- linear hashing. If there is no memory for a split or a merge, it is left for the next change.
+
+cdef inline uint32_t next_split(CompactBuckets held) noexcept:
+    return held.bucket_count - held.low - 1
+
+
+cdef inline uint32_t mask_of(CompactBuckets held, uint64_t crc) noexcept:
+    """The bits of a CRC that name its bucket."""
+    return held.low << 1 | 1 if crc & held.low < next_split(held) else held.low
+
+
+cdef inline Bucket *bucket_for(CompactBuckets held, Text key) noexcept:
+    cdef uint32_t crc = compute_crc32(key.start, key.size)
+    return &held.buckets[crc & mask_of(held, crc)]
+
+
+cdef void split(CompactBuckets held) noexcept:
+    cdef uint32_t place, count, bit = held.low + 1
+    cdef Bucket moved = Bucket(NULL, 0, 0)
+    cdef Text key
+    if held.bucket_count == bit:
+        buckets = <Bucket *>PyMem_Realloc(held.buckets, 2 * sizeof(Bucket) * bit)
+        if buckets == NULL:
+            return
+        held.buckets = buckets
+    cdef Bucket *old = &held.buckets[next_split(held)]
+    if not resize(&moved, old.count):
+        return
+    prefetch_elements(old)
+    count, old.count = old.count, 0
+    for place in range(count):
+        key = key_of(element_at(old, place))
+        append(&moved if compute_crc32(key.start, key.size) & bit else old, old.cells[place], tags_of(old)[place])
+    resize(old, old.count)
+    resize(&moved, moved.count)
+    held.buckets[held.bucket_count] = moved
+    held.bucket_count += 1
+    if held.bucket_count == 2 * bit:
+        held.low = held.low << 1 | 1
+
+
+cdef void merge(CompactBuckets held) noexcept:
+    cdef uint32_t place, index = held.bucket_count - 1, low = held.low if next_split(held) else held.low >> 1
+    cdef Bucket *last = &held.buckets[index]
+    cdef Bucket *target = &held.buckets[index & low]
+    if resize(target, target.count + last.count):
+        for place in range(last.count):
+            append(target, last.cells[place], tags_of(last)[place])
+        PyMem_Free(last.cells)
+        held.bucket_count, held.low = index, low
+
+
+cdef void prefetch_searches(Search *searches, int count) noexcept:
+    """A search is three dependent cache misses: tags, cell, element. Each is started for all keys before the next."""
+    cdef Search *search
+    cdef uint32_t place
+    cdef int i
+    for i in range(count):
+        search = &searches[i]
+        search.bucket = bucket_for(<CompactBuckets>search.buckets, search.key)
+        prefetch_line(tags_of(search.bucket))
+        prefetch_line(tags_of(search.bucket) + search.bucket.count)
+        search.digest = digest_of(search.key)
+    for i in range(count):
+        search = &searches[i]
+        place = next_match(search.bucket, 0, search.digest)
+        prefetch_line(search.bucket.cells + place)
+        search.cell = search.bucket.cells + place if place < search.bucket.count else NULL
+    for i in range(count):
+        if searches[i].cell != NULL:
+            prefetch_line(<void *><uintptr_t>(searches[i].cell[0] & (1ULL << CHECK_SHIFT) - 1))
+
+
+cdef class CompactBuckets:
+    def __cinit__(self, items):
+        cdef uint32_t count = 1 << max(1, (len(items) // TARGET).bit_length())
+        self.buckets = <Bucket *>PyMem_Calloc(count, sizeof(Bucket))
+        if self.buckets == NULL:
+            raise MemoryError
+        self.bucket_count, self.low = count, count - 1
+
+    def __init__(self, items):
+        for key, value in items.items():
+            self.put(key, value)
+
+    def __dealloc__(self):
+        cdef uint32_t index
+        for index in range(self.bucket_count):
+            empty(self, &self.buckets[index])
+        PyMem_Free(self.buckets)
+
+    cdef Element *find(self, Text key) noexcept:
+        """The element of a key, or NULL."""
+        cdef Bucket *bucket = bucket_for(self, key)
+        cdef uint32_t place = place_of(bucket, key, digest_of(key))
+        return element_at(bucket, place) if place < bucket.count else NULL
+
+    cdef Element *store(self, Text key, int kind, Text value) except NULL:
+        """Set a key's value. One of the same size replaces the old one in place."""
+        cdef Bucket *bucket = bucket_for(self, key)
+        cdef size_t digest = digest_of(key)
+        cdef uint32_t place = place_of(bucket, key, digest)
+        cdef Element *old = element_at(bucket, place) if place < bucket.count else NULL
+        if old != NULL and value_of(old).size == value.size and old.flags & ~SHARED == kind:
+            memmove(<char *>value_of(old).start, value.start, value.size)
+            return old
+        if place == bucket.capacity and not resize(bucket, place):
+            raise MemoryError
+        cdef Element *element = new_element(key, kind, value)
+        cdef uint64_t cell = <uint64_t>(digest >> 8 & 0xFFFF) << CHECK_SHIFT | <uintptr_t>element
+        self.size += size_of(element)
+        if old != NULL:
+            bucket.cells[place] = cell
+            self.size -= size_of(old)
+            release(old)
+            return element
+        append(bucket, cell, digest & 255)
+        self.count += 1
+        if self.count > <Py_ssize_t>self.bucket_count * TARGET:
+            split(self)
+        return element
+
+    cdef bint discard(self, Text key) noexcept:
+        """Remove a key; whether it existed."""
+        cdef Bucket *bucket = bucket_for(self, key)
+        cdef uint32_t place = place_of(bucket, key, digest_of(key))
+        if place == bucket.count:
+            return False
+        self.size -= size_of(element_at(bucket, place))
+        release(element_at(bucket, place))
+        self.count -= 1
+        bucket.count -= 1
+        memmove(bucket.cells + place, bucket.cells + place + 1, (bucket.count - place) * sizeof(uint64_t))
+        memmove(tags_of(bucket) + place, tags_of(bucket) + place + 1, bucket.count - place)
+        if bucket.capacity > 2 * bucket.count + 16:
+            resize(bucket, bucket.count)
+        if self.bucket_count > 2 and self.count < <Py_ssize_t>self.bucket_count * TARGET // 2:
+            merge(self)
+        return True
+
+    cdef Element *draw(self, object rng) except NULL:
+        """A random element."""
+        cdef uint32_t crc, mask
+        cdef Py_ssize_t place
+        cdef Bucket *bucket
+        if not self.count:
+            raise KeyError("there is no key to choose")
+        random = rng.random
+        while True:
+            crc = <uint32_t>(<double>random() * 4294967296.0)
+            mask = mask_of(self, crc)
+            bucket = &self.buckets[crc & mask]
+            place = <Py_ssize_t>(<double>random() * max(self.count / (mask + 1.0) * ROOM + 1, <double>bucket.count))
+            if place < bucket.count:
+                return element_at(bucket, place)
+            if self.count < <Py_ssize_t>self.bucket_count * SPARSE:
+                place, bucket = <Py_ssize_t>(<double>random() * self.count), self.buckets
+                while place >= bucket.count:
+                    place -= bucket.count
+                    bucket += 1
+                return element_at(bucket, place)
+
+    cdef Bucket *scan(self, uint64_t *cursor) noexcept:
+        """The bucket at a cursor, which is advanced: it counts with its bits reversed, and ends at 0."""
+        cdef uint32_t mask = mask_of(self, cursor[0]), index = cursor[0] & mask, after = index, bit = mask + 1 >> 1
+        while after & bit:
+            after ^= bit
+            bit >>= 1
+        cursor[0] = after | bit
+        return &self.buckets[index]
+
+    # ---- as a mapping
+
+    def __len__(self):
+        return self.count
+
+    def __contains__(self, key):
+        return self.find(text_of(key)) != NULL
+
+    def __getitem__(self, key):
+        value = self.get(key)
+        if value is None:
+            raise KeyError(key)
+        return value
+
+    def __setitem__(self, key, value):
+        self.put(key, value)
+
+    def __delitem__(self, key):
+        if not self.discard(text_of(key)):
+            raise KeyError(key)
+
+    def get(self, key):
+        cdef Element *element = self.find(text_of(key))
+        return None if element == NULL else value_object(element)
+
+    def put(self, key, value):
+        cdef Py_ssize_t before = self.count
+        cdef double number
+        if value is True:
+            self.store(text_of(key), AS_TRUE, Text(b"", 0))
+        elif type(value) is bytes:
+            self.store(text_of(key), AS_BYTES, text_of(value))
+        else:
+            number = value
+            self.store(text_of(key), AS_FLOAT, Text(<char *>&number, sizeof(number)))
+        return self.count > before
+
+    def pop(self, key, default=None):
+        value = self.get(key)
+        return value if value is not None and self.discard(text_of(key)) else default
+
+    def choose(self, rng):
+        return bytes_of(key_of(self.draw(rng)))
+
+    def pop_random(self, rng):
+        key = bytes_of(key_of(self.draw(rng)))
+        self.discard(text_of(key))
+        return key
+
+    # ---- bucket by bucket
+
+    def _keys_at(self, uint32_t index):
+        return listed(self, index, True)
+
+    def _values_at(self, uint32_t index):
+        return listed(self, index, False)
+
+    def _items_at(self, uint32_t index):
+        return zip(listed(self, index, True), listed(self, index, False))
+
+    def _empty_at(self, uint32_t index):
+        if index < self.bucket_count:
+            empty(self, &self.buckets[index])
+
+    def __iter__(self):
+        return chain.from_iterable(map(self._keys_at, range(self.bucket_count)))
+
+    def keys(self):
+        return iter(self)
+
+    def values(self):
+        return chain.from_iterable(map(self._values_at, range(self.bucket_count)))
+
+    def items(self):
+        return chain.from_iterable(map(self._items_at, range(self.bucket_count)))
+
+    def take_apart(self):
+        return map(self._empty_at, range(self.bucket_count))
+
+    def step(self, cursor):
+        cdef uint64_t after = cursor & 0xFFFFFFFF
+        cdef uint32_t index = self.scan(&after) - self.buckets
+        return after, dict(self._items_at(index))
+
+    def memory(self, samples):
+        return self.size + self.count * (CELL_SIZE + 1) + self.bucket_count * (sizeof(Bucket) + 16)
+
+    def check(self):
+        cdef uint32_t index, place
+        cdef Py_ssize_t count = 0, size = 0
+        cdef Bucket *bucket
+        cdef Element *element
+        assert self.low < self.bucket_count <= 2 * self.low + 1
+        for index in range(self.bucket_count):
+            bucket = &self.buckets[index]
+            assert bucket.count <= bucket.capacity
+            for place in range(bucket.count):
+                element = element_at(bucket, place)
+                assert self.find(key_of(element)) == element
+                size += size_of(element)
+            count += bucket.count
+        assert count == self.count and size == self.size
+
+
+cdef list listed(CompactBuckets held, uint32_t index, bint keys):
+    """The keys or else the values of a bucket, which may be gone by now."""
+    cdef uint32_t place
+    if index >= held.bucket_count:
+        return []
+    cdef Bucket *bucket = &held.buckets[index]
+    prefetch_elements(bucket)
+    return [
+        bytes_of(key_of(element_at(bucket, place))) if keys else value_object(element_at(bucket, place))
+        for place in range(bucket.count)
+    ]
