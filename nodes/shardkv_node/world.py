@@ -23,6 +23,7 @@ from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.session import Session
 from shardkv.state.world import Facts
 
+from . import platforms
 from .clients.listeners import ListenFault
 from .clients.script_debugging import Line, debug_in_a_fork
 from .clients.tls import Tls, TlsFault
@@ -348,7 +349,7 @@ class NodeWorld:
 
     def note_startup_memory(self) -> None:
         """From now on the growth of the process counts as used memory."""
-        self.startup_memory = process.resident_bytes()
+        self.startup_memory = platforms.resident_bytes()
         self._allocations = Allocations(self.startup_memory)
 
     def _allocated(self) -> int:
@@ -360,7 +361,7 @@ class NodeWorld:
         if 0 <= now - self._measured_at < MEMORY_CACHE_MS:
             return
         self._measured_at = now
-        self._resident = process.resident_bytes()
+        self._resident = platforms.resident_bytes()
         if self._resident > self.peak_memory:
             self.peak_memory, self.peak_at = self._resident, now
 
@@ -376,7 +377,7 @@ class NodeWorld:
             "executable": sys.executable,
             "config_file": str(self.config_file or ""),
             "supervised": self.supervised,
-            "multiplexing": "epoll" if sys.platform == "linux" else "kqueue",
+            "multiplexing": platforms.MULTIPLEXING,
             "io_threads_active": hasattr(self, "reactor") and self.reactor.threads_active,
             "tcp_port": self.config.port,
             "run_id": self.run_id,

@@ -1,9 +1,8 @@
 """Imported only by the fork server of ``forks.py``: does the slow part of a start once."""
 
 import gc
+import sys
 from importlib import import_module
-
-from setproctitle import getproctitle
 
 from shardkv.engine.modules.tables import tables_with
 
@@ -18,6 +17,7 @@ for _name in (
     import_module(_name)
 tables_with()
 # The first call finds the command line from the address of the environment, so it must precede a fork's changes to it.
-getproctitle()
+if sys.platform != "darwin":
+    import_module("setproctitle").getproctitle()
 gc.collect()
 gc.freeze()  # a collection in a fork would copy every page

@@ -11,7 +11,6 @@ layout lists the slots that count.
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -20,6 +19,7 @@ from typing import IO, Final
 
 import click
 import trio
+from shardkv_node.platforms import sync
 
 from ..access import Access
 from ..address import Address, address_word
@@ -63,7 +63,7 @@ class Draft:
         with self._part(name).open("wb") as target:
             yield target
             target.flush()
-            os.fsync(target.fileno())
+            sync(target.fileno())
 
     def _part(self, name: str) -> Path:
         return self._folder / f"{name}.part"

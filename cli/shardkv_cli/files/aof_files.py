@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
+
+from shardkv_node.platforms import sync
 
 from shardkv.engine.modules.tables import tables_with
 from shardkv.persist.aof import manifest as manifests
@@ -117,10 +118,10 @@ def cut(report: Report, length: int | None = None) -> Path:
     try:
         shutil.copy2(report.path, copy)
         with copy.open("rb") as file:
-            os.fsync(file.fileno())
+            sync(file.fileno())
         with report.path.open("r+b") as file:
             file.truncate(report.sound if length is None else length)
-            os.fsync(file.fileno())
+            sync(file.fileno())
     except OSError as error:
         raise Failure(f"{report.path}: {error.strerror or error}") from error
     return copy

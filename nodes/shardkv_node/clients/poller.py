@@ -6,8 +6,12 @@ Both kinds of kernel queue can be waited for themselves, which is what lets one 
 from __future__ import annotations
 
 import select
-import sys
-from typing import Final, Protocol
+from typing import Any, Final, Protocol
+
+from ..platforms import MULTIPLEXING
+
+#: Its attributes differ by platform.
+_select: Final[Any] = select
 
 READ = 1
 WRITE = 4
@@ -42,94 +46,86 @@ class Poller(Protocol):
         """Close the descriptor."""
 
 
-if sys.platform == "linux":
-    assert select.EPOLLIN == READ
-    assert select.EPOLLOUT == WRITE
+class EpollPoller:
+    """epoll, whose event bits equal READ and WRITE."""
 
-    class EpollPoller:
-        """epoll, whose event bits equal READ and WRITE."""
+    __slots__ = ("_epoll", "_once", "modify", "register", "unregister")
 
-        __slots__ = ("_epoll", "modify", "register", "unregister")
+    def __init__(self) -> None:
+        self._epoll = _select.epoll()
+        # With level triggering, a client that was just served would stay ahead of clients whose requests arrived
+        # before its next one.
+        self._once = READ | _select.EPOLLET | _select.EPOLLRDHUP
+        self.register = self._epoll.register
+        self.modify = self._epoll.modify
+        self.unregister = self._epoll.unregister
 
-        #: With level triggering, a client that was just served would stay ahead of clients whose requests arrived
-        #: before its next one.
-        _ONCE: Final = READ | select.EPOLLET | select.EPOLLRDHUP
+    def fileno(self) -> int:
+        """See Poller."""
+        return int(self._epoll.fileno())
 
-        def __init__(self) -> None:
-            self._epoll = select.epoll()
-            self.register = self._epoll.register
-            self.modify = self._epoll.modify
-            self.unregister = self._epoll.unregister
+    def follow(self, fd: int, interest: int) -> None:
+        """See Poller."""
+        self._epoll.modify(fd, self._once if interest == READ else interest)
 
-        def fileno(self) -> int:
-            """See Poller."""
-            return self._epoll.fileno()
+    def poll(self, seconds: float) -> list[tuple[int, int]]:
+        """See Poller."""
+        ready: list[tuple[int, int]] = self._epoll.poll(seconds, ROUND_MAX)
+        return ready
 
-        def follow(self, fd: int, interest: int) -> None:
-            """See Poller."""
-            self._epoll.modify(fd, self._ONCE if interest == READ else interest)
+    def close(self) -> None:
+        """See Poller."""
+        self._epoll.close()
 
-        def poll(self, seconds: float) -> list[tuple[int, int]]:
-            """See Poller."""
-            return self._epoll.poll(seconds, ROUND_MAX)
 
-        def close(self) -> None:
-            """See Poller."""
-            self._epoll.close()
+class KqueuePoller:
+    """kqueue: reading and writing are two filters."""
 
-    def make_poller() -> Poller:
-        """The poller of this system."""
-        return EpollPoller()
+    def __init__(self) -> None:
+        self._queue = _select.kqueue()
+        self._interest: dict[int, int] = {}
 
-else:  # pragma: no cover - macOS and the BSDs
+    def fileno(self) -> int:
+        """See Poller."""
+        return int(self._queue.fileno())
 
-    class KqueuePoller:
-        """kqueue: reading and writing are two filters."""
+    def register(self, fd: int, interest: int) -> None:
+        """See Poller."""
+        self._interest[fd] = 0
+        self.modify(fd, interest)
 
-        def __init__(self) -> None:
-            self._queue = select.kqueue()
-            self._interest: dict[int, int] = {}
+    def modify(self, fd: int, interest: int) -> None:
+        """See Poller."""
+        held = self._interest[fd]
+        changes = []
+        for bit, kind in ((READ, _select.KQ_FILTER_READ), (WRITE, _select.KQ_FILTER_WRITE)):
+            if interest & bit and not held & bit:
+                changes.append(_select.kevent(fd, kind, _select.KQ_EV_ADD))
+            elif held & bit and not interest & bit:
+                changes.append(_select.kevent(fd, kind, _select.KQ_EV_DELETE))
+        self._interest[fd] = interest
+        if changes:
+            self._queue.control(changes, 0, 0)
 
-        def fileno(self) -> int:
-            """See Poller."""
-            return self._queue.fileno()
+    def follow(self, fd: int, interest: int) -> None:
+        """See Poller."""
+        self.modify(fd, interest)
 
-        def register(self, fd: int, interest: int) -> None:
-            """See Poller."""
-            self._interest[fd] = 0
-            self.modify(fd, interest)
+    def unregister(self, fd: int) -> None:
+        """See Poller."""
+        self.modify(fd, 0)
+        del self._interest[fd]
 
-        def modify(self, fd: int, interest: int) -> None:
-            """See Poller."""
-            held = self._interest[fd]
-            changes = []
-            for bit, kind in ((READ, select.KQ_FILTER_READ), (WRITE, select.KQ_FILTER_WRITE)):
-                if interest & bit and not held & bit:
-                    changes.append(select.kevent(fd, kind, select.KQ_EV_ADD))
-                elif held & bit and not interest & bit:
-                    changes.append(select.kevent(fd, kind, select.KQ_EV_DELETE))
-            self._interest[fd] = interest
-            if changes:
-                self._queue.control(changes, 0, 0)
+    def poll(self, seconds: float) -> list[tuple[int, int]]:
+        """See Poller."""
+        bits = {_select.KQ_FILTER_READ: READ, _select.KQ_FILTER_WRITE: WRITE}
+        return [(int(event.ident), bits[event.filter]) for event in self._queue.control(None, ROUND_MAX, seconds)]
 
-        def follow(self, fd: int, interest: int) -> None:
-            """See Poller."""
-            self.modify(fd, interest)
+    def close(self) -> None:
+        """See Poller."""
+        self._queue.close()
 
-        def unregister(self, fd: int) -> None:
-            """See Poller."""
-            self.modify(fd, 0)
-            del self._interest[fd]
 
-        def poll(self, seconds: float) -> list[tuple[int, int]]:
-            """See Poller."""
-            bits = {select.KQ_FILTER_READ: READ, select.KQ_FILTER_WRITE: WRITE}
-            return [(int(event.ident), bits[event.filter]) for event in self._queue.control(None, ROUND_MAX, seconds)]
-
-        def close(self) -> None:
-            """See Poller."""
-            self._queue.close()
-
-    def make_poller() -> Poller:
-        """The poller of this system."""
-        return KqueuePoller()
+def make_poller() -> Poller:
+    """The poller of this system."""
+    return EpollPoller() if MULTIPLEXING == "epoll" else KqueuePoller()

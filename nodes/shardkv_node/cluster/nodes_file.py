@@ -105,7 +105,9 @@ class NodesFile:
         is written synchronously."""
         read_end = write_end = -1
         try:
-            read_end, write_end = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC) if hasattr(os, "pipe2") else os.pipe()
+            read_end, write_end = os.pipe()
+            os.set_blocking(read_end, False)
+            os.set_blocking(write_end, False)
             thread = Thread(target=self._work, args=(write_end,), name="nodes.conf", daemon=True)
             thread.start()
         except (OSError, RuntimeError) as error:  # RuntimeError: no more threads

@@ -13,6 +13,7 @@ from struct import Struct
 from typing import Final
 from zlib import crc32
 
+from .. import platforms
 from ..disk.durable_files import close, sync_folder, write_all
 
 #: A record is the CRC of its remainder, this header, and the text. The header: sequence number, CRC of the superseded
@@ -62,7 +63,7 @@ class NodesJournal:
                 write_all(descriptor, bytes(2 * half))
             os.lseek(descriptor, self._sequence % 2 * half, os.SEEK_SET)
             write_all(descriptor, record)
-            getattr(os, "fdatasync", os.fsync)(descriptor)
+            platforms.sync(descriptor, data_only=True)
         finally:
             close(descriptor)
         if creating:

@@ -15,6 +15,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
+from .. import platforms
+
 #: Errors of file systems without directory fsync, such as some shared ones. Renames there are durable without it.
 _NO_FOLDER_SYNC: Final = (errno.EINVAL, errno.EBADF, errno.ENOTSUP)
 
@@ -49,7 +51,7 @@ class TempFile:
 
     def sync(self) -> None:
         """Fsync the file. Raises OSError."""
-        os.fsync(self.descriptor)
+        platforms.sync(self.descriptor)
 
     def replace(self, target: Path) -> None:
         """Durably rename the fsynced file to ``target``. Raises OSError, or ``Unsynced`` if the rename itself
@@ -123,7 +125,7 @@ def sync_folder(folder: Path) -> None:
     """Make a rename in ``folder`` durable, where folders can be synced. Raises OSError."""
     handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
-        os.fsync(handle)
+        platforms.sync(handle)
     except OSError as error:
         if error.errno not in _NO_FOLDER_SYNC:
             raise
@@ -149,7 +151,7 @@ class Disk:
 
     def sync(self, descriptor: int) -> None:
         """Fsync a file."""
-        os.fsync(descriptor)
+        platforms.sync(descriptor)
 
     def close(self, descriptor: int) -> None:
         """Close a descriptor."""
@@ -164,7 +166,7 @@ class Disk:
         descriptor = os.open(path, os.O_WRONLY | os.O_CLOEXEC)
         try:
             os.ftruncate(descriptor, size)
-            os.fsync(descriptor)
+            platforms.sync(descriptor)
         finally:
             close(descriptor)
 

@@ -21,8 +21,8 @@ import trio
 
 from shardkv.state.world import ChildFacts
 
+from ..platforms import private_dirty_bytes
 from ..process import clock
-from ..process.process import private_dirty_bytes
 from .durable_files import close
 
 #: Seconds between the child's progress reports.

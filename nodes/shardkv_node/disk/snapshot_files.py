@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
+from .. import platforms
 from .durable_files import TempFile, write_all
 
 #: With ``rdb-save-incremental-fsync``, the bytes written between fsyncs.
@@ -45,6 +46,6 @@ def write_descriptor(descriptor: int, chunks: Iterable[bytes], *, sync_every: in
         size += len(chunk)
         unsynced += len(chunk)
         if sync_every and unsynced >= sync_every:
-            os.fsync(descriptor)
+            platforms.sync(descriptor)
             unsynced = 0
     return size

@@ -25,6 +25,7 @@ from shardkv.state.sharding import ledger
 from shardkv.state.sharding.revisions import FIELD
 from shardkv.state.versions import REDIS_VERSION
 
+from .. import platforms
 from ..process import clock, process
 from ..process.periodic import repeat
 from .durable_files import delete_leftovers, discard
@@ -95,7 +96,7 @@ class Snapshots:
             (b"redis-ver", REDIS_VERSION.encode()),
             (b"redis-bits", b"64"),
             (b"ctime", b"%d" % (clock.unix_ms() // 1000)),
-            (b"used-mem", b"%d" % process.resident_bytes()),
+            (b"used-mem", b"%d" % platforms.resident_bytes()),
             *self.replication_remarks(),
             (b"aof-base", b"%d" % for_log),
         ]

@@ -1,7 +1,7 @@
-"""The bytes that the process has allocated, from the statistics of Python's allocator and of glibc's.
+"""The bytes that the process has allocated, from the statistics of Python's allocator and of the C library's.
 
 Resident memory hardly falls when keys are deleted, because the freed blocks lie between used ones. Where there are no
-such statistics (other C libraries, free-threaded Python), it has to stand in all the same.
+such statistics (musl, free-threaded Python), it has to stand in all the same.
 """
 
 from __future__ import annotations
@@ -9,11 +9,11 @@ from __future__ import annotations
 import ctypes
 import re
 from contextlib import suppress
-from functools import cache
 from math import inf
 from time import thread_time
 from typing import Final
 
+from ..platforms import libc, malloc_bytes
 from . import clock
 
 #: A measurement walks the allocators' free lists. The next one waits this many times as long as it took, and ten times
@@ -24,36 +24,20 @@ _SMALL_BLOCKS: Final = re.compile(rb"# bytes in allocated blocks += +([\d,]+)")
 _REPORT_BYTES: Final = 1 << 14
 
 
-class _MallocInfo(ctypes.Structure):
-    """``struct mallinfo2``."""
-
-    _fields_ = (
-        ("before", ctypes.c_size_t * 4),
-        ("hblkhd", ctypes.c_size_t),  # in mappings of their own
-        ("between", ctypes.c_size_t * 2),
-        ("uordblks", ctypes.c_size_t),  # in the heap
-        ("after", ctypes.c_size_t * 2),
-    )
-
-
-@cache
-def _libc() -> ctypes.PyDLL:
-    libc = ctypes.PyDLL(None)
-    libc.mallinfo2.restype, libc.fmemopen.restype = _MallocInfo, ctypes.c_void_p
-    return libc
-
-
 def _allocated_bytes() -> int | None:
+    large = malloc_bytes()
+    if large is None:
+        return None
     with suppress(OSError, AttributeError):
-        libc = _libc()
-        write_report, large = ctypes.pythonapi._PyObject_DebugMallocStats, libc.mallinfo2()
+        write_report, open_memory = ctypes.pythonapi._PyObject_DebugMallocStats, libc().fmemopen
+        open_memory.restype = ctypes.c_void_p
         report = ctypes.create_string_buffer(_REPORT_BYTES)
-        stream = ctypes.c_void_p(libc.fmemopen(report, ctypes.c_size_t(_REPORT_BYTES - 1), b"w"))
+        stream = ctypes.c_void_p(open_memory(report, ctypes.c_size_t(_REPORT_BYTES - 1), b"w"))
         if stream:
             write_report(stream)
-            libc.fclose(stream)
+            libc().fclose(stream)
             if small := _SMALL_BLOCKS.search(report.value):
-                return int(large.uordblks + large.hblkhd + int(small[1].replace(b",", b"")))
+                return large + int(small[1].replace(b",", b""))
     return None
 
 

@@ -11,7 +11,6 @@ import ctypes
 import mmap
 import os
 import sys
-import tempfile
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache
@@ -20,6 +19,8 @@ from importlib.util import find_spec, spec_from_file_location
 from pathlib import Path
 from types import CodeType
 from typing import Final, NamedTuple
+
+from ..platforms import temporary_file
 
 #: Packages and modules of which a node imports something only at first use.
 PINNED: Final = ("shardkv", "shardkv_node", "lupa", "prometheus_client", "pyroaring", "Stemmer", "msgspec", "regex")
@@ -40,11 +41,7 @@ class _Mapping(NamedTuple):
 
     def copy(self) -> str:
         """The path of a new file with the contents; it lasts as long as the process."""
-        if hasattr(os, "memfd_create"):
-            descriptor = os.memfd_create("shardkv")
-            path = f"/proc/{os.getpid()}/fd/{descriptor}"
-        else:
-            descriptor, path = tempfile.mkstemp(prefix="shardkv-")
+        descriptor, path = temporary_file()
         with open(descriptor, "wb", closefd=False) as file:
             file.write(self.contents())
         return path

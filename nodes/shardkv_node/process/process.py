@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
 import gc
 import os
 import resource
@@ -12,6 +11,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NoReturn
+
+from ..platforms import release_free_memory
 
 #: Descriptors that the node needs beside its clients'.
 RESERVED_DESCRIPTORS = 64
@@ -35,35 +36,10 @@ def raise_descriptor_limit(clients: int) -> int:
     return max(1, min(clients, soft - RESERVED_DESCRIPTORS))
 
 
-def resident_bytes() -> int:
-    """Resident memory of this process, in bytes."""
-    try:
-        with open("/proc/self/statm", "rb") as statm:
-            return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
-    except OSError:
-        usage = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-        return usage if sys.platform == "darwin" else usage * 1024
-
-
-def private_dirty_bytes() -> int:
-    """This process's private dirty memory, which after a fork is the cost of copy-on-write. 0 if it is unavailable."""
-    try:
-        with open("/proc/self/smaps_rollup", "rb") as rollup:
-            for line in rollup:
-                if line.startswith(b"Private_Dirty:"):
-                    return int(line.split()[1]) * 1024
-    except OSError:
-        pass
-    return 0
-
-
 def trim_heap() -> None:
     """Collect cycles, and have the C library release free memory where it can (glibc)."""
     gc.collect()
-    try:
-        ctypes.CDLL(None).malloc_trim(0)
-    except (OSError, AttributeError):
-        return  # this C library has no malloc_trim
+    release_free_memory()
 
 
 def machine_bytes() -> int:

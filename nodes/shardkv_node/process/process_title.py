@@ -5,11 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from setproctitle import setproctitle
-
 from shardkv.config import Config
 from shardkv.config.quoting import to_bytes
 from shardkv.config.templates import filled
+
+from ..platforms import set_title
 
 PROGRAM: Final = "shardkv-node"
 #: The names of children by their kinds.
@@ -27,7 +27,7 @@ class ProcessTitle:
         """Set the title from the template and this name."""
         if self._config.set_proc_title:
             text = filled(self._config.proc_title_template, self._parts(title)).rstrip()
-            setproctitle(to_bytes(text).decode("utf-8", "backslashreplace"))
+            set_title(to_bytes(text).decode("utf-8", "backslashreplace"))
 
     def show_child(self, kind: str) -> None:
         """Set the title in a forked child."""

@@ -1,0 +1,147 @@
+"""What a node needs of the system, where Linux, macOS and other C libraries than glibc differ."""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import fcntl
+import os
+import resource
+import select
+import socket
+import sys
+import tempfile
+from functools import cache
+from typing import Final
+
+if sys.platform != "darwin":
+    from setproctitle import setproctitle
+
+_MACOS: Final = sys.platform == "darwin"
+#: The kind of kernel queue that polls sockets.
+MULTIPLEXING: Final = "epoll" if hasattr(select, "epoll") else "kqueue"
+
+
+@cache
+def libc() -> ctypes.PyDLL:
+    """The C library. A function that it lacks is a missing attribute."""
+    return ctypes.PyDLL(None)
+
+
+# ---- files
+
+_FULL_SYNC: Final[int | None] = getattr(fcntl, "F_FULLFSYNC", None)
+_UNSUPPORTED: Final = (errno.EINVAL, errno.ENOTSUP, errno.ENOTTY, errno.EOPNOTSUPP)
+
+
+def sync(descriptor: int, *, data_only: bool = False) -> None:
+    """Make a file or a directory survive a power cut. Raises OSError.
+
+    On macOS ``fsync`` leaves the data in the drive's cache, but some file systems there have nothing better.
+    """
+    if _FULL_SYNC is not None:
+        try:
+            fcntl.fcntl(descriptor, _FULL_SYNC)
+            return
+        except OSError as error:
+            if error.errno not in _UNSUPPORTED:
+                raise
+    (getattr(os, "fdatasync", os.fsync) if data_only else os.fsync)(descriptor)
+
+
+def temporary_file() -> tuple[int, str]:
+    """The descriptor and the path of a new file, in memory where that is possible."""
+    if not hasattr(os, "memfd_create"):
+        return tempfile.mkstemp(prefix="shardkv-")
+    descriptor = os.memfd_create("shardkv")
+    return descriptor, f"/proc/{os.getpid()}/fd/{descriptor}"
+
+
+# ---- sockets
+
+#: The option for the seconds of silence before the first keepalive probe.
+TCP_KEEPIDLE: Final[int] = getattr(socket, "TCP_KEEPALIVE" if _MACOS else "TCP_KEEPIDLE")
+
+
+# ---- the process
+
+
+def set_title(title: str) -> None:
+    """Set the title that ``ps`` shows. Not on macOS: there that calls CoreFoundation, which crashes in a forked
+    process, and any node may be one."""
+    if sys.platform != "darwin":
+        setproctitle(title)
+
+
+# ---- memory
+
+_PROC_PIDTASKINFO: Final = 4
+
+
+class _TaskInfo(ctypes.Structure):
+    """``struct proc_taskinfo`` of macOS."""
+
+    _fields_ = (("virtual_size", ctypes.c_uint64), ("resident_size", ctypes.c_uint64), ("after", ctypes.c_uint64 * 10))
+
+
+class _ZoneStatistics(ctypes.Structure):
+    """``malloc_statistics_t`` of macOS."""
+
+    _fields_ = (("blocks_in_use", ctypes.c_uint), ("size_in_use", ctypes.c_size_t), ("after", ctypes.c_size_t * 2))
+
+
+class _MallocInfo(ctypes.Structure):
+    """``struct mallinfo2`` of glibc."""
+
+    _fields_ = (
+        ("before", ctypes.c_size_t * 4),
+        ("hblkhd", ctypes.c_size_t),  # in mappings of their own
+        ("between", ctypes.c_size_t * 2),
+        ("uordblks", ctypes.c_size_t),  # in the heap
+        ("after", ctypes.c_size_t * 2),
+    )
+
+
+def resident_bytes() -> int:
+    """Resident memory of this process; its peak if the system reports nothing else."""
+    if _MACOS:
+        task = _TaskInfo()
+        size = ctypes.sizeof(task)
+        if libc().proc_pidinfo(os.getpid(), _PROC_PIDTASKINFO, ctypes.c_uint64(0), ctypes.byref(task), size) == size:
+            return int(task.resident_size)
+    try:
+        with open("/proc/self/statm", "rb") as statm:
+            return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+    except OSError:
+        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if _MACOS else 1024)
+
+
+def malloc_bytes() -> int | None:
+    """What ``malloc`` has handed out and not got back; None if the C library does not count that (musl)."""
+    if _MACOS:
+        zones = _ZoneStatistics()
+        libc().malloc_zone_statistics(None, ctypes.byref(zones))
+        return int(zones.size_in_use)
+    if not hasattr(libc(), "mallinfo2"):
+        return None
+    libc().mallinfo2.restype = _MallocInfo
+    info = libc().mallinfo2()
+    return int(info.uordblks + info.hblkhd)
+
+
+def private_dirty_bytes() -> int:
+    """This process's private dirty memory, which after a fork is the cost of copy-on-write. 0 if it is unavailable."""
+    try:
+        with open("/proc/self/smaps_rollup", "rb") as rollup:
+            for line in rollup:
+                if line.startswith(b"Private_Dirty:"):
+                    return int(line.split()[1]) * 1024
+    except OSError:
+        pass
+    return 0
+
+
+def release_free_memory() -> None:
+    """Have the C library return free memory to the system, where it can (glibc)."""
+    if hasattr(libc(), "malloc_trim"):
+        libc().malloc_trim(0)
