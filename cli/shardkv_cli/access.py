@@ -90,6 +90,8 @@ def tls_context(cacert: str | None, cert: str | None, key: str | None) -> ssl.SS
     try:
         context = ssl.create_default_context(cafile=cacert)
         context.check_hostname = False
+        # From 3.13 on Python refuses a CA without a key usage, which redis-cli and the nodes accept.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     except OSError as error:
         raise click.UsageError(f"TLS: {cacert}: {why(error)}") from error
     if cert is not None:

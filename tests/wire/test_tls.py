@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from redis import Redis
+from shardkv_cli.access import tls_context
 
 from tests.support.certificates import Authority
 from tests.support.forks import run_admin
@@ -288,6 +289,14 @@ def admin(authority: Authority, *words: str) -> str:
     """What shardkv-admin says."""
     done = run_admin(*words, folder=authority.folder, timeout=60)
     return done.stdout + done.stderr
+
+
+def test_admin_does_not_verify_more_strictly_than_redis_cli(monkeypatch: pytest.MonkeyPatch) -> None:
+    strict = ssl.create_default_context()
+    strict.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
+    monkeypatch.setattr(ssl, "create_default_context", lambda cafile: strict)
+    context = tls_context(None, None, None)
+    assert (context.verify_mode, context.verify_flags & ssl.VERIFY_X509_STRICT) == (ssl.CERT_REQUIRED, 0)
 
 
 def test_a_cluster_speaks_tls_everywhere(cluster_nodes: Callable[..., list[Node]], authority: Authority) -> None:
