@@ -19,6 +19,7 @@ from .completion import completion
 from .files.check_aof import check_aof
 from .files.check_rdb import check_rdb
 from .files.rdb_list import rdb
+from .keeping.down import down
 from .keeping.up import up
 from .watch.keys import bigkeys, hotkeys
 from .watch.top import top
@@ -37,6 +38,7 @@ def main() -> None:
 
 VERBS = (
     up,
+    down,
     create_cluster,
     status,
     top,

@@ -6,9 +6,13 @@ import sys
 
 from shardkv.extensions import BrokenExtension
 
+from .platforms import NO_NODES
+
 
 def main() -> None:
     """Run the subcommand that the command line names."""
+    if NO_NODES:
+        sys.exit(f"shardkv-admin: {NO_NODES}")
     try:
         from . import admin
 

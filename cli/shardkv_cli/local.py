@@ -1,4 +1,4 @@
-"""A cluster on this machine, for trying things: ``python -m shardkv_cli.local start|stop|status``.
+"""``python -m shardkv_cli.local start|stop|status``: the predecessor of ``shardkv-admin up --detach`` and ``down``.
 
 ``start`` runs ``shardkv-node launch`` in the background, in a session of its own. Its nodes find a nodes.conf that
 makes them a cluster, or the one of an earlier start. ``stop`` stops what ``start`` started, nothing else.
@@ -12,7 +12,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -22,21 +21,20 @@ import trio
 from .access import Access
 from .address import HIGHEST_PORT, Address
 from .client import connect
-from .cluster.check import examine as problems_of
 from .cluster.create import design_for, examine, examine_and_apply
 from .cluster.newborn import Place, newborn_files
-from .cluster.survey import Survey, survey
+from .cluster.survey import survey
 from .cluster.view import parse_info
 from .exits import PROBLEM, Failure, run
-from .launcher.launch import NODE_COMMAND, NODES_CONF, busy_port, plan_launch
+from .keeping.companion import WHOLE_SECONDS
+from .keeping.detached import LAUNCH_LOG, until_healthy
+from .launcher.launch import NODE_COMMAND, NODES_CONF, plan_launch, require_free_ports
 from .launcher.processes import Record, read_record, remove_record
 from .render import Progress, nodes_table, show
 
 NODES = 6
 REPLICAS = 1
-LAUNCH_LOG = "launch.log"
 START_SECONDS = 60.0
-WHOLE_SECONDS = 60.0
 STOP_SECONDS = 20.0
 POLL_SECONDS = 0.1
 ACCESS = Access()
@@ -53,11 +51,9 @@ def start_launcher(
     """Starts the launcher in the background. Raises Failure if a port is taken."""
     command = tuple(shlex.split(node_command)) if node_command else NODE_COMMAND
     try:
-        taken = busy_port(plan_launch(NODES, port, folder, (), command))
+        require_free_ports(plan_launch(NODES, port, folder, (), command))
     except ValueError as error:
         raise click.UsageError(str(error)) from None
-    if taken is not None:
-        raise Failure(f"port {taken} is already in use by another program; choose other ports with --port")
     words = [
         sys.executable,
         "-m",
@@ -73,7 +69,6 @@ def start_launcher(
         words += ["--node-command", node_command]
     for name in modules:
         words += ["--loadmodule", name]
-    words += ["--repl-diskless-sync-delay", "0"]  # there is no second replica to wait for
     try:
         introduce(folder, range(port, port + NODES))
         with (folder / LAUNCH_LOG).open("wb") as log:
@@ -125,22 +120,7 @@ async def make_cluster(places: Sequence[Address]) -> None:
         with Progress() as progress:
             await examine_and_apply(design, ACCESS, WHOLE_SECONDS, progress)
         return
-    await until_healthy(places[0])
-
-
-async def until_healthy(place: Address) -> Survey:
-    """Waits until a restarted cluster passes the check. Raises Failure."""
-    deadline = trio.current_time() + WHOLE_SECONDS
-    while True:
-        seen = await survey(place, ACCESS)
-        serious = [finding.text for finding in problems_of(seen) if finding.serious]
-        if not serious:
-            return seen
-        if trio.current_time() > deadline:
-            raise Failure(
-                f"the cluster runs but is not healthy: {serious[0]} (shardkv-admin check {place} has details)"
-            )
-        await trio.sleep(POLL_SECONDS)
+    await until_healthy(places[0], ACCESS)
 
 
 def print_cluster(ports: Sequence[int], folder: Path) -> None:
@@ -154,18 +134,8 @@ def print_cluster(ports: Sequence[int], folder: Path) -> None:
 
 def end(record: Record) -> None:
     """Stops the launcher and its nodes, including orphaned ones. Raises Failure."""
-    for number in (signal.SIGTERM, signal.SIGKILL):
-        living = record.living
-        # A running launcher stops its own nodes. A second signal would make them exit immediately.
-        targets = living[:1] if record.launcher in living and number is signal.SIGTERM else living
-        for one in targets:
-            one.send(number)
-        deadline = time.monotonic() + STOP_SECONDS
-        while record.living and time.monotonic() < deadline:
-            time.sleep(POLL_SECONDS)
-        if not record.living:
-            return
-    raise Failure(f"still running: {', '.join(str(one.pid) for one in record.living)}")
+    if not (record.stop(signal.SIGTERM, STOP_SECONDS) or record.stop(signal.SIGKILL, STOP_SECONDS)):
+        raise Failure(f"still running: {', '.join(str(one.pid) for one in record.living)}")
 
 
 def local_options(command: Callable[..., None]) -> Callable[..., None]:

@@ -10,17 +10,21 @@ from glob import glob
 from pathlib import Path
 from typing import Final
 
-from shardkv_node.process.process import open_standard_streams
-
 from shardkv.config import ConfigFault, cmdline, fault_line
 from shardkv.config.texts import read_text
 from shardkv.extensions import BrokenExtension
+
+from .platforms import NO_NODES
 
 COMPLETE: Final = "_SHARDKV_NODE_COMPLETE"  #: set by a shell that requests completion
 
 
 def main(argv: Sequence[str] | None = None) -> None:
     """Entry point of ``shardkv-node``. Ends with exit code 0 after a clean stop and 1 when the node cannot start."""
+    if NO_NODES:
+        sys.exit(f"shardkv-node: {NO_NODES}")
+    from shardkv_node.process.process import open_standard_streams
+
     open_standard_streams()
     if COMPLETE in os.environ:
         from .completion import answer_shell

@@ -8,7 +8,6 @@ has ended. The process and all its nodes exit when its parent does, even if that
 
 from __future__ import annotations
 
-import ctypes
 import gc
 import importlib
 import json
@@ -22,9 +21,9 @@ from collections.abc import Callable
 from importlib import import_module
 from threading import RLock
 from time import monotonic
-from typing import Any, Final, NoReturn
+from typing import Any, NoReturn
 
-_PR_SET_PDEATHSIG: Final = 1
+from . import platforms
 
 
 class SpawnFault(Exception):
@@ -190,8 +189,8 @@ class _Parent:
     def _signal(self, pid: int, number: int) -> None:
         if pid in self._running:  # an unreaped process keeps its pid
             os.kill(pid, number)
-            if number == signal.SIGSTOP and hasattr(os, "waitid"):  # macOS has it from Python 3.13 on
-                os.waitid(os.P_PID, pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+            if number == signal.SIGSTOP:
+                platforms.wait_until_stopped(pid)
         self._control.sendall(_line(signalled=pid))
 
     def _reap(self) -> None:
@@ -217,7 +216,7 @@ def _run_node(start: Callable[[list[str]], int], order: dict[str, Any], parent: 
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         os.setpgid(0, 0)
-        _end_with_parent(parent)
+        platforms.end_with_parent(parent)
         output = os.open(order["output"], os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o666)
         os.dup2(output, 1)
         os.dup2(output, 2)
@@ -236,15 +235,6 @@ def _run_node(start: Callable[[list[str]], int], order: dict[str, Any], parent: 
         sys.stdout.flush()
         sys.stderr.flush()
         os._exit(code)
-
-
-def _end_with_parent(parent: int) -> None:
-    """Have the system kill this process when its parent dies, where it can (Linux)."""
-    prctl = getattr(ctypes.CDLL(None), "prctl", None)
-    if prctl is not None:
-        prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
-        if os.getppid() != parent:
-            os._exit(1)
 
 
 if __name__ == "__main__":

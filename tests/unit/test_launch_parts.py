@@ -183,3 +183,20 @@ def test_the_last_line_of_a_node_is_from_its_latest_run(tmp_path: Path) -> None:
     log.write_text("old news\nFailed listening on port 7000\n")
     assert last_line(tmp_path, len("old news\n")) == "Failed listening on port 7000"
     assert last_line(tmp_path / "nowhere", 0) == ""
+
+
+@pytest.mark.parametrize(
+    ("options", "is_short"),
+    [
+        ((), True),
+        (("--bind", "127.0.0.1", "--requirepass", "x"), True),
+        (("--requirepass", "x"), False),
+        (("--protected-mode", "no"), False),
+        (("--bind", "10.0.0.1"), False),
+    ],
+)
+def test_launch_shortens_the_node_timeout_only_if_no_other_host_can_join(
+    options: tuple[str, ...], is_short: bool, tmp_path: Path
+) -> None:
+    prepare(plan_launch(1, 7000, tmp_path, options))
+    assert ("cluster-node-timeout 2000\n" in (tmp_path / "7000" / "node.conf").read_text()) == is_short

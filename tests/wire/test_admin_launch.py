@@ -158,7 +158,9 @@ def test_a_port_in_use_is_one_clear_line(launch: Launch) -> None:
         process = launch(base)
         _, err = process.communicate(timeout=15)
     assert process.returncode == 1
-    assert err == f"Error: port {base + 1} is already in use\n"
+    name = Path("/proc/self/comm").read_text().strip()
+    holder = f"{name} (pid {os.getpid()})"
+    assert err == f"Error: port {base + 1} is already in use by {holder}; choose other ports with --port\n"
 
 
 def test_a_second_signal_kills_nodes_that_will_not_end(launch: Launch) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -240,7 +241,9 @@ def test_what_cannot_be_is_said_in_one_line(tmp_path: Path) -> None:
     folder = tmp_path / "new"
     base = free_run_of_ports(6)
     with socket.create_server(("127.0.0.1", base + 2)):
-        assert refused("--port", base, "--dir", folder) == f"Error: port {base + 2} is already in use\n"
+        by_us = rf"Error: port {base + 2} is already in use by .* \(pid {os.getpid()}\); choose other ports with --port"
+        assert re.match(by_us, refused("--port", base, "--dir", folder))
+        assert re.match(by_us, refused("--port", base, "--dir", folder, "--detach"))
     nobody = free_port()
     seed = ("--keep", "--dir", folder, "--seed")
     assert refused(*seed, f"127.0.0.1:{nobody}") == f"Error: 127.0.0.1:{nobody} cannot be reached: connection refused\n"

@@ -17,6 +17,7 @@ from shardkv.cluster import nodesconf
 from ..cluster.change_options import confirmed, print_lines
 from ..cluster.members import finish
 from ..exits import Failure
+from ..platforms import is_open
 from .aof_files import Report, cut, examine, files_of
 
 
@@ -86,19 +87,8 @@ def refuse_running(file: Path) -> None:
                 fcntl.flock(held, fcntl.LOCK_SH | fcntl.LOCK_NB)
             except BlockingIOError:
                 in_use = True
-    last = files_of(file)[-1:]
-    for process in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):
-            in_use = in_use or any(_is_link_to(link, path) for link in (process / "fd").iterdir() for path in last)
-    if in_use:
+    if in_use or any(map(is_open, files_of(file)[-1:])):
         raise Failure(f"{file} is in use: stop its node first (nothing was changed)")
-
-
-def _is_link_to(link: Path, path: Path) -> bool:
-    try:
-        return link.readlink().name == path.name and link.samefile(path)
-    except OSError:
-        return False
 
 
 def _is_of_replica(manifest: Path) -> bool:

@@ -51,6 +51,7 @@ class Companion:
     folder: Path
     keep: bool
     as_json: bool
+    joined: Callable[[], None]  #: called when the nodes are members, or a keeper goes on trying
 
     async def go_along(self, launcher: Launcher) -> None:
         """Runs until the nodes are stopped."""
@@ -70,6 +71,7 @@ class Companion:
             if self.gather is not None or not self.keep:
                 launcher.fail(failure.message)
                 return
+        self.joined()
         if self.keep:
             if not self.as_json:
                 launcher.say(how_to_reach(own[0]))

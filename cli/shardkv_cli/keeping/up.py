@@ -15,10 +15,10 @@ from ..access import Access, access_options, json_option
 from ..address import HIGHEST_PORT, Address, address_word
 from ..cluster.plan import FEWEST_PRIMARIES
 from ..exits import run
-from ..launcher.launch import NODE_COMMAND, LaunchPlan, start
+from ..launcher.launch import NODE_COMMAND, LaunchPlan, require_idle, runs, start
 from ..numbers import FloatRange
 from ..render import errors_as_json
-from . import kept_options
+from . import detached, kept_options
 from .companion import Companion, require_cluster, run_keeper_only
 from .dry_run import show_dry_run
 from .forming import form
@@ -30,7 +30,7 @@ from .keeping_options import Keeping, keeping_options
 @click.command(
     "up",
     context_settings={"help_option_names": ["-h", "--help"], "ignore_unknown_options": True},
-    options_metavar="[--shards N] [--replicas R] [--spares S] [--seed HOST:PORT] [--keep]",
+    options_metavar="[--shards N] [--replicas R] [--spares S] [--seed HOST:PORT] [--keep] [--detach]",
 )
 @click.option(
     "--shards",
@@ -82,6 +82,7 @@ from .keeping_options import Keeping, keeping_options
     help="Holds a folder for each node, and the cluster secret that they share.",
 )
 @keeping_options
+@click.option("-d", "--detach", is_flag=True, help="Run in the background, and return once the cluster is healthy.")
 @click.option("--dry-run", is_flag=True, help="Show what would be done; start and change nothing.")
 @access_options
 @json_option
@@ -98,6 +99,7 @@ def up(
     port: int,
     folder: Path,
     keeping: Keeping,
+    detach: bool,
     dry_run: bool,
     access: Access,
     as_json: bool,
@@ -109,12 +111,14 @@ def up(
     With --keep the cluster is maintained: a lost node is replaced by a spare, replicas and primaries are spread over
     the hosts, and slots move away from primaries with too much load or memory. Each step is logged with the command
     that undoes it. --password also becomes the nodes' password; every other --OPTION VALUE is passed to each node,
-    also in later runs in the same folder. SIGINT and SIGTERM stop the nodes gracefully.
+    also in later runs in the same folder. SIGINT, SIGTERM and down stop the nodes gracefully.
     """
     if seed is not None and not spares and not keeping.on:
         raise click.UsageError("with --seed there is nothing to do without --spares or --keep")
     if seed is not None and hosts > 1:
         raise click.UsageError("--hosts is for the first host; the others join it by --seed")
+    if seed is not None and detach and not spares:
+        raise click.UsageError("--detach needs nodes to run: with --seed, give --spares")
     shape = Shape(shards or FEWEST_PRIMARIES, 1 if replicas is None else replicas, spares, hosts)
     command = tuple(shlex.split(node_command)) if node_command else NODE_COMMAND
     with errors_as_json(as_json, command="up", result="failed"):
@@ -135,14 +139,26 @@ def up(
             create_files(plan, home, access, seed)
             kept_options.keep(plan.folder, shared)
 
+        def launch(joined: Callable[[], None] = lambda: None) -> int:
+            gather = partial(form, shape=shape, patience=wait, access=access) if hosts > 1 else None
+            companion = Companion(keeper_of, gather, seed, home.plan.folder, keeping.on, as_json, joined)
+            return start(home.plan, as_json, prepare, companion.go_along)
+
         for remark in remarks if home.roles else ():
             click.echo(remark, err=True)
         if dry_run:
             show_dry_run(home, None if seed is None else keeper_of([seed], list), as_json)
+        elif detach:
+            # A run that asks for nothing new only shows the cluster.
+            kept, _ = kept_options.merged(folder, (), password=access.password is not None)
+            running = shared == kept and not keeping.on and runs(home.plan)
+            if not running:
+                require_idle(home.plan)
+                detached.detach(home.plan.folder, launch)
+            first = home.plan.nodes[0].probe
+            detached.show_cluster(first, access, home.plan.folder, was_running=running, as_json=as_json)
         elif home.roles:
-            gather = partial(form, shape=shape, patience=wait, access=access) if hosts > 1 else None
-            companion = Companion(keeper_of, gather, seed, home.plan.folder, keeping.on, as_json)
-            sys.exit(start(home.plan, as_json, prepare, companion.go_along))
+            sys.exit(launch())
         elif seed is not None:
             run(lambda: run_keeper_only(keeper_of([seed], list), as_json))
 

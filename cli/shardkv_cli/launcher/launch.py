@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import os
 import shlex
 import socket
 import sys
@@ -19,6 +18,7 @@ from ..access import json_option
 from ..address import HIGHEST_PORT, Address
 from ..cluster.view import BUS_OFFSET
 from ..exits import Failure, run
+from ..platforms import cores, listener_on
 from ..render import emit, errors_as_json, show
 from .processes import read_record, remove_record, write_record
 from .secret import SECRET_FILE, cluster_secret, write_private
@@ -35,6 +35,11 @@ RESERVED = {
 }
 # Port options that apply to the first node. The other nodes use the following ports.
 OWN_PORTS = ("--metrics-port", "--tls-port")
+#: Options that can open a node to other hosts, as can ``--bind``.
+OPENING = {"--requirepass", "--user", "--aclfile", "--protected-mode", "--include", "--cluster-announce-ip"}
+#: For nodes that only this host reaches. No network delays them, and a primary rarely has a second replica to wait for.
+#: Other nodes keep the defaults, because all hosts of a cluster need the same timeout.
+LOCAL_OPTIONS = "cluster-node-timeout 2000\nrepl-diskless-sync-delay 0\n"
 NODE_COMMAND = (sys.executable, "-m", "shardkv_cli.node")
 
 
@@ -44,13 +49,7 @@ class LaunchPlan:
 
     folder: Path
     nodes: tuple[NodeSpec, ...]
-
-
-def cores() -> int:
-    """How many processors this process may use."""
-    if hasattr(os, "sched_getaffinity"):
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1
+    local: bool  #: no other host can reach the nodes
 
 
 def plan_launch(
@@ -75,6 +74,7 @@ def plan_launch(
             spec_of(Address(host, port + number), folder, command, options_of(number, options))
             for number in range(nodes)
         ),
+        is_local(options),
     )
 
 
@@ -101,8 +101,8 @@ def spec_of(probe: Address, folder: Path, command: Sequence[str], options: Seque
     return NodeSpec(probe, home, (*command, str(home / NODE_CONF), *words, *options))
 
 
-def probe_host(options: Sequence[str]) -> str:
-    """Where on this host the nodes answer: loopback, unless ``--bind`` names only other addresses."""
+def bound_addresses(options: Sequence[str]) -> list[str]:
+    """The addresses of the last ``--bind``."""
     bound: list[str] = []
     taking = False
     for word in options:
@@ -111,18 +111,51 @@ def probe_host(options: Sequence[str]) -> str:
             bound = [] if taking else bound
         elif taking:
             bound += [address.removeprefix("-") for address in word.split()]
+    return bound
+
+
+def is_local(options: Sequence[str]) -> bool:
+    """Whether nodes with these options serve only this host."""
+    if bound := bound_addresses(options):
+        return set(bound) <= {"127.0.0.1", "::1"} and "--cluster-announce-ip" not in options
+    return OPENING.isdisjoint(word.lower() for word in options)
+
+
+def probe_host(options: Sequence[str]) -> str:
+    """Where on this host the nodes answer: loopback, unless ``--bind`` names only other addresses."""
+    bound = bound_addresses(options)
     if not bound or {"127.0.0.1", "0.0.0.0", "*"} & set(bound):
         return "127.0.0.1"
     return "::1" if bound[0] in ("::", "::*") else bound[0]
 
 
-def busy_port(plan: LaunchPlan) -> int | None:
-    """The first client or bus port of the plan that is already in use."""
+def require_free_ports(plan: LaunchPlan) -> None:
+    """Raises Failure if a client or bus port of the plan is in use."""
     for node in plan.nodes:
+        # On macOS a listener on all addresses does not keep another one from 127.0.0.1, only from all addresses.
+        hosts = [node.probe.host] if "--bind" in node.words else [node.probe.host, "0.0.0.0"]
         for port in (node.probe.port, node.probe.port + BUS_OFFSET):
-            if is_busy(node.probe.host, port):
-                return port
-    return None
+            if any(is_busy(host, port) for host in hosts):
+                holder = listener_on(port)
+                by = f" by {holder}" if holder else ""
+                raise Failure(f"port {port} is already in use{by}; choose other ports with --port")
+
+
+def runs(plan: LaunchPlan) -> bool:
+    """Whether a launcher is running the nodes of this plan."""
+    record = read_record(plan.folder)
+    return record is not None and record.launcher.alive and record.ports == [node.probe.port for node in plan.nodes]
+
+
+def require_idle(plan: LaunchPlan) -> None:
+    """Raises Failure if the plan's folder or one of its ports is in use."""
+    earlier = read_record(plan.folder)
+    if earlier is not None and earlier.living:
+        pids = ", ".join(str(one.pid) for one in earlier.living)
+        raise Failure(
+            f"processes of an earlier launch still run in {plan.folder} (pid {pids}); shardkv-admin down stops them"
+        )
+    require_free_ports(plan)
 
 
 def is_busy(host: str, port: int) -> bool:
@@ -145,8 +178,9 @@ def prepare(plan: LaunchPlan) -> None:
             node.home.mkdir(parents=True, exist_ok=True)
         secret = cluster_secret(plan.folder)
         seeds = " ".join(str(node.probe) for node in plan.nodes)  # in case this host's addresses change
+        text = f"cluster-auth-secret {secret}\ncluster-seeds {seeds}\n{LOCAL_OPTIONS if plan.local else ''}"
         for node in plan.nodes:
-            write_private(node.home / NODE_CONF, f"cluster-auth-secret {secret}\ncluster-seeds {seeds}\n")
+            write_private(node.home / NODE_CONF, text)
     except OSError as error:
         raise Failure(f"{error.filename or plan.folder}: {error.strerror}") from None
 
@@ -229,13 +263,7 @@ def start(
 
     ``create_files`` creates the nodes' files. ``beside`` runs alongside the nodes, which keep running when it returns.
     """
-    earlier = read_record(plan.folder)
-    if earlier is not None and earlier.living:
-        pids = ", ".join(str(one.pid) for one in earlier.living)
-        raise Failure(f"processes of an earlier launch still run in {plan.folder} (pid {pids})")
-    taken = busy_port(plan)
-    if taken is not None:
-        raise Failure(f"port {taken} is already in use")
+    require_idle(plan)
     create_files(plan)
 
     async def supervise() -> tuple[int, str | None]:

@@ -8,14 +8,16 @@ from __future__ import annotations
 import json
 import os
 import signal
-import subprocess
+import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from ..exits import Failure
+from ..platforms import start_time
 
 RECORD = "launch.json"
+POLL_SECONDS = 0.05
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,17 +45,8 @@ class Identity:
 
 def identify(pid: int) -> Identity | None:
     """The running process with this pid; None when there is none, or only its zombie."""
-    if Path("/proc/self/stat").exists():
-        try:
-            # The name in brackets may hold anything; what follows the last bracket begins with field 3.
-            fields = Path(f"/proc/{pid}/stat").read_text("utf-8", "replace").rpartition(")")[2].split()
-        except (FileNotFoundError, ProcessLookupError):
-            return None
-        return None if fields[0] == "Z" else Identity(pid, fields[19])
-    shown = subprocess.run(
-        ["ps", "-o", "stat=,lstart=", "-p", str(pid)], capture_output=True, text=True, check=False
-    ).stdout.split(None, 1)
-    return None if len(shown) < 2 or shown[0].startswith("Z") else Identity(pid, shown[1].strip())
+    started = start_time(pid)
+    return None if started is None else Identity(pid, started)
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,6 +65,17 @@ class Record:
     def living(self) -> list[Identity]:
         """Those of its processes that still run, the launcher first."""
         return [one for one in (self.launcher, *(identity for _, identity in self.nodes)) if one.alive]
+
+    def stop(self, number: signal.Signals, seconds: float) -> bool:
+        """Signals the launcher, or the nodes that it has left behind. Returns whether all have ended in that time."""
+        living = self.living
+        # A running launcher stops its own nodes. A second signal would make them exit immediately.
+        for one in living[:1] if self.launcher in living and number is signal.SIGTERM else living:
+            one.send(number)
+        deadline = time.monotonic() + seconds
+        while self.living and time.monotonic() < deadline:
+            time.sleep(POLL_SECONDS)
+        return not self.living
 
 
 def write_record(folder: Path, nodes: Sequence[tuple[int, int]]) -> None:

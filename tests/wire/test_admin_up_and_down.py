@@ -1,0 +1,62 @@
+"""``shardkv-admin up --detach`` and ``down``, with real processes."""
+
+from __future__ import annotations
+
+import json
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from shardkv_cli.launcher.processes import read_record
+
+from tests.support.forks import run_admin
+from tests.support.ports import free_run_of_ports
+from tests.support.wire import Client
+
+pytestmark = pytest.mark.wire
+
+
+@pytest.fixture
+def folder(tmp_path: Path) -> Iterator[Path]:
+    yield tmp_path
+    assert run_admin("down", "--force", "--wait", 10, folder=tmp_path).returncode == 0
+
+
+def test_up_returns_with_a_cluster_that_down_stops(folder: Path) -> None:
+    port = free_run_of_ports(3)
+    up = ("up", "--detach", "--replicas", 0, "--port", port)
+    first = run_admin(*up, "--maxmemory", "50mb", folder=folder, REDISCLI_AUTH="secret")
+    assert first.returncode == 0, first.stderr
+    assert f"redis-cli -c -h 127.0.0.1 -p {port}" in first.stdout
+    with Client("127.0.0.1", port) as client:
+        client.must("AUTH", "secret")
+        assert client.must("CONFIG", "GET", "cluster-node-timeout")[1] == b"2000"
+        client.must("SET", "b", 1)
+
+    again = run_admin(*up, "--json", folder=folder, REDISCLI_AUTH="secret")
+    assert json.loads(again.stdout)["result"] == "unchanged"
+    other = run_admin(*up, "--maxmemory", "60mb", folder=folder)
+    assert other.returncode == 1
+    assert other.stderr.endswith("shardkv-admin down stops them\n")
+    assert "50mb" in (folder / "cluster/node-options").read_text()
+
+    record = read_record(folder / "cluster")
+    frozen = record.nodes[-1][1]
+    frozen.send(signal.SIGSTOP)
+    patient = run_admin("down", "--wait", 0.2, folder=folder)
+    assert (patient.returncode, frozen.alive) == (1, True)
+    assert "--force" in patient.stderr
+    frozen.send(signal.SIGCONT)
+    assert run_admin("down", folder=folder).returncode == 0
+    assert not record.living
+    assert (folder / f"cluster/{port}/dump.rdb").exists()
+    assert json.loads(run_admin("down", "--json", folder=folder).stdout)["result"] == "unchanged"
+
+
+def test_up_reports_a_node_that_cannot_start_and_leaves_nothing_running(folder: Path) -> None:
+    done = run_admin("up", "-d", "--replicas", 0, "--port", free_run_of_ports(3), "--maxmemory", "x", folder=folder)
+    assert (done.returncode, done.stderr.count("\n")) == (1, 1)
+    assert "cannot be started" in done.stderr
+    assert "memory value" in done.stderr
+    assert read_record(folder / "cluster") is None
