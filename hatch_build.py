@@ -1,7 +1,8 @@
 """Compiles the data plane: as a build hook when a wheel is built or the checkout is installed, or as a program.
 
 Where there is no C compiler (or no header of Python's) the wheel is pure: everything works, more slowly.
-``SHARDKV_PURE=1`` asks for that, ``SHARDKV_COMPILED=1`` fails instead.
+``SHARDKV_PURE=1`` asks for that, ``SHARDKV_COMPILED=1`` fails instead. On Windows it is always pure, because the C
+code is written for gcc and clang.
 
 ``python hatch_build.py`` compiles the modules whose sources have changed, and shows its progress.
 """
@@ -209,7 +210,7 @@ class CompiledDataPlane(BuildHookInterface[Any]):
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         """See BuildHookInterface."""
-        if self.target_name != "wheel" or os.environ.get("SHARDKV_PURE"):
+        if self.target_name != "wheel" or os.environ.get("SHARDKV_PURE") or sys.platform == "win32":
             return
         os.chdir(self.root)
         # As a program, because other processes cannot import a build hook.

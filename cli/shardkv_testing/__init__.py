@@ -13,29 +13,37 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from .clock import Clock
     from .cluster import Cluster
-    from .in_process import AsyncConnection, AsyncRedis, Connection, InProcess, Redis, async_client, client
+    from .in_process import InProcess
+    from .redis_clients import AsyncConnection, AsyncRedis, Connection, Redis, async_client, client
     from .server import Server, ServerFault
     from .simulation import Simulation, simulate
+    from .valkey_clients import AsyncValkey, AsyncValkeyConnection, Valkey, ValkeyConnection
 
 _MODULES: Final = {
-    "AsyncConnection": "in_process",
-    "AsyncRedis": "in_process",
+    "AsyncConnection": "redis_clients",
+    "AsyncRedis": "redis_clients",
+    "AsyncValkey": "valkey_clients",
+    "AsyncValkeyConnection": "valkey_clients",
     "Clock": "clock",
     "Cluster": "cluster",
-    "Connection": "in_process",
+    "Connection": "redis_clients",
     "InProcess": "in_process",
-    "Redis": "in_process",
+    "Redis": "redis_clients",
     "Server": "server",
     "ServerFault": "server",
     "Simulation": "simulation",
-    "async_client": "in_process",
-    "client": "in_process",
+    "Valkey": "valkey_clients",
+    "ValkeyConnection": "valkey_clients",
+    "async_client": "redis_clients",
+    "client": "redis_clients",
     "simulate": "simulation",
 }
 
 __all__ = [
     "AsyncConnection",
     "AsyncRedis",
+    "AsyncValkey",
+    "AsyncValkeyConnection",
     "Clock",
     "Cluster",
     "Connection",
@@ -44,6 +52,8 @@ __all__ = [
     "Server",
     "ServerFault",
     "Simulation",
+    "Valkey",
+    "ValkeyConnection",
     "async_client",
     "client",
     "simulate",
@@ -59,9 +69,10 @@ def __getattr__(name: str) -> Any:
     try:
         return getattr(import_module(f".{module}", __name__), name)
     except ModuleNotFoundError as missing:
-        if missing.name != "redis":
+        library = (missing.name or "").partition(".")[0]
+        if library not in ("redis", "valkey"):
             raise
-        raise ModuleNotFoundError(f"shardkv.{name} needs redis-py: pip install redis", name="redis") from None
+        raise ModuleNotFoundError(f"shardkv.{name} needs {library}-py: pip install {library}", name=library) from None
     finally:
         if collecting:
             gc.enable()

@@ -7,8 +7,6 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any, Final
 
-import redis.connection
-
 #: They choose a transport, as do all that start with ``ssl``. An engine in this process has none.
 _TRANSPORT: Final = frozenset({"unix_socket_path", "path", "connection_class"})
 _CLIENT_ONLY: Final = frozenset({"single_connection_client", "auto_close_connection_pool", "connection_pool"})
@@ -33,13 +31,12 @@ def parameters(*classes: type) -> tuple[str, ...]:
     )
 
 
-def check(arguments: Mapping[str, Any], *classes: type) -> None:
+def check(arguments: Mapping[str, Any], client: type, pool: type, connection: type) -> None:
     """Raises TypeError for an argument that none of the classes takes; redis-py would at the first command."""
     for name in without_transport(arguments):
-        if name not in parameters(*classes):
-            raise TypeError(
-                f"redis.Redis takes no argument {name!r}; options of the server go to shardkv.InProcess(...)"
-            )
+        if name not in parameters(client, pool, connection):
+            shown = "valkey.Valkey" if pool.__module__.startswith("valkey") else "redis.Redis"
+            raise TypeError(f"{shown} takes no argument {name!r}; options of the server go to shardkv.InProcess(...)")
 
 
 def address(arguments: Mapping[str, Any]) -> str | None:
@@ -59,18 +56,26 @@ def without_transport(arguments: Mapping[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in arguments.items() if name not in _TRANSPORT and not name.startswith("ssl")}
 
 
+def drop_credentials(arguments: dict[str, Any]) -> None:
+    """An application's settings hold those of its real server, which an engine without users would refuse."""
+    for name in ("username", "password", "credential_provider"):
+        arguments.pop(name, None)
+
+
 def for_client(arguments: Mapping[str, Any]) -> dict[str, Any]:
     """What ``redis.Redis`` needs although it is given a pool."""
     return {name: value for name, value in arguments.items() if name in _CLIENT_ONLY or name in _CLIENT_TOO}
 
 
-def for_pool(arguments: Mapping[str, Any], pool_class: type) -> dict[str, Any]:
+def for_pool(arguments: Mapping[str, Any], pool_class: type, connection_class: type) -> dict[str, Any]:
     """What ``redis.ConnectionPool`` takes."""
     kept = {name: value for name, value in without_transport(arguments).items() if name not in _CLIENT_ONLY}
     if not kept.get("retry_on_error"):
         kept.pop("retry_on_error", None)  # a client takes None, a connection does not
     if _MAINTENANCE in parameters(pool_class) and not kept.get(_MAINTENANCE):
+        import redis.connection
+
         kept[_MAINTENANCE] = vars(redis.connection)["MaintNotificationsConfig"](enabled=False)
-    if "driver_info" in parameters(redis.connection.AbstractConnection) and _LIBRARY.isdisjoint(kept):
+    if "driver_info" in parameters(connection_class) and _LIBRARY.isdisjoint(kept):
         kept["driver_info"] = None
     return with_defaults(kept)

@@ -7,11 +7,6 @@ from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
 
-def monotonic() -> float:
-    """Real seconds for timeouts, from a clock that freezegun and time-machine leave running."""
-    return time.clock_gettime(time.CLOCK_MONOTONIC)
-
-
 def _system_time() -> float:
     return time.time()  # looked up at each call, so that the engine follows a test that patches it
 

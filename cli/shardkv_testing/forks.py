@@ -9,12 +9,17 @@ from __future__ import annotations
 import os
 import socket
 from contextlib import suppress
+from functools import partial
 from threading import Thread, get_ident
-from typing import Final
+from typing import TYPE_CHECKING, Final
 from weakref import WeakValueDictionary
 
-from .engine_host import EngineHost
 from .listener import serve
+from .platforms import at_fork
+from .sockets import EngineSocket
+
+if TYPE_CHECKING:
+    from .engine_host import EngineHost
 
 _ID_SIZE: Final = 8
 #: The engines that this process made, by ``id``.
@@ -67,7 +72,7 @@ def _accept(channel: socket.socket, hosts: dict[int, EngineHost]) -> None:
             identity, descriptors, _, _ = socket.recv_fds(channel, _ID_SIZE, 1)
             if not descriptors:
                 return
-            serve(hosts[int.from_bytes(identity)], socket.socket(fileno=descriptors[0]))
+            serve(partial(EngineSocket, hosts[int.from_bytes(identity)]), socket.socket(fileno=descriptors[0]))
 
 
-os.register_at_fork(before=_before_fork, after_in_parent=_in_parent, after_in_child=_in_child)
+at_fork(before=_before_fork, after_in_parent=_in_parent, after_in_child=_in_child)

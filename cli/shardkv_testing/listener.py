@@ -4,23 +4,27 @@ from __future__ import annotations
 
 import selectors
 import socket
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from functools import partial
 from threading import Thread
-from typing import Final
+from typing import TYPE_CHECKING, Final
 from weakref import WeakSet
 
-from .engine_host import EngineHost
 from .sockets import EngineSocket
+
+if TYPE_CHECKING:
+    from .engine_host import EngineHost
 
 READ_SIZE: Final = 1 << 16
 
 
-def serve(host: EngineHost, peer: socket.socket) -> None:
-    """Serve a connected socket in background threads, and close it when either side is done."""
+def serve(connect: Callable[[], socket.socket | EngineSocket], peer: socket.socket) -> None:
+    """Relay between a connected socket and a new connection to an engine in background threads, and close both when
+    either side is done."""
     try:
-        engine = EngineSocket(host)
-    except ConnectionRefusedError:
+        engine = connect()
+    except OSError:
         peer.close()
         return
     peer.setblocking(True)
@@ -28,7 +32,7 @@ def serve(host: EngineHost, peer: socket.socket) -> None:
     def relay() -> None:
         # A thread for each direction: a client may send a whole pipeline before it reads.
         requests = Thread(target=_copy, args=(peer, engine), name="shardkv requests", daemon=True)
-        with peer:
+        with peer, closing(engine):
             requests.start()
             _copy(engine, peer)
             requests.join()
@@ -75,6 +79,6 @@ def _accept(host: EngineHost, listener: socket.socket, stopped: socket.socket) -
                 peer, _ = listener.accept()
                 peer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 peers.add(peer)
-                serve(host, peer)
+                serve(partial(EngineSocket, host), peer)
     for peer in list(peers):
         _shut_down(peer)

@@ -11,7 +11,7 @@ from __future__ import annotations
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from importlib.machinery import ModuleSpec, PathFinder
 from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 
@@ -19,7 +19,8 @@ import pytest
 
 if TYPE_CHECKING:
     from .cluster import Cluster
-    from .in_process import InProcess, Redis
+    from .in_process import InProcess
+    from .redis_clients import Redis
     from .server import Server, Started
 
 #: Fixtures that start processes: the one that forks them gets ready while other tests run.
@@ -116,9 +117,10 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     if not session.config.option.collectonly and any(
         not _WITH_PROCESSES.isdisjoint(getattr(item, "fixturenames", ())) for item in session.items
     ):
-        from .server import spawner
+        from .server import ServerFault, spawner
 
-        spawner()
+        with suppress(ServerFault):  # each test that needs a node reports it
+            spawner()
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:
@@ -238,24 +240,31 @@ def _sizes(request: pytest.FixtureRequest) -> dict[str, int]:
     return {name: int(config.getini(f"shardkv_{name}") if flag is None else flag) for name, flag in flags.items()}
 
 
+def _client(server: InProcess) -> Any:
+    """A client of redis-py, or of valkey-py if only that is installed."""
+    from importlib.util import find_spec
+
+    return server.valkey_client() if not find_spec("redis") and find_spec("valkey") else server.client()
+
+
 @pytest.fixture
 def shardkv(request: pytest.FixtureRequest) -> Iterator[Redis]:
     """A redis-py client on an empty engine in this process: no socket, no server. ``shardkv.clock.advance(minutes=2)``
     moves its time, ``shardkv.server.client()`` makes another client."""
-    with request.config.stash[_ENGINES].hold(_options(request, {}), isolated=True) as server, server.client() as client:
+    with request.config.stash[_ENGINES].hold(_options(request, {}), isolated=True) as server, _client(server) as client:
         yield client
 
 
 @pytest.fixture(scope=_scope)
 def shardkv_redirect(request: pytest.FixtureRequest) -> Iterator[Redis]:
-    """The same, and every connection that redis-py makes meanwhile reaches that engine, whatever its address: the code
-    under test needs no change. The redirect and the data last for ``shardkv_scope``."""
+    """The same, and every connection that redis-py or valkey-py makes meanwhile reaches that engine, whatever its
+    address: the code under test needs no change. The redirect and the data last for ``shardkv_scope``."""
     with ExitStack() as cleanup:
         if request.scope == "function":
             client = request.getfixturevalue("shardkv")
         else:
             server = cleanup.enter_context(request.config.stash[_ENGINES].hold(_options(request, {})))
-            client = cleanup.enter_context(server.client())
+            client = cleanup.enter_context(_client(server))
         with client.server.redirect():
             yield client
 

@@ -1,4 +1,4 @@
-"""Connects redis-py's connections to an engine in this process instead of the address that they were given."""
+"""Connects redis-py and valkey-py to an engine in this process instead of the address that they were given."""
 
 from __future__ import annotations
 
@@ -6,35 +6,42 @@ import asyncio
 from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from typing import Any, Final
+from importlib import import_module
+from importlib.util import find_spec
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-import redis.asyncio.connection
-import redis.connection
-
-from . import forks
-from .engine_host import EngineHost
+from . import workers
 from .ports import NODE_ADDRESSES
 from .sockets import EngineSocket, can_read
 from .streams import EngineStream
+from .workers import RemoteEngine
 
-#: The redirects in effect, the newest last: an engine and its addresses (none: all).
-_active: Final[dict[object, tuple[EngineHost, Collection[str]]]] = {}
+if TYPE_CHECKING:
+    from .engine_host import EngineHost
+
+#: An engine, and the addresses that lead to it (none: all).
+_Redirect: TypeAlias = "tuple[EngineHost | RemoteEngine, Collection[str]]"
+
+#: The packages of the client libraries, which have the same classes.
+LIBRARIES: Final = ("redis", "valkey")
+#: The redirects in effect, the newest last.
+_active: Final[dict[object, _Redirect]] = {}
 _patches: Final = ExitStack()
 
 
-def open_socket(host: EngineHost, connection: Any) -> Any:
+def open_socket(host: EngineHost | RemoteEngine, connection: Any) -> Any:
     """The socket for a synchronous connection."""
-    if not host.forked:
+    if not (isinstance(host, RemoteEngine) or host.forked):
         return EngineSocket(host, connection.socket_timeout)
-    sock = forks.connect(host)
+    sock = workers.connect(host)
     sock.settimeout(connection.socket_timeout)
     return sock
 
 
-async def open_stream(host: EngineHost, connection: Any) -> None:
+async def open_stream(host: EngineHost | RemoteEngine, connection: Any) -> None:
     """Give an asyncio connection its reader and writer."""
-    if host.forked:
-        connection._reader, connection._writer = await asyncio.open_unix_connection(sock=forks.connect(host))
+    if isinstance(host, RemoteEngine) or host.forked:
+        connection._reader, connection._writer = await asyncio.open_connection(sock=workers.connect(host))
     else:
         connection._reader = connection._writer = EngineStream(host)
 
@@ -48,12 +55,12 @@ def close_stream(connection: Any) -> None:
 
 @contextmanager
 def redirect(host: EngineHost, addresses: Collection[str]) -> Iterator[None]:
-    """Patch redis-py inside the block. Redirects may end in any order; the newest that matches wins."""
+    """Patch the client libraries inside the block. Redirects may end in any order; the newest that matches wins."""
     for address in addresses:
         if "://" in address or not ("/" in address or address.partition(":")[2].rpartition(":")[2].isdigit()):
             raise ValueError(f"an address to redirect is HOST:PORT or the path of a Unix socket, not {address!r}")
     if not _active:
-        _patch_redis()
+        _patch_libraries()
     token = object()
     _active[token] = (host, addresses)
     try:
@@ -64,7 +71,7 @@ def redirect(host: EngineHost, addresses: Collection[str]) -> Iterator[None]:
             _patches.close()
 
 
-def _target(connection: Any) -> EngineHost | None:
+def _target(connection: Any) -> EngineHost | RemoteEngine | None:
     address = str(getattr(connection, "path", None) or f"{connection.host}:{connection.port}")
     for host, addresses in reversed(list(_active.values())):
         if address in addresses or not (addresses or address in NODE_ADDRESSES):
@@ -72,8 +79,27 @@ def _target(connection: Any) -> EngineHost | None:
     return None
 
 
-def _patch_redis() -> None:
-    plain, asynchronous = redis.connection, redis.asyncio.connection
+def _for_worker() -> tuple[list[_Redirect], set[str]]:
+    return [(workers.remote(host), addresses) for host, addresses in list(_active.values())], NODE_ADDRESSES
+
+
+def _continue_in_worker(redirects: list[_Redirect], node_addresses: set[str]) -> None:
+    """Begin the parent's redirects. They last as long as the worker."""
+    NODE_ADDRESSES.update(node_addresses)
+    _patch_libraries()
+    _active.update(enumerate(redirects))
+
+
+def _patch_libraries() -> None:
+    installed = list(filter(find_spec, LIBRARIES))
+    if not installed:
+        raise ModuleNotFoundError("a redirect needs redis-py or valkey-py: pip install redis", name="redis")
+    for library in installed:
+        _patch(import_module(f"{library}.connection"), import_module(f"{library}.asyncio.connection"))
+    _patches.enter_context(workers.calling_at_start(_continue_in_worker, _for_worker))
+
+
+def _patch(plain: Any, asynchronous: Any) -> None:
     for owner in (plain.Connection, plain.SSLConnection, plain.UnixDomainSocketConnection):
         _wrap(owner, "_connect", _connect)
     _wrap(plain.AbstractConnection, "can_read", _can_read)

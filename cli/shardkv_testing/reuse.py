@@ -15,7 +15,7 @@ from shardkv.engine.engine import Engine
 from shardkv.persist.snapshots import SnapshotState
 from shardkv.state.world import World
 
-from .clock import monotonic
+from .platforms import monotonic
 
 #: Command groups whose only lasting effects are keys and per-client state.
 _GROUPS_OF_KEYS: Final = frozenset({

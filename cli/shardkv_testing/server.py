@@ -14,12 +14,13 @@ from collections.abc import Callable, Iterator, MutableMapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, Self
 
+from shardkv_cli.platforms import NO_NODES
 from shardkv_cli.spawner import Spawner, SpawnFault
 
 from shardkv.errors import ReplyError
 
-from .clock import monotonic
 from .options import node_options, words_of
+from .platforms import monotonic
 from .ports import NODE_ADDRESSES, free_port
 from .requests import Requests
 
@@ -46,7 +47,12 @@ class ServerFault(Exception):
 
 
 def spawner() -> Spawner:
-    """The process that starts this process's nodes. Worth calling early: it takes half a second to be ready."""
+    """The process that starts this process's nodes. Worth calling early: it takes half a second to be ready.
+
+    Raises ServerFault where there are no nodes.
+    """
+    if NO_NODES:
+        raise ServerFault(NO_NODES)
     if _spawners and _spawners[0].owner != os.getpid():
         _spawners.clear()  # the parent's
     if not _spawners:
@@ -107,6 +113,8 @@ class Server(Started):
     host = "127.0.0.1"
 
     def __init__(self, *, port: int | None = None, **options: object) -> None:
+        if NO_NODES:
+            raise ServerFault(NO_NODES)
         self.options: dict[str, object] = DEFAULTS | node_options(options)
         self.port = port or free_port()
         self._port_is_ours = port is None

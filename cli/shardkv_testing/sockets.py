@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-import os
+import errno
 import socket
 from collections.abc import Callable
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from .clock import monotonic
-from .engine_host import EngineHost
+from .platforms import Pipe, monotonic
+
+if TYPE_CHECKING:
+    from .engine_host import EngineHost
 
 #: A descriptor that is never readable, for callers that poll after checking ``pending``.
-_QUIET: Final[list[int]] = []
+_QUIET: Final[list[Pipe]] = []
 
 
 class EngineSocket:
@@ -21,7 +23,7 @@ class EngineSocket:
         self._host = host
         self._timeout = timeout
         self._client = host.connect(self._came)
-        self._pipe: tuple[int, int] | None = None  #: readable whenever there is something to read
+        self._pipe: Pipe | None = None  #: readable whenever there is something to read
         self._signalled = False
         self._looking = False
 
@@ -41,7 +43,7 @@ class EngineSocket:
         with self._host.lock:
             if not self.wait(self._timeout):
                 if self._timeout == 0:
-                    raise BlockingIOError(11, "Resource temporarily unavailable")
+                    raise BlockingIOError(errno.EWOULDBLOCK, "Resource temporarily unavailable")
                 raise TimeoutError("timed out")
             unread = self._client.unread
             if not unread:
@@ -95,15 +97,15 @@ class EngineSocket:
         """A descriptor that is readable whenever there is something to read."""
         if self._looking:
             if not _QUIET:
-                _QUIET.extend(os.pipe())
-            return _QUIET[0]
+                _QUIET.append(Pipe())
+            return _QUIET[0].fileno()
         with self._host.lock:
             if self._pipe is None:
-                self._pipe = os.pipe()
+                self._pipe = Pipe()
                 self._show()
                 self._client.polls = True
                 self._host.keep_time_for(self._client)
-            return self._pipe[0]
+            return self._pipe.fileno()
 
     def can_read(self, timeout: float | None, check: Callable[[float], object]) -> bool:
         """Wait here rather than in redis-py's ``check``, which then needs no true descriptor to poll."""
@@ -123,9 +125,9 @@ class EngineSocket:
             return
         readable = bool(self._client.unread) or self._client.ended
         if readable and not self._signalled:
-            os.write(self._pipe[1], b"\0")
+            self._pipe.fill()
         elif self._signalled and not readable:
-            os.read(self._pipe[0], 1)
+            self._pipe.drain()
         self._signalled = readable
 
     # ---- other socket methods
@@ -165,8 +167,7 @@ class EngineSocket:
         with self._host.lock:
             pipe, self._pipe = self._pipe, None
         if pipe is not None:
-            for end in pipe:
-                os.close(end)
+            pipe.close()
 
 
 def can_read(connection: Any, timeout: float | None, check: Any) -> bool:

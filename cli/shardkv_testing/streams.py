@@ -6,9 +6,10 @@ import asyncio
 from asyncio import sleep  # by name: tests that mock asyncio.sleep must not see these calls
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
-from .engine_host import EngineHost
+if TYPE_CHECKING:
+    from .engine_host import EngineHost
 
 
 class EngineStream:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from .clock import monotonic
+from .platforms import monotonic
 
 if TYPE_CHECKING:
     from shardkv.engine.engine import Engine
