@@ -11,7 +11,7 @@ PYTEST := $(BIN)/python -m pytest -q
 # Wire tests mostly wait. Each test module runs on one worker, so that its servers start only once.
 SUITE := HYPOTHESIS_PROFILE=ci $(PYTEST) -n 5 --dist loadfile --no-loadscope-reorder --second-try
 # Short tests come last, so that all workers finish together. House tests are part of check.
-TESTS := $(addprefix tests/,released wire faults compat bench support sim laws types modules unit spec)
+TESTS := $(addprefix tests/,released wire platforms faults compat bench support sim laws types modules unit spec)
 # These tests also run without any compiled module.
 PURE_TESTS := tests/wire/test_node_sockets.py tests/wire/test_node_clients.py tests/spec
 # Allow bytecode caching: recompiling three hundred modules doubles a node's start-up time.
@@ -119,6 +119,10 @@ pythons: setup $(VENV)/.group-test-all ## the data plane and its laws on the oth
 wheels: tools $(VENV)/.group-test-all ## build and test this machine's wheels, into dist; ARGS="-k 3.13" for one
 	$(PYTEST) tests/pythons/test_wheels.py $(ARGS)
 
+.PHONY: platforms
+platforms: setup ## Windows under Wine, arm64 under QEMU, musl, an imitation of macOS (Debian on x86-64; downloads; minutes)
+	$(PYTEST) tests/platforms $(ARGS)
+
 .PHONY: unit
 unit: setup ## unit tests, in process
 	$(PYTEST) -m "not long" tests/unit $(ARGS)
@@ -177,11 +181,11 @@ docs: setup ## write the generated references: commands, options, metrics, redis
 
 .PHONY: cluster
 cluster: install ## start a local cluster: three primaries, three replicas, ports 7000 to 7005
-	@$(BIN)/python -m shardkv_cli.local start --dir cluster --port 7000 $(ARGS)
+	@$(BIN)/shardkv-admin up --detach $(ARGS)
 
 .PHONY: cluster-stop
 cluster-stop: $(VENV)/.installed ## stop the local cluster
-	@$(BIN)/python -m shardkv_cli.local stop --dir cluster
+	@$(BIN)/shardkv-admin down
 
 .PHONY: clean
 clean: ## remove build output, caches and .venv
