@@ -7,9 +7,12 @@ import subprocess
 import sys
 import tomllib
 from functools import cache
+from importlib.util import resolve_name
 from pathlib import Path
 
 import grimp
+
+from tests.house.sources import project_files
 
 ROOT = Path(__file__).resolve().parents[2]
 LINT = "import sys; from importlinter.cli import lint_imports; sys.exit(lint_imports(no_cache=True))"
@@ -21,6 +24,7 @@ def _contracts() -> list[dict[str, object]]:
     return contracts
 
 
+@cache
 def _rows() -> list[str]:
     [layers] = [contract["layers"] for contract in _contracts() if contract["name"] == "Layers"]
     assert isinstance(layers, list)
@@ -30,6 +34,40 @@ def _rows() -> list[str]:
 def test_every_module_imports_only_from_rows_below_it() -> None:
     done = subprocess.run([sys.executable, "-c", LINT], cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def _cython_imports(text: str, package: str) -> set[str]:
+    """The absolute names that a Cython source imports or cimports."""
+    found = set()
+    for source, names in re.findall(r"^\s*(?:from (\S+) )?c?import (\([^)]*\)|[\w., ]+$|[\w., ]+(?= #))", text, re.M):
+        prefix = resolve_name(source, package) + "." if source else ""
+        found |= {prefix + name.split()[0] for name in names.strip("()").split(",") if name.strip()}
+    return found
+
+
+def _layer_of(module: str) -> tuple[int, str] | None:
+    """Its row, and its package there."""
+    layers = ((row, name.strip()) for row, names in enumerate(_rows()) for name in names.split("|"))
+    return next((layer for layer in layers if f"{module}.".startswith(f"{layer[1]}.")), None)
+
+
+def test_every_cython_module_imports_only_from_rows_below_it() -> None:
+    # import-linter reads only Python.
+    assert _cython_imports("from ...engine cimport (\n a, b as c)\ncimport d.e", "x.y.z") == {
+        "x.engine.a",
+        "x.engine.b",
+        "d.e",
+    }
+    upwards = []
+    for path in project_files():
+        if path.suffix in (".pyx", ".pxd", ".pxi"):
+            package = ".".join(path.parent.parts).removeprefix("nodes.")
+            own = _layer_of(package)
+            assert own is not None, path
+            for name in _cython_imports((ROOT / path).read_text(), package):
+                if (layer := _layer_of(name)) not in (None, own) and layer[0] <= own[0]:
+                    upwards.append(f"{path}: {name}")
+    assert upwards == []
 
 
 def test_every_part_of_the_library_stands_in_a_row() -> None:

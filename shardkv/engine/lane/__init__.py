@@ -7,7 +7,6 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 from ...extensions import is_compiled
-from ...types import BUILT_IN
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -41,6 +40,9 @@ PATHS: Final = (
     "scripts",
     "transactions",
     "ahead",
+    "built_in.bloom",
+    "built_in.json",
+    "built_in.timeseries",
 )
 
 
@@ -53,10 +55,9 @@ def make_lane(engine: Engine, host: Any, stopwatch: Callable[[], float] | None =
 
     engine.keys.databases.make_dense()
     lane = Lane(engine, host, stopwatch)
-    # A built-in module may bring paths of its own.
-    for name in (*(f".{name}" for name in PATHS), *(f"...types.{name}.lane" for name in BUILT_IN)):
-        if is_compiled(name, __package__):
-            import_module(name, __package__).install(lane)
+    for name in PATHS:
+        if is_compiled(f".{name}", __package__):
+            import_module(f".{name}", __package__).install(lane)
     engine.readiness.lane = lane
     engine.commands.nested_calls = partial(_make_inside, lane)
     return lane

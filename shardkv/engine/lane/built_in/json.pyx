@@ -6,16 +6,16 @@ from cpython.ref cimport Py_XDECREF
 from libc.math cimport isfinite
 from libc.string cimport memcpy
 
-from ...engine.lane.borrowed cimport slot_get, slot_offset, slot_set
-from ...engine.lane.core cimport Lane
-from ...engine.lane.keyspace cimport KEYS_MAX, miss, used
-from ...engine.lane.output cimport (
+from ..borrowed cimport slot_get, slot_offset, slot_set
+from ..core cimport Lane
+from ..keyspace cimport KEYS_MAX, miss, used
+from ..output cimport (
     DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits,
 )
-from ...engine.lane.requests cimport Request, Word, integer, is_word, word
-from . import nodes
-from .document import Document
-from .kernels cimport SIZE, Text, append_in_page, find, member_end, reach, rebuilt, replace_in_page
+from ..requests cimport Request, Word, integer, is_word, word
+from ....types.json import nodes
+from ....types.json.document import Document
+from ....types.json.kernels cimport SIZE, Text, append_in_page, find, member_end, reach, rebuilt, replace_in_page
 
 cdef enum:
     LONGEST_PATH = 256  #: so short that it cannot lead near the limit of nesting
@@ -30,11 +30,11 @@ cdef object dumps = None, number = None, compacted = None, text_of = None, parse
 cdef int import_the_rest() except -1:
     """A node that gets no JSON commands does not need these."""
     global dumps, number, compacted, text_of, parse_at_once, path_of
-    from .codec import dumps, number
-    from .compacting import compacted
-    from .paging import text_of
-    from .paths import path_of
-    from .parsing import parse_at_once
+    from ....types.json.codec import dumps, number
+    from ....types.json.compacting import compacted
+    from ....types.json.paging import text_of
+    from ....types.json.paths import path_of
+    from ....types.json.parsing import parse_at_once
 
 
 cdef inline bint in_name(char byte) noexcept:

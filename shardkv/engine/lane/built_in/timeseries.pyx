@@ -4,21 +4,21 @@ from cpython.mem cimport PyMem_Calloc, PyMem_Free
 from cpython.object cimport PyObject
 from libc.math cimport isfinite
 
-from ...engine.lane.borrowed cimport (
+from ..borrowed cimport (
     Py_XDECREF, PyDict_Next, slot_get, slot_int, slot_offset, type_of,
 )
-from ...engine.lane.core cimport Lane
-from ...engine.lane.doubles cimport parse_double
-from ...engine.lane.keyspace cimport used
-from ...engine.lane.output cimport DONE, LEFT, add_reply, add_reply_integer, add_reply_number, digits, room
-from ...engine.lane.requests cimport Request, Word, integer, is_word, word
-from .aggregation_kernels cimport Aggregator
-from .chunk_kernels cimport Chunk
-from .sample_kernels cimport RENDERED_MOST, write_sample
+from ..core cimport Lane
+from ..doubles cimport parse_double
+from ..keyspace cimport used
+from ..output cimport DONE, LEFT, add_reply, add_reply_integer, add_reply_number, digits, room
+from ..requests cimport Request, Word, integer, is_word, word
+from ....types.timeseries.aggregation_kernels cimport Aggregator
+from ....types.timeseries.chunk_kernels cimport Chunk
+from ....types.timeseries.sample_kernels cimport RENDERED_MOST, write_sample
 
-from .options import POLICIES
-from .series import Series
-from .timeline import Timeline
+from ....types.timeseries.options import POLICIES
+from ....types.timeseries.series import Series
+from ....types.timeseries.timeline import Timeline
 
 cdef object SERIES = Series
 cdef frozenset POLICY_WORDS = frozenset([name.encode() for name in POLICIES[1:]])

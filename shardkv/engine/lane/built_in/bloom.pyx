@@ -8,21 +8,21 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
 from libc.stdint cimport INT64_MAX, UINT32_MAX, uint64_t
 
-from ...engine.lane.borrowed cimport type_of
-from ...engine.lane.core cimport Lane
-from ...engine.lane.doubles cimport add_reply_double, parse_double
-from ...engine.lane.keyspace cimport used
-from ...engine.lane.output cimport (
+from ..borrowed cimport type_of
+from ..core cimport Lane
+from ..doubles cimport add_reply_double, parse_double
+from ..keyspace cimport used
+from ..output cimport (
     DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number,
 )
-from ...engine.lane.requests cimport Request, integer
+from ..requests cimport Request, integer
 
-from . import kernels
-from .bf.value import BloomFilter
-from .cms.value import CountMinSketch
-from .cuckoo.value import CuckooFilter
-from .tdigest.value import TDigest
-from .topk.value import TopK
+from ....types.bloom import kernels
+from ....types.bloom.bf.value import BloomFilter
+from ....types.bloom.cms.value import CountMinSketch
+from ....types.bloom.cuckoo.value import CuckooFilter
+from ....types.bloom.tdigest.value import TDigest
+from ....types.bloom.topk.value import TopK
 
 cdef object BLOOM = BloomFilter, CUCKOO = CuckooFilter, CMS = CountMinSketch, TOPK = TopK, TDIGEST = TDigest
 cdef object bloom_add = kernels.bloom_add, bloom_contains = kernels.bloom_contains
