@@ -1,0 +1,1 @@
+"""The programs ``shardkv-node`` and ``shardkv-admin``."""

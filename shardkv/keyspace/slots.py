@@ -7,8 +7,6 @@ are any.
 from __future__ import annotations
 
 from binascii import crc_hqx
-from collections.abc import Sequence
-from itertools import repeat
 from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled
@@ -41,10 +39,3 @@ def key_slot(key: bytes) -> int:
 
 if not TYPE_CHECKING and is_compiled(".hash_slots", __package__):
     from .hash_slots import key_slot as key_slot
-
-
-def key_slots(keys: Sequence[bytes]) -> list[int]:
-    """The slots of many keys."""
-    if 123 in b"".join(keys):  # one of them may have a hash tag
-        return list(map(key_slot, keys))
-    return [crc & SLOT_MASK for crc in map(crc_hqx, keys, repeat(0))]

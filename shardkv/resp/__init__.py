@@ -1,0 +1,4 @@
+"""The wire protocol: parsing requests, encoding replies, and numbers as Redis writes them.
+
+The lane has a parser and an encoder of its own, in ``engine.lane``.
+"""

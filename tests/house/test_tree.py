@@ -12,7 +12,7 @@ from tests.house.sources import PACKAGES, ROOT, modules, project_files
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
-FOLDERS = {"shardkv", "nodes", "cli", "tests", "examples", "docs", ".ci"}
+FOLDERS = {"shardkv", "nodes", "cli", "tests", "examples", "docs", ".ci", ".github"}
 FILES = {
     ".dockerignore",
     ".gitignore",
@@ -118,7 +118,7 @@ def test_every_word_to_a_checker_has_its_reason_on_its_line() -> None:
 
 
 def test_every_module_says_what_it_is() -> None:
-    _nothing([str(path) for path, tree in modules(*PACKAGES, "tests") if tree.body and not ast.get_docstring(tree)])
+    _nothing([str(path) for path, tree in modules(*PACKAGES, "tests") if not ast.get_docstring(tree)])
 
 
 def test_every_public_function_has_a_docstring() -> None:

@@ -59,7 +59,7 @@ class PrimaryFeed:
         self.session = upstream.session
 
     def feed(self, data: bytes) -> None:
-        """Apply the complete commands and transactions. Raises StreamFault, or LostTrack after applying everything
+        """Apply the complete commands and transactions. Raises StreamFault, or Diverged after applying everything
         before the unknown command."""
         self._upstream.received += len(data)
         data = self._upstream.half + data
@@ -185,7 +185,7 @@ class PrimaryFeed:
         session.last_seen = engine.time.now
 
     def _handle_failure(self, words: list[bytes], error: ReplyError) -> None:
-        """A command failed here. Raises LostTrack if it is not understood."""
+        """A command failed here. Raises Diverged if it is not understood."""
         replication = self._engine.replication
         replication.disagreed(words, error)
         if error.text.startswith(_NOT_UNDERSTOOD) and words[0].upper() not in _NO_MATTER:

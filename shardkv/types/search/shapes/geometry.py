@@ -1,4 +1,7 @@
-"""Points and polygons on a plane, and how two of them relate."""
+"""Points and polygons on a plane, and how two of them relate.
+
+No library does this, because a call into one could not pause for other clients in the middle of a large polygon.
+"""
 
 from __future__ import annotations
 
