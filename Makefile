@@ -174,10 +174,11 @@ shape: setup ## list the longest modules and functions (never fails)
 ##: using
 
 .PHONY: docs
-docs: setup ## write the generated references: commands, options, metrics, redis.conf
+docs: setup ## write the generated references: commands, options, metrics, admin, redis.conf
 	@write() { $(BIN)/python -m "$${@:2}" >$(VENV)/reference && mv $(VENV)/reference "docs/$$1"; }; \
 	  write commands.md shardkv.engine.reference; write options.md shardkv.engine.reference options; \
-	  write redis.conf shardkv.engine.reference conf; write metrics.md shardkv_node.metrics.reference
+	  write redis.conf shardkv.engine.reference conf; write metrics.md shardkv_node.metrics.reference; \
+	  write admin.md shardkv_cli.reference
 
 .PHONY: cluster
 cluster: install ## start a local cluster: three primaries, three replicas, ports 7000 to 7005

@@ -1,0 +1,11 @@
+"""The reference of shardkv-admin is that of its subcommands."""
+
+from __future__ import annotations
+
+from shardkv_cli.reference import text
+
+from tests.house.sources import ROOT
+
+
+def test_the_admin_reference_is_current() -> None:
+    assert (ROOT / "docs/admin.md").read_text() == text(), "run: make docs"
