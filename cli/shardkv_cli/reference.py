@@ -12,7 +12,18 @@ from .admin import VERBS, main
 from .launcher.launch import launch
 
 #: Options that are explained once, for all subcommands that declare them alike.
-_SHARED: Final = ("yes", "dry_run", "as_json", "password", "user", "timeout", "tls", "cacert", "cert", "key")
+_SHARED: Final[tuple[str, ...]] = (
+    "yes",
+    "dry_run",
+    "as_json",
+    "password",
+    "user",
+    "timeout",
+    "tls",
+    "cacert",
+    "cert",
+    "key",
+)
 _CONNECTION: Final = _SHARED[3:]
 
 
