@@ -22,7 +22,16 @@ def hashed(password: bytes) -> str:
 class User:
     """One user. Changed by ``rules`` only, after which ``refresh`` must be called."""
 
-    __slots__ = ("enabled", "name", "needs_no_password", "passwords", "sanitizes", "selectors", "unrestricted")
+    __slots__ = (
+        "enabled",
+        "grants",
+        "name",
+        "needs_no_password",
+        "passwords",
+        "sanitizes",
+        "selectors",
+        "unrestricted",
+    )
 
     def __init__(self, name: bytes, *, all_channels: bool = False) -> None:
         self.name = name
@@ -32,6 +41,7 @@ class User:
         self.passwords: dict[str, None] = {}
         self.selectors = [Selector(all_channels=all_channels)]
         self.unrestricted = False  #: has all permissions, so checks are skipped
+        self.grants: dict[object, object] = {}  #: the lane's cache of permissions by command
 
     @property
     def root(self) -> Selector:
@@ -46,9 +56,11 @@ class User:
         self.passwords = dict(other.passwords)
         self.selectors = [selector.copy() for selector in other.selectors]
         self.unrestricted = other.unrestricted
+        self.grants.clear()
 
     def refresh(self, every_command: frozenset[str]) -> None:
         """Recompute ``unrestricted``."""
+        self.grants.clear()
         self.unrestricted = any(
             selector.all_keys and selector.all_channels and selector.allowed >= every_command
             for selector in self.selectors

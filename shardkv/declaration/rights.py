@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
-from functools import cache
-from typing import Final
+from functools import cache, reduce
+from operator import or_
+from typing import Final, TypeAlias
 
 from ..acl.selector import READ, WRITE, Reason, Use
+from ..acl.user import User
 from ..config.quoting import to_text
+from ..values.globs import Matcher, glob, is_glob
 from .flags import KeySpec, KeyUse
 from .key_use import depends_on_options, keys_with_use
 from .spec import Command
+
+#: A prefix, or a function that matches any other pattern.
+Pattern: TypeAlias = bytes | Matcher
 
 _NEEDS: Final = (
     (KeyUse.ACCESS, READ),
@@ -59,6 +65,31 @@ def channels_of(command: Command, words: list[bytes]) -> list[Use]:
         return []
     first, end, is_pattern = _CHANNELS[command.name]
     return [(position, is_pattern) for position in range(first, len(words) if end is None else end)]
+
+
+def patterns_for(user: User, command: Command) -> tuple[tuple[Pattern, ...], ...] | None:
+    """A sufficient condition for a request: None if the command is allowed with any arguments. Otherwise it is allowed
+    if each of its keys matches a pattern of one group. Requests that do not meet the condition may still be allowed."""
+    if command.internal:
+        return ()
+    selectors = [
+        selector
+        for selector in user.selectors
+        if command.name in selector.allowed and (selector.all_channels or command.name not in _CHANNELS)
+    ]
+    if any(selector.all_keys or not (command.keys or command.find_keys) for selector in selectors):
+        return None
+    fixed = _fixed_specs(command)
+    need = READ | WRITE if fixed is None else reduce(or_, (need for _, need in fixed), 0)
+    return tuple(
+        tuple(_pattern(text) for text, granted in selector.keys.items() if granted & need == need)
+        for selector in selectors
+    )
+
+
+def _pattern(text: bytes) -> Pattern:
+    prefix = text.rstrip(b"*")
+    return prefix if prefix and prefix != text and not is_glob(prefix) else glob(text)
 
 
 def refusal_text(user: bytes, command: Command, words: list[bytes], reason: int, at: int, *, verbose: bool) -> str:

@@ -36,7 +36,7 @@ from ..state.modules.stepped_command import SteppedCommand
 from ..state.observers.blocking import Waiting
 from ..state.observers.interests import Interests
 from ..state.observers.monitors import Monitors
-from ..state.observers.observed_slots import ObservedSlots
+from ..state.observers.observed_keys import ObservedKeys
 from ..state.observers.observers import Observers
 from ..state.observers.push_messages import Messages
 from ..state.observers.watch import Watches
@@ -76,7 +76,7 @@ def assemble(
 
     # Data that several parts share.
     names = Names(modules.tables.commands, config.rename_command)
-    stats, store, observed = Stats(), ScriptStore(), ObservedSlots()
+    stats, store = Stats(), ScriptStore()
     history, primary = History(rng.randbytes(20).hex()), Primary()
     sessions = Sessions(world, call)
     access = Access(config, call, time, sessions, users_of(config))
@@ -89,10 +89,9 @@ def assemble(
     ctx.statistics = statistics = Statistics(config, readiness, time, names, stats, sharding, messages, instruments)
 
     monitors = Monitors(call, readiness, time, messages)
-    watches = Watches(interests, observed)
-    waiting = Waiting(
-        world, call, readiness, time, sharding, propagation, interests, observed, messages, statistics, access
-    )
+    observed = ObservedKeys(interests)
+    watches = Watches(observed)
+    waiting = Waiting(world, call, readiness, time, sharding, propagation, observed, messages, statistics, access)
     ctx.observers = observers = Observers(call, interests, observed, messages, monitors, watches, waiting)
 
     routes = Routes(call, sharding, store, modules)

@@ -194,6 +194,7 @@ class Engine:
         self.time.begin(now)
         self.readiness.time_out(now)
         self.observers.waiting.time_out(now)
+        self.observers.observed.tick()
         self.sharding.migrating_keys.time_out(now)
         self.keys.memory.tick()
         self.keys.services.tick()

@@ -126,7 +126,7 @@ def not_from_replicas(ctx: Context, session: Session, command: Command, words: l
 
 def in_subscriber_mode(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """A subscribed RESP2 connection may send only a few commands."""
-    if session.resp3 or not session.subscribed or command.name in _SUBSCRIBER_COMMANDS:
+    if session.resp3 or not session.subscribed or command.name in SUBSCRIBER_COMMANDS:
         return None
     name = command.name
     return ReplyError(
@@ -135,7 +135,7 @@ def in_subscriber_mode(ctx: Context, session: Session, command: Command, words: 
     )
 
 
-_SUBSCRIBER_COMMANDS: Final = frozenset(
+SUBSCRIBER_COMMANDS: Final = frozenset(
     {"subscribe", "ssubscribe", "psubscribe", "unsubscribe", "sunsubscribe", "punsubscribe", "ping", "quit", "reset"}
 )
 

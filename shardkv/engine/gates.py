@@ -1,8 +1,8 @@
 """The checks before a command runs, in Redis's order (processCommand).
 
 A gate returns None to let a request pass, or else its answer: a ``ReplyError``, ``POSTPONED`` or ``QUEUED``. A *plain*
-session on a *calm* node is only routed. So a new gate's condition must also raise an ``Objection`` or clear
-``Session.plain``.
+session on a *calm* node is only routed. So a new gate's condition must also raise an ``Objection``, or be part
+of ``Session.refresh``.
 """
 
 from __future__ import annotations

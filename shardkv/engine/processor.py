@@ -61,6 +61,7 @@ class Processor:
             command = self._commands.look_up(words)
             if command is None or command.parent != "client":
                 tracking.caching = False
+                session.refresh()
 
     def answer(self, session: Session, words: list[bytes]) -> Any:
         """Run one request through the gates. Returns the unencoded reply, or POSTPONED."""

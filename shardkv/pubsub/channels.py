@@ -43,11 +43,12 @@ class Way(Enum):
 class Channels(Generic[S]):
     """All subscriptions of one node. An exact name costs O(1) to look up, patterns O(number of patterns)."""
 
-    __slots__ = ("_matchers", "_subscribers", "exact")
+    __slots__ = ("_matchers", "_subscribers", "by_pattern", "exact")
 
     def __init__(self) -> None:
         self._subscribers: dict[Way, dict[bytes, dict[S, None]]] = {way: {} for way in Way}
         self.exact = self._subscribers[Way.EXACT]  #: subscribers by channel name
+        self.by_pattern = self._subscribers[Way.PATTERN]
         self._matchers: dict[bytes, Matcher] = {}
 
     # ---- changing
@@ -106,7 +107,7 @@ class Channels(Generic[S]):
 
     def __bool__(self) -> bool:
         """Whether any channel or pattern has subscribers."""
-        return bool(self._subscribers[Way.EXACT] or self._matchers)
+        return bool(self.exact or self._matchers)
 
     def listeners(self, name: bytes, way: Way) -> list[S]:
         """A copy of this name's subscriber list, safe to iterate during delivery."""
@@ -115,9 +116,8 @@ class Channels(Generic[S]):
     def matching(self, channel: bytes) -> Iterator[tuple[bytes, list[S]]]:
         """Each pattern that matches a channel, with its subscribers."""
         if self._matchers:
-            held = self._subscribers[Way.PATTERN]
             for pattern in [pattern for pattern, matches in self._matchers.items() if matches(channel)]:
-                yield pattern, list(held[pattern])
+                yield pattern, list(self.by_pattern[pattern])
 
     def count(self, name: bytes, way: Way = Way.EXACT) -> int:
         """The number of subscribers of exactly this name."""

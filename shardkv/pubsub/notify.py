@@ -45,6 +45,7 @@ class Wanted:
     by_key: bool
     by_event: bool
     of_modules: bool
+    detailed: bool  #: also misses, new and overwritten keys, or hash fields
 
     def includes(self, event: str) -> bool:
         return event in self.events or (self.of_modules and event not in CLASS_OF)
@@ -58,7 +59,7 @@ def wanted(letters: str) -> Wanted | None:
     events = frozenset(event for event, letter in CLASS_OF.items() if letter in classes)
     if not (events or "d" in classes) or not any(letter in letters for letter in "KESTIV"):
         return None
-    return Wanted(events, by_key, by_event, "d" in classes)
+    return Wanted(events, by_key, by_event, "d" in classes, any(letter in letters for letter in "mnocSTIV"))
 
 
 def key_channel(database: int, key: bytes) -> bytes:

@@ -32,7 +32,7 @@ class Objection(IntEnum):
     DISK_FAULT = auto()
     BUSY_SCRIPT = auto()
     MONITORED = auto()
-    INSTRUMENTED = auto()  #: each request is timed or measured separately
+    INSTRUMENTED = auto()  #: nearly every request is logged or measured
     SLOT_STATS = auto()
     MAXMEMORY = auto()
     REPLICA = auto()
@@ -44,10 +44,16 @@ class Objection(IntEnum):
     LOCKED_SHARD = auto()  #: one of them has locked all keys
 
 
+#: Objections that the lane takes care of itself.
+_KEPT_BY_LANE: Final = frozenset({Objection.SLOT_STATS})
 #: Objections that do not affect reads on a replica.
-_HARMLESS_TO_READS: Final = frozenset(
-    {Objection.REPLICA, Objection.MIN_REPLICAS, Objection.NO_QUORUM, Objection.LOCKED_KEYS, Objection.LOCKED_SHARD}
-)
+_HARMLESS_TO_READS: Final = _KEPT_BY_LANE | {
+    Objection.REPLICA,
+    Objection.MIN_REPLICAS,
+    Objection.NO_QUORUM,
+    Objection.LOCKED_KEYS,
+    Objection.LOCKED_SHARD,
+}
 
 
 class Readiness:
@@ -78,13 +84,18 @@ class Readiness:
         self.calm = not self.objections
         if objection is not Objection.MAXMEMORY or self.following:
             self.update_lane()
-        elif self.calm and self.lane is not None:
+        elif self.lane is not None and self.opens_lane:
             self.lane.calm = True  # the lane evicts before its own writes, so this objection never closes it
 
     def update_lane(self) -> None:
         """Call after changing a flag or an option that the lane caches."""
         if self.lane is not None:
             self.lane.configure()
+
+    @property
+    def opens_lane(self) -> bool:
+        """Whether the lane may run requests without the gates."""
+        return self.objections <= _KEPT_BY_LANE
 
     @property
     def serves_replica_reads(self) -> bool:

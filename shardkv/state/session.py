@@ -62,8 +62,9 @@ class Session:
     user: User | None = None  #: None: this node itself, which may do everything
     authenticated: bool = True
     plain: bool = True  #: no gate applies to this client; see ``refresh``
-    reader: bool = True  #: plain, except that it may have sent READONLY
-    plain_but_for_queue: bool = True  #: it is plain, or will be as soon as its transaction ends
+    on_lane: bool = True  #: plain, except that it may be restricted, track keys or have sent READONLY
+    queues_on_lane: bool = True  #: the same whether in MULTI or not, and without READONLY
+    restricted: bool = False  #: ACL rules or a RESP2 subscription may forbid a request
     bulky: bool = False  #: a large request is partly received
     unix_socket: bool = False
     secure: bool = False  #: connected over TLS
@@ -156,7 +157,6 @@ class Session:
         free = (
             self.authenticated
             and not self.bulky
-            and (self.user is None or self.user.unrestricted)
             and not self.reply_off
             and not self.reply_skip
             and not self.monitoring
@@ -165,13 +165,15 @@ class Session:
             and not self.asking
             and not self.no_touch
             and not self.imports
-            and self.tracking is None
+            and (self.tracking is None or not self.tracking.caching)
             and self.blocked is None
             and not self.postponed
-            and (self.resp3 or not self.subscribed)
             and not self.close_after_reply
             and not self.closed
         )
-        self.plain_but_for_queue = free and not self.readonly
-        self.reader = free and self.queue is None
-        self.plain = self.reader and not self.readonly
+        self.restricted = (self.user is not None and not self.user.unrestricted) or (
+            not self.resp3 and bool(self.channels or self.patterns or self.shard_channels)
+        )
+        self.queues_on_lane = free and not self.readonly
+        self.on_lane = free and self.queue is None
+        self.plain = self.on_lane and not self.readonly and not self.restricted and self.tracking is None

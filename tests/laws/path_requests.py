@@ -13,7 +13,7 @@ XREADGROUP GROUP g c COUNT 2 STREAMS stream > | XNACK stream g FAIL IDS 1 2-1
 HIMPORT PREPARE fields a b | BF.ADD bloom a | CF.ADD cuckoo a | CMS.INITBYDIM sketch 100 3 | TOPK.RESERVE top 3
 TDIGEST.CREATE digest | TDIGEST.ADD digest 1 2 3 | JSON.SET json $ {"n":1,"a":[1]} | TS.ADD series 1 1
 APPEND grown abc | APPEND grown d | LINSERT list AFTER a x | PFDEBUG TODENSE visitors | SREM set c | SREM other d
-SCRIPT LOAD return(1) | FUNCTION LOAD <library>
+WATCH other | UNWATCH | SCRIPT LOAD return(1) | FUNCTION LOAD <library>
 """
 _REQUESTS = """
 PING | ECHO a | GET text | STRLEN text | MGET text number | SET text a | SETEX new 9 a | PSETEX new 9 a | SETNX new a
@@ -52,6 +52,8 @@ XADD stream * f v | XLEN stream | XRANGE stream - + | XREVRANGE stream + - | XRE
 XREADGROUP GROUP g c STREAMS stream > | XACK stream g 1-1 | XNACK stream g FAIL IDS 1 1-1 | XPENDING stream g
 XINFO STREAM stream | XTRIM stream MAXLEN ~ 2
 
+BLPOP missing list 1 | BRPOP list 0.5 | BZPOPMIN zset 1 | BLMOVE list new LEFT RIGHT 1 | BRPOPLPUSH list new 1
+SUBSCRIBE channel | UNSUBSCRIBE channel | WATCH text
 PUBLISH channel a | MULTI | TIME | DBSIZE | CLIENT ID | CLIENT INFO | COMMAND COUNT | CONFIG GET maxmemory | WAIT 0 0
 EVAL return(1) 0 | EVAL_RO return(1) 0 | EVALSHA <sha> 0 | EVALSHA_RO <sha> 0 | FCALL one 0 | FCALL_RO one 0
 

@@ -45,5 +45,6 @@ def test_the_path_answers_without_the_python_function(words):
 def test_without_the_lane_every_request_calls_its_python_function():
     kv = EngineClient()
     for words in REQUESTS:
-        kv.raw("DISCARD")
+        kv.wait(1000)  # ends a wait
+        kv.raw("RESET")
         assert calls_the_python_function(kv, words, may_fail=True), words

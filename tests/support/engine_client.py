@@ -304,9 +304,10 @@ class EngineClient:
     def events(self) -> list[tuple[str, str]]:
         """From now on keyspace events are appended to the list returned, as pairs of event and key."""
         told: list[tuple[str, str]] = []
-        # A watcher makes the engine report key changes; the lane leaves them to Python if messages are wanted.
+        # A watcher makes the engine report key changes; the lane leaves them to Python if details are wanted.
         self.engine.clients.transactions.watch(Session(id=-1, db=self.db, created=0), [b""])
         self.engine.observers.interests.declare(Interest.MESSAGES, True)
+        self.engine.observers.interests.declare(Interest.DETAILS, True)
         engine: Any = self.engine
         engine.observers.notice = lambda database, key, event: told.append((event, key.decode()))
         return told

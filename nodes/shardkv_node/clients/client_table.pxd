@@ -18,6 +18,7 @@ cdef struct Client:
     PyObject *parser
     Channel *channel  #: outlives the client
     Place place
+    bint secure  #: TLS: read and written by its connection, and polled level-triggered
     int streak  #: rounds counted toward moving it to, or back from, an I/O thread
 
 

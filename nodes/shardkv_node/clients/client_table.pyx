@@ -66,6 +66,7 @@ cdef class ClientTable:
         self.clients[fd].connection = <PyObject *>connection
         self.clients[fd].session = <PyObject *>session
         self.clients[fd].parser = <PyObject *>parser
+        self.clients[fd].secure = session.secure
 
     def drop(self, int fd):
         """Forget a client. Call this before closing its socket."""
@@ -102,12 +103,12 @@ cdef class ClientTable:
                 self.recall(fd)
                 client.streak = ATTACH_AFTER  # it moves on after its next round
             return 0
-        client.streak += crowded
+        client.streak += crowded and not client.secure
         if client.streak < ATTACH_AFTER:
             return 0
         client.streak = 0
         connection = <object>client.connection
-        if connection.interest != READ or connection.unsent or connection.prefetched or not connection.session.reader:
+        if connection.interest != READ or connection.unsent or connection.prefetched or not connection.session.on_lane:
             return 0
         channel = self.threads.channel_for(fd, client.channel)
         if channel == NULL:

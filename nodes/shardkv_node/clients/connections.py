@@ -51,9 +51,9 @@ class Connections:
         self._poller.register(fd, READ)
         if connection.session.secure:  # level-triggered: one read returns one TLS record
             connection.follow = self._poller.modify
-            return
-        connection.follow = self._poller.follow
-        connection.follow(fd, READ)
+        else:
+            connection.follow = self._poller.follow
+            connection.follow(fd, READ)
         if self.rounds is not None:
             self.rounds.add(fd, connection)
 

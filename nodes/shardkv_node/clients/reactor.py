@@ -4,6 +4,7 @@ The task waits for the poller's descriptor, then polls directly for up to ``ROUN
 other tasks. Under load a round that finds nothing ready waits in the kernel for up to a millisecond, because a pass
 through trio's scheduler costs more than a request. A round reads once from each ready socket and runs its requests
 (``reading.py``), then sends all replies (``sending.py``). ``rounds.pyx`` is the compiled version of the common case.
+It only yields when another task has something to do (``other_tasks.py``).
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from ..process.faults import Faults
 from ..process.periodic import still_idle
 from .accepting import Acceptor
 from .connections import UNREAD_MAX, Connections
+from .other_tasks import OtherTasks
 from .poller import READ, WRITE, make_poller
 from .reading import Reader
 from .sending import Sender
@@ -41,6 +43,8 @@ if TYPE_CHECKING:
 ROUNDS_SECONDS: Final = 0.005
 #: How long a round waits for a request.
 WAIT_SECONDS: Final = 0.001
+#: The same while no other task has anything to do.
+WAIT_MOST: Final = 0.1
 
 
 class Reactor:
@@ -59,13 +63,14 @@ class Reactor:
         self._callbacks: dict[int, Callable[[], None]] = {}  #: for descriptors other than clients and listeners
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.send_forwarded: Callable[[], None] | None = None  #: sends the requests that are forwarded to other nodes
-        self._has_forwarded = False  #: there are such requests
+        self.has_forwarded = False  #: there are such requests
         self.after_rounds: Callable[[], None] | None = None  #: called before other tasks get their turn
         self._serving = False  #: a client's command may be running, so other clients must not be resumed
         self._wait = WAIT_SECONDS
         self.delay = 0.0  #: seconds before clients are served (DEBUG DELAY-CLIENTS)
         self._yield_reasons: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
         self._sleep: tuple[trio.CancelScope, float | None] | None = None  #: while ``run`` waits, with its deadline
+        self._others: OtherTasks | None = None
         self._rounds = connections.rounds = self._compiled_rounds()
         self._serve = self._serve_round if self._rounds is None else self._rounds.serve
         if engine.config.io_threads > 1:
@@ -122,12 +127,14 @@ class Reactor:
     async def run(self) -> None:
         """Serve clients until cancelled."""
         engine = self._engine
-        busy = False
+        stats = engine.statistics.stats
+        self._others = None if self._rounds is None else OtherTasks.find(self._poller)
+        busy, commands = False, stats.commands
         while True:
-            deadline = engine.deadline
-            if busy or self._postponed:
+            if await self._watch_other_tasks(busy or stats.commands != commands) or busy or self._postponed:
                 await trio.lowlevel.checkpoint()
             else:
+                deadline = engine.deadline
                 with trio.move_on_after(inf if deadline is None else max(0.0, (deadline - unix_ms()) / 1000)) as scope:
                     self._sleep = scope, deadline
                     await trio.lowlevel.wait_readable(self._poller.fileno())
@@ -135,7 +142,7 @@ class Reactor:
             self._set_wait(0.0 if self._yield_reasons or self.delay else WAIT_SECONDS)
             if self.delay:
                 await trio.sleep(self.delay)
-            self._serving = True
+            self._serving, commands = True, stats.commands
             busy = self._serve_for(0.0 if self.delay else ROUNDS_SECONDS, self._wait if busy else 0.0)
             self._serving = False
             if self.after_rounds is not None:
@@ -146,6 +153,25 @@ class Reactor:
             still_idle()
             if engine.deadline is not None and unix_ms() >= engine.deadline:
                 self.tick()
+
+    async def _watch_other_tasks(self, active: bool) -> bool:
+        """Let the compiled rounds do all waiting while clients are active. Returns whether they do."""
+        others, rounds = self._others, self._rounds
+        if others is None or rounds is None:
+            return False
+        if active != others.watched:
+            rounds.watch(others if active else None)
+            if active:
+                await others.begin()
+            else:
+                others.end()
+        return active
+
+    def seconds_to_deadline(self) -> float:
+        """Until the engine or another task is due, while those are watched."""
+        assert self._others is not None
+        seconds, deadline = min(self._others.seconds_to_deadline(), WAIT_MOST), self._engine.deadline
+        return seconds if deadline is None else min(seconds, (deadline - unix_ms()) / 1000)
 
     def _serve_for(self, seconds: float, wait: float) -> bool:
         """Run rounds for ``seconds``, waiting ``wait`` for the first request. Returns whether work never ran out."""
@@ -207,8 +233,8 @@ class Reactor:
         if replicated:
             self._engine.replication.flush()
             self._reader.serve_woken()
-        if self._has_forwarded and self.send_forwarded is not None:
-            self._has_forwarded = False
+        if self.has_forwarded and self.send_forwarded is not None:
+            self.has_forwarded = False
             self.send_forwarded()
         self._sender.end_round(replicated)
 
@@ -312,7 +338,7 @@ class Reactor:
 
     def note_forwarded(self, session: Session) -> None:
         """A client's request is forwarded to another node. All such requests are sent at the end of the round."""
-        self._has_forwarded = True
+        self.has_forwarded = True
         self._woken[session] = None  # makes the compiled rounds call end_round
 
     def connection_of(self, session: Session) -> Connection:

@@ -15,8 +15,8 @@ from libc.string cimport memcpy
 from posix.time cimport CLOCK_MONOTONIC, CLOCK_REALTIME
 
 from shardkv.engine.lane.borrowed cimport (
-    Py_SIZE, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_GET_SIZE, slot_add,
-    slot_get, slot_int, slot_offset, slot_set,
+    Py_SIZE, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_GET_SIZE,
+    slot_add, slot_get, slot_int, slot_offset, slot_set,
 )
 from shardkv.engine.lane.core cimport Lane
 from shardkv.engine.lane.requests cimport KEPT_MOST, Turn
@@ -39,10 +39,13 @@ cdef enum:
     ROOM = KEPT_MOST + RECEIVE + 64  #: input of one client: an incomplete request and one read
     LARGE_ROOM = 1024 * 1024  #: the least that proto-max-bulk-len and client-query-buffer-limit can be
     LOOKAHEAD = 256  #: bytes read past a large argument: options, and the next request's headers
+    BUSY_INPUT = 64 * 1024  #: after this many bytes the reactor gets its turn, even if no other task needs one
+    PUSHED_MOST = 32 * 1024  #: bytes in a session that are joined and sent here
 
 assert ROUND == ROUND_MAX
 
-cdef Py_ssize_t PLAIN = slot_offset(Session, b"plain")
+cdef Py_ssize_t ON_LANE = slot_offset(Session, b"on_lane")
+cdef Py_ssize_t WAITING = slot_offset(Session, b"waiting"), LAST_SEEN = slot_offset(Session, b"last_seen")
 cdef Py_ssize_t OUT = slot_offset(Session, b"out")
 cdef Py_ssize_t QUERY_PENDING = slot_offset(Session, b"query_pending")
 cdef Py_ssize_t FD = slot_offset(Session, b"fd")
@@ -96,6 +99,12 @@ cdef class Rounds(ClientTable):
     cdef int count
     cdef char *input  #: ROOM for each turn, then LARGE_ROOM
     cdef bint crowded  #: several descriptors are ready in this round
+    # ---- see ``other_tasks.py``
+    cdef set runnable  #: None while other tasks are not watched
+    cdef int tasks_fd
+    cdef bint tasks_have_io
+    cdef double tasks_due
+    cdef long long received  #: bytes since ``serve`` was called
 
     def __cinit__(self):
         self.input = <char *>PyMem_Malloc(ROUND * ROOM + LARGE_ROOM)
@@ -110,6 +119,7 @@ cdef class Rounds(ClientTable):
         self.engine = engine
         self.stats = engine.statistics.stats
         self.epoll = epoll
+        self.tasks_fd = -1
         self.answered = connections.answered
         self.woken = connections.woken
         self.postponed = connections.postponed
@@ -118,12 +128,25 @@ cdef class Rounds(ClientTable):
     def __dealloc__(self):
         PyMem_Free(self.input)
 
+    def watch(self, tasks):
+        """Let ``serve`` go on for as long as these ``OtherTasks`` have nothing to do; None ends that."""
+        self.runnable, self.tasks_fd = (None, -1) if tasks is None else (tasks.runnable, tasks.fd)
+
     def serve(self, double wait, double until):
         """Run rounds until the time ``until`` (returns True), or until nothing is ready within ``wait`` seconds."""
         cdef epoll_event[ROUND] events
         cdef int ready, timeout
+        cdef double spare, now = clock_seconds(CLOCK_MONOTONIC)
+        self.tasks_have_io = False
+        self.lane.called_python = True
+        self.received = 0
         try:
             while True:
+                spare = self.spare_seconds(now)
+                if spare > 0:
+                    wait = spare
+                elif now >= until and self.received:
+                    return True
                 timeout = <int>(wait * 1000 + 0.999)
                 if timeout:
                     with nogil:
@@ -132,14 +155,24 @@ cdef class Rounds(ClientTable):
                     ready = epoll_wait(self.epoll, events, ROUND, 0)
                 if ready < 0 and errno == EINTR:
                     PyErr_CheckSignals()
-                if ready <= 0:
+                if ready <= 0 or (ready == 1 and events[0].data.fd == self.tasks_fd):
                     return False
+                self.received += 1
                 self.round(events, ready)
-                if PyDict_GET_SIZE(<PyObject *>self.postponed) or clock_seconds(CLOCK_MONOTONIC) >= until:
+                if PyDict_GET_SIZE(<PyObject *>self.postponed):
                     return True
-                wait = self.wait
+                wait, now = self.wait, clock_seconds(CLOCK_MONOTONIC)
         finally:
             self.flush_stats()
+
+    cdef inline double spare_seconds(self, double now) except? -1:
+        """For how long no other task has anything to do."""
+        if self.runnable is None or self.runnable or self.tasks_have_io or not self.wait or self.received > BUSY_INPUT:
+            return 0
+        if self.lane.called_python:
+            self.lane.called_python = False
+            self.tasks_due = now + <double>self.reactor.seconds_to_deadline()
+        return self.tasks_due - now
 
     cdef int flush_stats(self) except -1:
         cdef PyObject *stats = <PyObject *>self.stats
@@ -148,6 +181,7 @@ cdef class Rounds(ClientTable):
             slot_add(stats, BYTES_OUT, self.bytes_out)
             slot_add(stats, READS, self.reads)
             slot_add(stats, WRITES, self.writes)
+            self.received += self.bytes_in
             self.bytes_in = self.bytes_out = self.reads = self.writes = 0
         if self.threaded_reads or self.threaded_writes:
             slot_add(stats, THREADED_READS, self.threaded_reads)
@@ -166,7 +200,10 @@ cdef class Rounds(ClientTable):
         for i in range(ready):
             fd = events[i].data.fd
             if fd == self.wakeup:
-                from_threads = True
+                from_threads = self.lane.called_python = True
+                continue
+            if fd == self.tasks_fd:
+                self.tasks_have_io = True
                 continue
             if fd < self.capacity and self.clients[fd].session != NULL:
                 if self.clients[fd].place != MAIN:  # epoll reports errors even without interest
@@ -176,6 +213,7 @@ cdef class Rounds(ClientTable):
                     continue
                 self.clients[fd].streak = 0
             self.run_batch()
+            self.lane.called_python = True
             self.reactor.handle(fd, events[i].events)
         self.run_batch()
         if from_threads:
@@ -184,14 +222,60 @@ cdef class Rounds(ClientTable):
 
     cdef inline int end_round(self) except -1:
         """Let the reactor write to the AOF and the replicas, and send the replies that wait in sessions."""
-        if (
-            PyList_GET_SIZE(<PyObject *>self.answered)
-            or PyDict_GET_SIZE(<PyObject *>self.woken)
-            or PyList_GET_SIZE(<PyObject *>self.stream)
-            or (self.commits and self.lane.busy)
-        ):
+        cdef bint has_writes = PyList_GET_SIZE(<PyObject *>self.stream) or (self.commits and self.lane.busy)
+        if not has_writes and (self.answered or self.woken):
+            self.send_sessions()
+        if has_writes or self.answered or self.woken:
             self.lane.busy = False
+            self.lane.called_python = True
             self.reactor.end_round()
+        return 0
+
+    cdef int send_sessions(self) except -1:
+        """Send the output of the answered and woken sessions, if that is all that any of them needs."""
+        if self.holds or self.engine.sharding.proxying or self.reactor.has_forwarded:
+            return 0
+        for session in self.woken:
+            if not self.only_has_output(<PyObject *>session):
+                return 0
+        if self.woken:
+            self.lane.messages.end_round()
+        cdef list sessions = [<object>slot_get(<PyObject *>connection, SESSION) for connection in self.answered]
+        sessions += self.woken
+        for session in sessions:
+            if not self.only_has_output(<PyObject *>session):
+                return 0
+        self.answered.clear()
+        self.woken.clear()
+        for session in sessions:
+            self.send_session(<PyObject *>session)
+        return 0
+
+    cdef bint only_has_output(self, PyObject *session) noexcept:
+        """Whether a client has no request to continue with, and its socket is the main thread's."""
+        cdef int fd = slot_int(session, FD)
+        cdef Client *client = &self.clients[fd] if 0 <= fd < self.capacity else NULL
+        if client == NULL or client.session != session or client.place != MAIN or Py_SIZE(slot_get(session, WAITING)):
+            return False
+        return slot_get(session, ON_LANE) == Py_True and slot_get(client.parser, SETTLED) == Py_True
+
+    cdef int send_session(self, PyObject *session) except -1:
+        cdef int fd = slot_int(session, FD)
+        cdef list out = <list>slot_get(session, OUT)
+        cdef Py_ssize_t size = 0, sent
+        if not out or self.clients[fd].session != session:
+            return 0
+        for piece in out:
+            size += len(piece)
+        if size <= PUSHED_MOST and size < self.lane.long_output:
+            data = b"".join(out)
+            sent = self.write(fd, <bytes>data, size)
+            out.clear()
+            slot_set(session, LAST_SEEN, self.lane.engine.time.now)
+            if sent == size:
+                return 0
+            out.append(data[sent:])
+        self.answered.append(<object>self.clients[fd].connection)
         return 0
 
     # ---- input
@@ -226,6 +310,8 @@ cdef class Rounds(ClientTable):
         cdef char *room = self.input + self.count * ROOM
         cdef size_t size = self.copy_kept(fd, room)
         cdef ssize_t got
+        if self.clients[fd].secure:
+            return self.read_secure(fd, room, size)
         if size and self.read_large(fd, room, size):
             return 0
         got = self.receive(fd, room + size, RECEIVE)
@@ -235,6 +321,25 @@ cdef class Rounds(ClientTable):
         elif got == 0 or (errno != EAGAIN and errno != EINTR):
             self.connections.drop(<object>self.clients[fd].connection)
         return 0
+
+    cdef int read_secure(self, int fd, char *room, size_t size) except -1:
+        connection = <object>self.clients[fd].connection
+        cdef bytes data = EMPTY
+        try:
+            data = connection.sock.read_record()
+        except BlockingIOError:
+            return 0
+        except OSError:
+            pass
+        except Exception as error:
+            self.connections.abort(connection, error)
+        if not data:
+            self.connections.drop(connection)
+            return 0
+        self.bytes_in += len(data)
+        self.reads += 1
+        memcpy(room + size, <char *>data, len(data))
+        return self.add_turn(fd, room, size + len(data))
 
     cdef bint read_large(self, int fd, const char *start, size_t size) except -1:
         """If the input begins with a large request that has arrived, read the rest of it in one call and run the batch."""
@@ -370,7 +475,7 @@ cdef class Rounds(ClientTable):
             self.sender.hold(held)
         return 0
 
-    cdef inline size_t write(self, int fd, const char *reply, size_t size) noexcept:
+    cdef inline Py_ssize_t write(self, int fd, const char *reply, size_t size) except -1:
         """Send, or pass the reply to the client's I/O thread. Returns the bytes accepted."""
         cdef Client *client = &self.clients[fd]
         cdef ssize_t sent
@@ -380,6 +485,8 @@ cdef class Rounds(ClientTable):
             client.place = SENDING
             sent = size if self.threads.give_back(client.channel, reply, size) else 0
             self.threaded_writes += 1
+        elif client.secure:
+            sent = self.write_secure(<object>client.connection, reply[:size])
         else:
             sent = send(fd, reply, size, MSG_DONTWAIT | MSG_NOSIGNAL)
         if sent <= 0:
@@ -387,6 +494,12 @@ cdef class Rounds(ClientTable):
         self.bytes_out += sent
         self.writes += 1
         return sent
+
+    cdef Py_ssize_t write_secure(self, connection, bytes data) except -1:
+        try:
+            return connection.send(data)
+        except OSError:  # the sender tries again, and closes the connection if that fails too
+            return 0
 
     cdef int return_channels(self) except -1:
         """Let the I/O threads continue with the batch's clients."""
@@ -411,7 +524,7 @@ cdef class Rounds(ClientTable):
             client == NULL
             or client.connection != <PyObject *>connection
             or client.place == RUNNING  # the channel is needed for the next reply
-            or slot_get(client.session, PLAIN) != Py_True
+            or slot_get(client.session, ON_LANE) != Py_True
             or PyList_GET_SIZE(slot_get(client.session, OUT))
             or len(data) >= self.lane.long_output
         ):

@@ -91,39 +91,39 @@ class SecureSocket:
         return [name.encode() for part in subject for kind, name in part if kind == "commonName"][:1]
 
     def recv(self, most: int) -> bytes:
-        """What has arrived, up to about ``most`` bytes; empty at the end."""
-        pieces: list[bytes] = []
-        got = 0
-        # Read whole records only: the poller cannot see bytes that are buffered here.
-        while got < most:
-            try:
-                piece = self._secure.recv(RECORD)
-            except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
-                if pieces:
-                    break
-                raise BlockingIOError from None
-            except ssl.SSLError as error:
-                self._log("verbose", f"Error accepting a client connection: {error.reason or error}")
-                raise
-            except OSError:
-                clear_openssl_errors()
-                raise
-            if not piece:
-                break  # end of input; the next recv reports it again
-            pieces.append(piece)
-            got += len(piece)
-        if pieces and self.on_established is not None:
+        """Records that have arrived, up to about ``most`` bytes and the first short one; empty at the end."""
+        piece = self.read_record()
+        pieces = [piece]
+        with suppress(BlockingIOError):
+            while len(piece) == RECORD and len(pieces) * RECORD < most:
+                pieces.append(piece := self.read_record())  # the end of input is reported again by the next call
+        return b"".join(pieces)
+
+    def read_record(self) -> bytes:
+        """One whole record, because the poller could not see a rest that is buffered here."""
+        try:
+            data = self._secure.read(RECORD)
+        except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            raise BlockingIOError from None
+        except ssl.SSLError as error:
+            self._log("verbose", f"Error accepting a client connection: {error.reason or error}")
+            raise
+        except OSError:
+            clear_openssl_errors()
+            raise
+        if self.on_established is not None and data:
             established, self.on_established = self.on_established, None
             established(self)
-        return pieces[0] if len(pieces) == 1 else b"".join(pieces)
+        return data
 
     def send(self, data: bytes | memoryview) -> int:
         """Send what the socket accepts; returns the number of bytes."""
-        view = memoryview(data)
-        sent = 0
-        while sent < len(view):
+        sent, size = 0, len(data)
+        while sent < size:
             try:
-                sent += self._secure.send(view[sent : sent + RECORD])
+                sent += self._secure.send(
+                    data if size <= RECORD and not sent else memoryview(data)[sent : sent + RECORD]
+                )
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
                 if sent:
                     break

@@ -105,6 +105,7 @@ def client_caching(ctx: Context, words: list[bytes]) -> Simple:
     else:
         raise SyntaxFault
     tracking.caching = True
+    ctx.session.refresh()
     return OK
 
 

@@ -36,6 +36,7 @@ PATHS: Final = (
     "streams.reading",
     "streams.groups",
     "arrays",
+    "blocking",
     "pubsub",
     "scripts",
     "transactions",

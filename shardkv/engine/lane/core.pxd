@@ -31,6 +31,12 @@ cdef class Known:
     cdef double microseconds  #: of those calls
     cdef int element  #: the word to look up in a large collection, 0 for none
     cdef bint queueable  #: MULTI can queue it without further checks
+    cdef int first, last, step  #: the range of its keys; ``first`` is 0 if they are not a range
+    cdef object event  #: the keyspace event of its path, False for none; None if only the plain command knows
+    cdef bint tracked  #: client-side caching remembers its keys
+    cdef bint for_subscribers  #: a RESP2 subscriber may send it
+    cdef bint delegates  #: its path runs another command's, which checks and reports the keys
+    cdef bint nests  #: it has no key, and its path also works in transactions and scripts
 
 
 #: Prefetches the memory that a window's requests will need.
@@ -51,9 +57,12 @@ cdef class Lane(Keyspace):
     cdef public double large_reply
     cdef public double long_output  #: output of at least this size is checked against limits in Python
     cdef public bint tracks
+    cdef bint timed  #: each request is timed by itself
+    cdef object slot_counts
+    cdef Py_ssize_t tracked_most  #: keys in the table of client-side caching
     # limits of small collections
     cdef long hash_most, hash_longest, list_fill, intset_most, set_most, set_longest, zset_most, zset_longest
-    cdef object host, stopwatch, context, look_up, stats, observer, messages, waiting
+    cdef object host, stopwatch, context, look_up, stats, observer, messages, waiting, watches
     cdef dict known_by_command
     cdef Names names
     # ---- the client whose turn it is
@@ -95,6 +104,8 @@ cdef class Lane(Keyspace):
     cpdef bint accepts(self, object session) noexcept
     cdef bint enter(self, Turn *turn) except -1
     cdef bint queueing(self, PyObject *session) noexcept
+    cdef bint permits(self, PyObject *session, Known known, Request *request) except -1
+    cdef long publish(self, bytes channel, Word payload) except -1
     cdef int execute(self, Turn *turn, Request *request) except -1
     cdef int follow(self, Turn *turn, Request *request) except -1
     cdef int take(self, Request *request) except -1

@@ -14,36 +14,43 @@ from cpython.exc cimport PyErr_Clear, PyErr_ExceptionMatches
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.object cimport PyObject, PyObject_TypeCheck, PyTypeObject
 from cpython.ref cimport Py_INCREF
-from libc.string cimport memcmp
+from libc.string cimport memcmp, memcpy
 
 from ...keyspace.key_usage import Modification
 from .borrowed cimport (
-    PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_CheckExact,
-    PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, Py_None, Py_SIZE, Py_True, Py_XDECREF,
-    slot_add, slot_get, slot_offset, slot_set,
+    PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyDict_GetItemWithError,
+    PyDict_Next, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact, Py_None, Py_SIZE,
+    Py_True, Py_XDECREF, slot_add, slot_get, slot_int, slot_offset, slot_set,
 )
-from .keyspace cimport DIRTY, VALUES, Keyspace, table_at
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
-from .requests cimport KEPT_MOST, Names, Request, Turn, Word, cut
+from .keyspace cimport DIRTY, VALUES, Keyspace, is_reported, table_at
+from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
+from .requests cimport KEPT_MOST, Names, Request, Turn, Word, cut, integer, word
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
 
+from ...acl.user import User
 from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...state.context import Context
 from ...state.upgrades import outdated_replica
 from ...state.session import Session
 from ...declaration.flags import Flags
+from ...declaration.rights import patterns_for
 from ...declaration.spec import CommandStats
 from ...errors import ReplyError
 from ...observation.durations import FINE, FINE_SCALE
+from ...pubsub.channels import Channels
+from ...pubsub.tracking import InvalidationTable, Tracking
 from ...resp.encoder import encode, respond
-from ...resp.replies import NO_REPLY, OK
+from ...resp.replies import NO_REPLY, OK, Encoded
 from ...scripting.failure import ScriptError
 from ...values.corruption import DamagedValue
 from ...state.observers.blocking import Waiting
+from ...state.observers.interests import Interest
 from ...state.observers.push_messages import Messages
-from ...state.statistics.instruments import EXACT_SECONDS
+from ...state.statistics.instruments import ALONE_SECONDS, EXACT_SECONDS
 from ...state.statistics.stats import Stats
+from ..gate_checks import SUBSCRIBER_COMMANDS
+from .events import EVENTS
 
 cdef extern from *:
     """
@@ -66,12 +73,10 @@ cdef enum:
 
 include "core_parts/fields.pxi"
 
-cdef object ZERO = 0, ONE = 1, ERROR = ReplyError
+cdef object ZERO = 0, ONE = 1, ERROR = ReplyError, ENCODED = Encoded
 cdef long STEPS = FINE  #: of the histogram of short durations
 cdef double STEPS_PER_MICROSECOND = FINE_SCALE
-cdef double EXACT = EXACT_SECONDS
-#: A call of at least this many seconds is timed by itself instead of with its neighbours.
-cdef double ALONE = 10e-6
+cdef double EXACT = EXACT_SECONDS, ALONE = ALONE_SECONDS
 
 #: A path whose exception the caller checks for, which is cheaper than ``try``.
 ctypedef int (*UncheckedPath)(Lane lane, Request *request) noexcept
@@ -88,6 +93,7 @@ cdef inline int run_path(Lane lane, Known known, Request *request) except -1:
     cdef PyObject *usage = lane.usage
     cdef size_t before = lane.size
     cdef bint hidden = usage != NULL and not known.writes and not known.keyless and type(<object>usage) is MODIFICATION
+    lane.writing = known.writes
     if hidden:
         lane.usage = NULL
     cdef int outcome = (<UncheckedPath><void *>known.path)(lane, request)
@@ -97,6 +103,8 @@ cdef inline int run_path(Lane lane, Known known, Request *request) except -1:
         PyErr_Clear()
         lane.size = before
         return LEFT
+    if outcome > 0 and known.tracked and slot_get(lane.session, SESSION.tracking) != Py_None:
+        remember_read(lane, known, request)
     return outcome
 
 
@@ -114,6 +122,9 @@ include "core_parts/known.pxi"
 include "core_parts/counting.pxi"
 include "core_parts/handover.pxi"
 include "core_parts/plain_commands.pxi"
+include "core_parts/permissions.pxi"
+include "core_parts/messages.pxi"
+include "core_parts/observers.pxi"
 
 
 cdef bint is_imported(Lane lane, Known known, Request *request) except -1:
@@ -148,7 +159,9 @@ cdef class Lane(Keyspace):
         self.messages = engine.observers.messages
         self.waiting = engine.observers.waiting
         self.propagation = engine.replication.propagation
-        self.observed = PyByteArray_AS_STRING(<PyObject *>engine.observers.observed.slots)  # kept alive by the engine
+        self.watches = engine.observers.watches
+        self.observed = engine.observers.observed.counts
+        self.locked = {}
         self.known_by_command = {}
         self.learn_commands()
         self.configure()
@@ -192,17 +205,21 @@ cdef class Lane(Keyspace):
     def configure(self):
         """Copy the engine's current state and options."""
         engine = self.engine
-        self.calm = engine.readiness.calm
+        self.calm = engine.readiness.opens_lane
         self.readable_slots = engine.sharding.replica_reads.slots_for if engine.sharding.replica_reads.open else None
         self.routing = engine.sharding.routing
         self.clustered = engine.sharding.cluster is not None
         self.slow = engine.statistics.instruments.slow
         self.large_reply = engine.statistics.instruments.large_reply
-        self.attended = engine.observers.interests.any_key_observed
+        self.slot_counts = engine.statistics.slot_counts
+        self.timed = self.slow < EXACT or self.slot_counts is not None
+        self.attended = Interest.MESSAGES in engine.observers.interests
+        self.inspected = Interest.DETAILS in engine.observers.interests
         self.followed = engine.keys.services.feed.prefixes
         self.long_output = engine.statistics.instruments.long_output
         self.tracks = engine.statistics.instruments.tracks
         config = engine.config
+        self.tracked_most = config.tracking_table_max_keys
         self.hash_most = config.hash_max_listpack_entries
         self.hash_longest = config.hash_max_listpack_value
         self.list_fill = config.list_max_listpack_size
@@ -359,7 +376,7 @@ cdef class Lane(Keyspace):
 
     cpdef bint accepts(self, object session) noexcept:
         """Whether the lane can run any of this session's requests now."""
-        if slot_get(<PyObject *>session, SESSION.reader) == Py_True:
+        if slot_get(<PyObject *>session, SESSION.on_lane) == Py_True:
             return self.calm or self.readable_slots is not None
         return self.queueing(<PyObject *>session)
 
@@ -371,9 +388,9 @@ cdef class Lane(Keyspace):
         session = self.session = turn.session
         slots = None
         if not self.obeying:
-            if slot_get(session, SESSION.reader) != Py_True or Py_SIZE(slot_get(session, SESSION.waiting)):
+            if slot_get(session, SESSION.on_lane) != Py_True or Py_SIZE(slot_get(session, SESSION.waiting)):
                 return False
-            self.reads_only = not self.calm or slot_get(session, SESSION.plain) != Py_True
+            self.reads_only = not self.calm or slot_get(session, SESSION.readonly) == Py_True
             if not self.calm:
                 if self.readable_slots is not None:
                     slots = self.readable_slots(<object>session)
@@ -395,7 +412,7 @@ cdef class Lane(Keyspace):
         return (
             self.calm
             and slot_get(session, SESSION.queue) != Py_None
-            and slot_get(session, SESSION.plain_but_for_queue) == Py_True
+            and slot_get(session, SESSION.queues_on_lane) == Py_True
             and slot_get(session, SESSION.queue_broken) != Py_True
             and slot_get(session, SESSION.watch_broken) != Py_True
             and not Py_SIZE(slot_get(session, SESSION.waiting))
@@ -404,14 +421,17 @@ cdef class Lane(Keyspace):
     cdef int execute(self, Turn *turn, Request *request) except -1:
         """One request: by its path, or by the plain command."""
         cdef size_t before = self.size
+        cdef Known known = <Known>request.known
         if self.obeying:
             return self.follow(turn, request)
-        if self.reads_only:
-            if (<Known>request.known).reads and self.take(request):
-                return self.record_call(turn, request, before)
+        if (self.reads_only and not known.reads) or (
+            known.fewest <= request.count <= known.most and not is_permitted(self, turn.session, known, request)
+        ):
             return perform(self, turn, words_of(self, request))
-        if self.take(request):
+        if take_timed(self, turn, request) if self.timed else self.take(request):
             return self.record_call(turn, request, before)
+        if self.reads_only or self.slot_counts is not None:
+            return perform(self, turn, words_of(self, request))
         return call_plain(self, turn, request)
 
     cdef int follow(self, Turn *turn, Request *request) except -1:
@@ -436,16 +456,18 @@ cdef class Lane(Keyspace):
         cdef Known known = <Known>request.known
         if known.path == NULL or not known.fewest <= request.count <= known.most:
             return LEFT
-        self.writing = known.writes
-        if request.key == NULL:
+        if request.key == NULL or known.delegates:
             return run_path(self, known, request)
         if not (self.served[request.slot] or is_imported(self, known, request)):
             return LEFT
-        if known.writes and (self.attended or self.observed[request.slot]):
+        cdef bint reported = known.writes and is_reported(self, request)
+        if (reported and (known.event is None or self.inspected)) or (len(self.locked) and self.is_locked(request)):
             return LEFT
         if not (self.locate(request) if known.reads_entries else self.find(request)):
             return LEFT
-        if creates_for_outdated_replica(self, known, request) or not run_path(self, known, request):
+        if creates_for_outdated_replica(self, known, request):
+            return LEFT
+        if not (run_reported(self, known, request) if reported else run_path(self, known, request)):
             return LEFT
         if known.writes and self.followed:
             self.feed_key(request)
@@ -468,9 +490,15 @@ cdef class Lane(Keyspace):
             self.calls = 1
         if self.size - before >= self.large_reply:
             self.observer.answered(<object>turn.session, words_of(self, request), None, self.size - before)
-        return 0
+        return deliver(self, turn) if has_consequences(self) else 0
 
     # ---- functions of ``core_parts`` that other modules call
+
+    cdef bint permits(self, PyObject *session, Known known, Request *request) except -1:
+        return is_permitted(self, session, known, request)
+
+    cdef long publish(self, bytes channel, Word payload) except -1:
+        return publish(self, channel, payload)
 
     cdef inline double time(self) except -1:
         return read_clock(self)

@@ -22,6 +22,7 @@ from hiredis import Reader
 
 from ...declaration.flags import Flags
 from ...state.session import Session
+from ...state.statistics.instruments import EXACT_SECONDS
 
 cdef enum:
     MOST = 64  #: maximum words; longer requests are left to Python
@@ -32,6 +33,7 @@ cdef enum:
 
 #: Integers below this are formatted without an exponent.
 cdef double PLAIN = 1e18
+cdef double EXACT = EXACT_SECONDS
 
 cdef Py_ssize_t ASKED = slot_offset(Session, b"commands")
 
@@ -63,7 +65,7 @@ cdef class Inside:
         found.known = NULL
         if command is not None and not command.flags & (Flags.NOSCRIPT | Flags.BLOCKING):
             known = self.lane.known_of(command)
-            if (<Known>known).keyed and (<Known>known).path != NULL:
+            if ((<Known>known).keyed or (<Known>known).nests) and (<Known>known).path != NULL:
                 found.known = <PyObject *>known  # the lane keeps it
                 found.reads = not command.flags & (Flags.WRITE | Flags.MAY_REPLICATE)
         return found
@@ -103,7 +105,7 @@ cdef class Inside:
         if (self.call.stale or lane.stale) and not self.enter():
             return LEFT
         known = <Known>spelling.known
-        if lane.reads_only and not known.reads:
+        if (lane.reads_only and not known.reads) or (lane.timed and lane.slow < EXACT):
             return LEFT
         if known is not self.last:
             self.flush_count()
@@ -116,9 +118,11 @@ cdef class Inside:
         request.count = count
         request.turn = 0
         request.start = request.end = words[0].text  # propagated from its words, if at all
-        request.key = <PyObject *>key
+        request.key = <PyObject *>key if known.keyed else NULL
         request.slot = slot_of(words[1].text, words[1].size)
         if self.only_slot != ANY_SLOT and request.slot != self.only_slot:
+            return LEFT
+        if not known.fewest <= count <= known.most or not lane.permits(lane.session, known, &request):
             return LEFT
         logged = lane.logged
         lane.logged = False

@@ -35,7 +35,7 @@ cdef inline int count_lookup(Lane lane, Request *request) except -1:
     """Count a lookup without updating the key's access time."""
     if request.value != NULL:
         lane.hits += 1
-    elif lane.attended:
+    elif lane.inspected:
         return LEFT  # it may need a notification
     else:
         lane.misses += 1

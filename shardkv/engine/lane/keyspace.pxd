@@ -24,10 +24,13 @@ cdef class Keyspace(Output):
     cdef PyObject *clock
     cdef char *served
     cdef long long now
-    cdef bint attended  #: every key access must be reported
+    cdef bint attended  #: every change must be reported, for client-side caching or keyspace events
+    cdef bint inspected  #: and lookups too, in more detail than paths know
+    cdef object next_event  #: of a write that has more than its command's own
     cdef tuple followed  #: prefixes of the keys whose changes go to the change feed
     cdef bint writing  #: the current path belongs to a write command
-    cdef char *observed  #: 1 for each slot with a key that is watched or waited for
+    cdef dict observed  #: the keys that are watched or waited for
+    cdef dict locked  #: by database number and key: what only a transaction across shards may use
     cdef PyObject *accounting  #: memory accounting, NULL if off
     cdef PyObject *usage  #: LRU or LFU data, NULL if off
     cdef long long recent  #: the LRU stamp of a key that is used now; 0 under LFU
@@ -39,6 +42,7 @@ cdef class Keyspace(Output):
 
     cdef bint open(self, PyObject *db) except -1
     cdef bint make_room(self) except -1
+    cdef bint is_locked(self, Request *request) except -1
     cdef bint locate(self, Request *request) except -1
     cdef PyObject *keep_alive(self, object value) except NULL
     cdef int load(self, Request *request) except -1
@@ -74,6 +78,11 @@ cdef inline PyObject *table_at(PyObject *tables, int slot) except NULL:
     return <PyObject *>table
 
 
+cdef inline bint is_reported(Keyspace keys, Request *request) except -1:
+    """Whether a change of this key concerns other clients."""
+    return keys.attended or (len(keys.observed) and <object>request.key in keys.observed)
+
+
 cdef inline int used(Keyspace keys, Request *request) except -1:
     """Record an access."""
     if PyList_CheckExact(keys.access):
@@ -86,7 +95,7 @@ cdef inline int used(Keyspace keys, Request *request) except -1:
 
 cdef inline int miss(Keyspace keys) except -1:
     """Count a keyspace miss."""
-    if keys.attended:
+    if keys.inspected:
         return LEFT  # it may need a notification
     keys.misses += 1
     return DONE

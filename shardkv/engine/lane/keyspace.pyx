@@ -126,10 +126,14 @@ cdef class Keyspace(Output):
         """Evict keys ahead of a run when memory is near the limit. False if that is not possible."""
         if self.log_size:
             self.flush_log()
+        self.called_python = True
         (<object>self.accounting).alarm()
-        return self.engine.keys.memory.relieve() and self.engine.readiness.calm
+        return self.engine.keys.memory.relieve() and self.engine.readiness.opens_lane
 
     # ---- finding keys
+
+    cdef bint is_locked(self, Request *request) except -1:
+        return ((<object>self.db).index, <object>request.key) in self.locked
 
     cdef bint locate(self, Request *request) except -1:
         """Find the entry of a request's first key, without making an object of its value. False if it has expired."""
@@ -181,7 +185,9 @@ cdef class Keyspace(Output):
             set_key(other, key)
         if self.writing and self.followed:
             self.feed_key(other)
-        return self.served[other.slot] and not self.observed[other.slot] and self.locate(other)
+        if not self.served[other.slot] or (self.writing and is_reported(self, other)):
+            return False
+        return not (len(self.locked) and self.is_locked(other)) and self.locate(other)
 
     cdef bint seek(self, Request *other, Word *key) except -1:
         """``seek_entry`` and ``load``."""
@@ -212,6 +218,8 @@ cdef class Keyspace(Output):
         be current."""
         cdef Entry *old = request.entry
         cdef int64_t expiry = at
+        if at and self.attended:
+            self.next_event = "expire"
         if old != NULL and old.kind == kind and old.value_size == size and not at:
             memcpy(value_of(old), value, size)
             return 0
@@ -301,6 +309,8 @@ cdef class Keyspace(Output):
     cdef int expire_at(self, Request *request, long long at) except -1:
         """Set the expiry of a key that exists. This and ``persist`` invalidate ``request.entry``."""
         cdef int64_t expiry = at
+        if self.attended:
+            self.next_event = "expire"
         return self.count_expiring(request, set_expiry(<KeyTable>request.table, first_key(request), &expiry))
 
     cdef int persist(self, Request *request) except -1:

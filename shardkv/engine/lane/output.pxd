@@ -25,6 +25,7 @@ cdef class Output:
     cdef PyObject *log_db
     cdef bint logged
     cdef public bint busy  #: something was propagated, or Python has served a client
+    cdef bint called_python  #: which may have set a timer
     cdef list sinks
     cdef object propagation
 

@@ -1,87 +1,74 @@
-"""The lane's PUBLISH, if there are no pattern subscriptions and no other node needs the message."""
+"""Paths for PUBLISH, if no other node needs the message, and for subscriptions to one channel."""
 
-from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
-from libc.string cimport memcpy
 
-from ...state.session import Session
-from ...pubsub.channels import Channels
-from ...state.observers.push_messages import Messages
 from ...state.replication.propagation import Propagation
-from .borrowed cimport (
-    Py_True, PyBytes_AS_STRING, PyDict_GET_SIZE, PyDict_GetItemWithError, PyDict_Next, PyList_GET_SIZE, slot_get, slot_offset,
-)
+from ...state.session import NAME_BYTES, Session
+from .borrowed cimport Py_None, PyDict_GET_SIZE, PyList_GET_SIZE, slot_get, slot_offset, slot_set
 from .core cimport Lane
-from .output cimport LEFT, add_reply_integer, digits
-from .requests cimport Request, Word
+from .output cimport LEFT, add_reply, add_reply_bulk, add_reply_integer
+from .requests cimport Request
+from .sessions cimport add_names_bytes
 
-cdef Py_ssize_t CHANNELS = slot_offset(Messages, b"channels")
 cdef Py_ssize_t LISTENERS = slot_offset(Propagation, b"listeners")
-cdef Py_ssize_t EXACT = slot_offset(Channels, b"exact")
-cdef Py_ssize_t MATCHERS = slot_offset(Channels, b"_matchers")
-cdef Py_ssize_t OUT = slot_offset(Session, b"out")
-cdef Py_ssize_t RESP3 = slot_offset(Session, b"resp3")
-cdef Py_ssize_t ENDS = slot_offset(Session, b"close_after_reply")
-
-
-cdef inline char *write(char *at, Word *text) noexcept:
-    """Writes a bulk string and returns the position after it."""
-    at[0] = c"$"
-    at = digits(at + 1, text.size)
-    memcpy(at, b"\r\n", 2)
-    memcpy(at + 2, text.text, text.size)
-    at += 2 + text.size
-    memcpy(at, b"\r\n", 2)
-    return at + 2
-
-
-cdef object message(Word *channel, Word *text, bint resp3):
-    """Encode a message."""
-    cdef bytes data = PyBytes_FromStringAndSize(NULL, channel.size + text.size + 80)
-    cdef char *start = PyBytes_AS_STRING(<PyObject *>data)
-    cdef char *at
-    memcpy(start, b">3\r\n$7\r\nmessage\r\n" if resp3 else b"*3\r\n$7\r\nmessage\r\n", 17)
-    at = write(write(start + 17, channel), text)
-    return data[: at - start]
+cdef Py_ssize_t CHANNELS = slot_offset(Session, b"channels"), PATTERNS = slot_offset(Session, b"patterns")
+cdef Py_ssize_t SHARD_CHANNELS = slot_offset(Session, b"shard_channels"), USER = slot_offset(Session, b"user")
+cdef Py_ssize_t SUBSCRIBED_BYTES = slot_offset(Session, b"subscribed_bytes"), TRACKING = slot_offset(Session, b"tracking")
+cdef Py_ssize_t RESTRICTED = slot_offset(Session, b"restricted"), PLAIN = slot_offset(Session, b"plain")
+cdef long NAME = NAME_BYTES
 
 
 cdef int publish(Lane lane, Request *request) except -1:
-    cdef PyObject *channels = slot_get(<PyObject *>lane.messages, CHANNELS)
-    cdef PyObject *exact = slot_get(channels, EXACT)
-    cdef PyObject *sessions = NULL
-    cdef PyObject *session
-    cdef PyObject *nothing
-    cdef Py_ssize_t place = 0
-    cdef bint resp3
-    if lane.clustered or PyDict_GET_SIZE(slot_get(channels, MATCHERS)):
+    if lane.clustered or PyList_GET_SIZE(slot_get(<PyObject *>lane.propagation, LISTENERS)):
         return LEFT
-    if PyList_GET_SIZE(slot_get(<PyObject *>lane.propagation, LISTENERS)):
+    return add_reply_integer(lane, lane.publish(request.word[1].text[: request.word[1].size], request.word[2]))
+
+
+cdef int subscribe(Lane lane, Request *request) except -1:
+    if request.count != 2 or lane.clustered:
         return LEFT
-    if PyDict_GET_SIZE(exact):
-        name = PyBytes_FromStringAndSize(request.word[1].text, request.word[1].size)
-        sessions = PyDict_GetItemWithError(exact, <PyObject *>name)
-    if sessions == NULL:
-        return add_reply_integer(lane, 0)
-    if PyDict_GetItemWithError(sessions, lane.session) != NULL:
-        return LEFT  # its own message comes after the reply
-    old = new = None
-    wake = lane.engine.world.wake
-    while PyDict_Next(sessions, &place, &session, &nothing):
-        if slot_get(session, ENDS) == Py_True:
-            continue
-        resp3 = slot_get(session, RESP3) == Py_True
-        data = new if resp3 else old
-        if data is None:
-            data = message(&request.word[1], &request.word[2], resp3)
-            if resp3:
-                new = data
-            else:
-                old = data
-        (<list>slot_get(session, OUT)).append(data)
-        wake(<object>session)
-    return add_reply_integer(lane, PyDict_GET_SIZE(sessions))
+    cdef bytes name = request.word[1].text[: request.word[1].size]
+    cdef dict own = <dict>slot_get(lane.session, CHANNELS), subscribers = lane.messages.channels.exact
+    if name not in own:
+        own[name] = None
+        (<dict>subscribers.setdefault(name, {}))[<object>lane.session] = None
+        add_names_bytes(lane, lane.session, SUBSCRIBED_BYTES, NAME + len(name))
+    return confirm(lane, request, b"subscribe", 9)
+
+
+cdef int unsubscribe(Lane lane, Request *request) except -1:
+    if request.count != 2 or lane.clustered:
+        return LEFT
+    cdef bytes name = request.word[1].text[: request.word[1].size]
+    cdef dict own = <dict>slot_get(lane.session, CHANNELS), subscribers = lane.messages.channels.exact, sessions
+    if name in own:
+        del own[name]
+        sessions = subscribers[name]
+        del sessions[<object>lane.session]
+        if not sessions:
+            del subscribers[name]
+        add_names_bytes(lane, lane.session, SUBSCRIBED_BYTES, -NAME - len(name))
+    return confirm(lane, request, b"unsubscribe", 11)
+
+
+cdef int confirm(Lane lane, Request *request, const char *verb, size_t size) except -1:
+    """Reply with the number of subscriptions, after the part of ``Session.refresh`` that depends on it."""
+    cdef PyObject *session = lane.session
+    cdef Py_ssize_t count = PyDict_GET_SIZE(slot_get(session, CHANNELS)) + PyDict_GET_SIZE(slot_get(session, PATTERNS))
+    cdef bint restricted = not lane.resp3 and (count or PyDict_GET_SIZE(slot_get(session, SHARD_CHANNELS)))
+    if not restricted and slot_get(session, USER) != Py_None:
+        restricted = not (<object>slot_get(session, USER)).unrestricted
+    slot_set(session, RESTRICTED, restricted)
+    slot_set(session, PLAIN, not restricted and slot_get(session, TRACKING) == Py_None)
+    add_reply(lane, b">3\r\n" if lane.resp3 else b"*3\r\n", 4)
+    add_reply_bulk(lane, verb, size)
+    add_reply_bulk(lane, request.word[1].text, request.word[1].size)
+    return add_reply_integer(lane, count)
 
 
 def install(Lane lane):
-    """Register the path."""
+    """Register the paths."""
     lane.add_path("publish", publish)
+    lane.known_of(lane.engine.commands.names.table["publish"]).nests = True
+    lane.add_path("subscribe", subscribe)
+    lane.add_path("unsubscribe", unsubscribe)

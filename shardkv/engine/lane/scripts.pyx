@@ -61,6 +61,7 @@ cdef Py_ssize_t INDEX = slot_offset(Database, b"index")
 cdef Py_ssize_t DB = slot_offset(Call, b"db"), EFFECTS = slot_offset(Call, b"effects")
 cdef Py_ssize_t SCRIPT_RESP3 = slot_offset(Call, b"script_resp3"), SESSION = slot_offset(Call, b"session")
 cdef Py_ssize_t SCRIPT_DEBUG = slot_offset(Session, b"script_debug"), KEPT = slot_offset(Script, b"kept")
+cdef Py_ssize_t RESTRICTED = slot_offset(Session, b"restricted")
 cdef Py_ssize_t[14] RUNNING_FIELDS = [slot_offset(Running, name.encode()) for name in Running.__slots__]
 
 
@@ -159,7 +160,7 @@ cdef tuple results_above(lua_State *L, int base):
 
 @cython.final
 cdef class Launcher:
-    """The function of one script command, for plain sessions on a calm node. Errors are left to ``plain``."""
+    """The function of one script command, for sessions of the lane on a calm node. Errors are left to ``plain``."""
 
     cdef Lane lane
     cdef Source source
@@ -265,8 +266,9 @@ cdef class Launcher:
         cdef int i, flags = declared, slot = ANY_SLOT
         if self.lane.clustered and launch.keys:
             slot = slot_of(launch.words[0].text, launch.words[0].size)
-        cdef bint read_only = self.read_only or flags & NO_WRITES != 0, free = not self.lane.routing
-        cdef bint anywhere = free or flags & CROSSES_SLOTS != 0, direct = anywhere or slot != ANY_SLOT
+        cdef bint read_only = self.read_only or flags & NO_WRITES != 0
+        cdef bint free = not self.lane.routing and not field(session, RESTRICTED)
+        cdef bint anywhere = not self.lane.routing or flags & CROSSES_SLOTS != 0, direct = anywhere or slot != ANY_SLOT
         run = PyType_GenericAlloc(<PyTypeObject *>(FUNCTION_RUN if self.source == BY_NAME else SCRIPT_RUN), 0)
         cdef tuple fields = (  # in the order of their declaration
             name, words, session, self.stopwatch(), declared, read_only, free, direct, False,

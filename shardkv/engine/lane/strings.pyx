@@ -108,7 +108,7 @@ cdef int mget(Lane lane, Request *request) except -1:
             if not lane.seek_entry(&others[i], &request.word[i + 1]):
                 return LEFT
         for i in range(count):
-            fine = fine and is_small(&others[i]) and not (others[i].value == NULL and lane.attended)
+            fine = fine and is_small(&others[i]) and not (others[i].value == NULL and lane.inspected)
         if not fine:
             return LEFT
         add_reply_number(lane, c"*", count)

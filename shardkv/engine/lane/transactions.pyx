@@ -1,23 +1,62 @@
-"""Transactions on the lane: MULTI, and what is queued until EXEC."""
+"""Transactions on the lane: WATCH, MULTI, what is queued, and EXEC."""
 
+cimport cython
 from cpython.object cimport PyObject
 
-from ...state.session import Session
+from ...state.session import NAME_BYTES, Session
+from ...resp.replies import Encoded
 from ...commands import TABLE
 from ...keyspace.database import Database
-from .borrowed cimport Py_None, PyByteArray_AS_STRING, slot_get, slot_offset, slot_set
+from .borrowed cimport Py_None, Py_True, PyByteArray_AS_STRING, slot_get, slot_int, slot_offset, slot_set
 from .core cimport Known, Lane
+from .inside cimport Inside
 from .output cimport LEFT, add_reply
 from .requests cimport Request, Turn
+from .sessions cimport add_names_bytes
 
 cdef Py_ssize_t DB = slot_offset(Session, b"db")
 cdef Py_ssize_t SERVED = slot_offset(Database, b"served")
 cdef Py_ssize_t QUEUE = slot_offset(Session, b"queue")
 cdef Py_ssize_t PLAIN = slot_offset(Session, b"plain")
-cdef Py_ssize_t READER = slot_offset(Session, b"reader")
+cdef Py_ssize_t ON_LANE = slot_offset(Session, b"on_lane")
+cdef Py_ssize_t RESTRICTED = slot_offset(Session, b"restricted"), TRACKING = slot_offset(Session, b"tracking")
+cdef Py_ssize_t QUEUE_BYTES = slot_offset(Session, b"queue_bytes")
+cdef Py_ssize_t WATCHING = slot_offset(Session, b"watching"), WATCHED_BYTES = slot_offset(Session, b"watched_bytes")
+cdef Py_ssize_t INDEX = slot_offset(Database, b"index"), EXPIRING = slot_offset(Database, b"expiring")
 cdef Py_ssize_t LAST_COMMAND = slot_offset(Session, b"last_command")
 
-cdef object EXEC = TABLE["exec"]
+cdef object EXEC = TABLE["exec"], ENCODED = Encoded
+cdef long NAME = NAME_BYTES
+
+
+cdef int watch(Lane lane, Request *request) except -1:
+    """``Watches.add`` for one key, which has not expired."""
+    cdef dict watching = <dict>slot_get(lane.session, WATCHING)
+    if request.count != 2 or lane.routing or not lane.engine.observers.observed.declared:
+        return LEFT
+    key = <object>request.key
+    place = (<object>slot_get(lane.db, INDEX), key)
+    if place not in watching:
+        watching[place] = False
+        (<dict>(<dict>lane.watches._by_key).setdefault(place, {}))[<object>lane.session] = None
+        lane.observed[key] = lane.observed.get(key, 0) + 1
+        add_names_bytes(lane, lane.session, WATCHED_BYTES, NAME + request.word[1].size)
+    return add_reply(lane, b"+OK\r\n", 5)
+
+
+cdef int remove_watches(Lane lane, PyObject *session) except -1:
+    """``Watches.remove``."""
+    cdef dict watching = <dict>slot_get(session, WATCHING), by_key = lane.watches._by_key, sessions
+    for place in watching:
+        sessions = by_key[place]
+        del sessions[<object>session]
+        if not sessions:
+            del by_key[place]
+        key = (<tuple>place)[1]
+        if left := lane.observed.pop(key) - 1:
+            lane.observed[key] = left
+    watching.clear()
+    return add_names_bytes(lane, session, WATCHED_BYTES, -slot_int(session, WATCHED_BYTES))
 
 
 cdef int multi(Lane lane, Request *request) except -1:
@@ -26,7 +65,7 @@ cdef int multi(Lane lane, Request *request) except -1:
         return LEFT
     slot_set(lane.session, QUEUE, [])
     slot_set(lane.session, PLAIN, False)
-    slot_set(lane.session, READER, False)
+    slot_set(lane.session, ON_LANE, False)
     lane.stale = True
     return add_reply(lane, b"+OK\r\n", 5)
 
@@ -41,13 +80,15 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
     if not lane.engine.readiness.calm:  # ``lane.calm`` stays set while maxmemory is exceeded
         return lane.perform(turn, words)
     lane.served = PyByteArray_AS_STRING(slot_get(slot_get(turn.session, DB), SERVED))
-    if known.queueable and known.fewest <= request.count <= known.most and lane.served_here(request, known, words):
+    if not known.fewest <= request.count <= known.most or not lane.permits(turn.session, known, request):
+        return lane.perform(turn, words)
+    if known.queueable and lane.served_here(request, known, words):
         (<list>slot_get(turn.session, QUEUE)).append((known.command, words))
         for i in range(request.count):
             lane.queued += request.word[i].size
         slot_set(turn.session, LAST_COMMAND, known.name)
         return add_reply(lane, b"+QUEUED\r\n", 9)
-    if known.command is EXEC and request.count == 1 and not lane.routing:
+    if known.command is EXEC and not lane.routing:
         lane.queued = 0  # it is not kept
         lane.ended = <object>slot_get(turn.session, QUEUE)
         try:
@@ -57,7 +98,52 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
     return lane.perform(turn, words)
 
 
+@cython.final
+cdef class Executor:
+    """The function of EXEC: ``Transactions.execute`` for a transaction that ``queue_up`` has found intact."""
+
+    cdef Lane lane
+    cdef Inside inside
+    cdef object plain, transactions
+
+    def __init__(self, Lane lane, plain):
+        self.lane, self.inside, self.plain = lane, Inside(lane), plain
+        self.transactions = lane.engine.clients.transactions
+
+    def run(self, ctx, words):
+        cdef object client = ctx.session, queue = self.lane.ended
+        cdef PyObject *session = <PyObject *>client
+        if queue is None:
+            return self.plain(ctx, words)
+        if <dict>slot_get(session, WATCHING):
+            if self.may_have_expired(session) and self.transactions.is_watch_broken(client):
+                return self.plain(ctx, words)
+            remove_watches(self.lane, session)
+        slot_set(session, QUEUE, None)
+        slot_set(session, QUEUE_BYTES, 0)
+        slot_set(session, ON_LANE, True)
+        slot_set(session, PLAIN, slot_get(session, RESTRICTED) != Py_True and slot_get(session, TRACKING) == Py_None)
+        cdef list replies = self.inside.execute(client, queue, self.transactions.run_queued)
+        cdef bytes joined = b"".join(replies)
+        if len(joined) >= self.lane.large_reply:
+            return list(map(ENCODED, replies))  # COMMANDLOG measures each reply
+        return ENCODED(b"*%d\r\n%b" % (len(replies), joined))
+
+    cdef bint may_have_expired(self, PyObject *session) except -1:
+        """Whether a watched key may have an expiry time."""
+        cdef PyObject *db = slot_get(session, DB)
+        if slot_int(db, EXPIRING):
+            return True
+        for place in <dict>slot_get(session, WATCHING):
+            if (<tuple>place)[0] != <object>slot_get(db, INDEX):
+                return True
+        return False
+
+
 def install(Lane lane):
     """Register the transaction paths."""
+    cdef Known known = lane.known_of(EXEC)
+    known.run = Executor(lane, known.run).run
+    lane.add_entry_path("watch", watch)
     lane.add_path("multi", multi)
     lane.queue_up = queue_up

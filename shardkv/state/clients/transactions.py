@@ -68,7 +68,9 @@ class Transactions:
     def enqueue(self, session: Session, requests: list[list[bytes]], at: int) -> int:
         """On a calm node, queue requests from index ``at`` that need no gates. Returns the next index."""
         queue = session.queue
-        if queue is None or session.queue_broken or session.watch_broken or not session.plain_but_for_queue:
+        if queue is None or session.queue_broken or session.watch_broken:
+            return at
+        if session.restricted or not session.queues_on_lane:
             return at
         look_up, routes = self._commands.look_up, self._commands.routes if self._sharding.routing else None
         start, size = at, 0
@@ -106,16 +108,16 @@ class Transactions:
         if self._inside is None:
             self._inside = self._commands.nested_calls()
         if self._inside is not None:
-            replies = self._inside.execute(session, queue, self._run_queued)
+            replies = self._inside.execute(session, queue, self.run_queued)
         else:
-            replies = [self._run_queued(session, command, words) for command, words in queue]
+            replies = [self.run_queued(session, command, words) for command, words in queue]
         if session.is_primary:  # only errors matter: they show that the data have diverged
             return [ReplyError(reply[1:-2].decode(errors="replace")) for reply in replies if reply.startswith(b"-")]
         if sum(map(len, replies)) >= self._instruments.large_reply:
             return list(map(Encoded, replies))  # COMMANDLOG measures each reply
         return Encoded(b"*%d\r\n%b" % (len(replies), b"".join(replies)))
 
-    def _run_queued(self, session: Session, command: Command, words: list[bytes]) -> bytes:
+    def run_queued(self, session: Session, command: Command, words: list[bytes]) -> bytes:
         """Run one queued command if it is still permitted. Returns its reply in the client's current protocol."""
         reply = self._access.refuse_queued(session, command, words) or self._commands.call_inside(command, words)
         return encode(reply, session.resp3)

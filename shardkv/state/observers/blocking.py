@@ -26,8 +26,7 @@ from ..session import Blocked, Session
 from ..sharding.sharding import Sharding, may_forward
 from ..statistics.statistics import Statistics
 from ..world import World
-from .interests import Interest, Interests
-from .observed_slots import ObservedSlots
+from .observed_keys import ObservedKeys
 from .push_messages import Messages
 
 if TYPE_CHECKING:
@@ -50,7 +49,6 @@ class Waiting:
         "_by_key",
         "_call",
         "_deadlines",
-        "_interests",
         "_messages",
         "_observed",
         "_propagation",
@@ -72,8 +70,7 @@ class Waiting:
         time: BatchTime,
         sharding: Sharding,
         propagation: Propagation,
-        interests: Interests,
-        observed: ObservedSlots,
+        observed: ObservedKeys,
         messages: Messages,
         statistics: Statistics,
         access: Access,
@@ -84,7 +81,6 @@ class Waiting:
         self._time = time
         self._sharding = sharding
         self._propagation = propagation
-        self._interests = interests
         self._observed = observed
         self._messages = messages
         self._statistics = statistics
@@ -122,8 +118,6 @@ class Waiting:
         for key in blocked.keys:
             self._by_key.setdefault((blocked.db.index, key), {})[session] = None
             self._observed.add(key)
-        if blocked.keys:
-            self._interests.declare(Interest.BLOCKED_CLIENTS, bool(self._by_key))
 
     def _plan(self, session: Session, blocked: Blocked) -> None:
         """Schedule the timeout or the next retry."""
@@ -153,8 +147,6 @@ class Waiting:
                 del self._by_key[place]
         session.blocked = None
         session.refresh()
-        if blocked.keys and not self._by_key:
-            self._interests.declare(Interest.BLOCKED_CLIENTS, bool(self._by_key))
 
     def end(self, session: Session, reply: Any, *, rejected: bool = False) -> None:
         """Unblock a client with a reply, and resume its waiting requests. ``rejected``: it counts as not called."""

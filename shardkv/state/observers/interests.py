@@ -11,9 +11,9 @@ from ..readiness import Readiness
 class Interest(IntEnum):
     """A reason to report changes of keys."""
 
-    WATCHES = auto()
-    BLOCKED_CLIENTS = auto()
+    OBSERVED_KEYS = auto()  #: WATCH or blocked clients
     MESSAGES = auto()  #: client-side caching or keyspace events
+    DETAILS = auto()  #: events for misses, new and overwritten keys or hash fields, which only plain commands publish
     SERVICES = auto()
     ACCOUNTING = auto()
     MIGRATION = auto()  #: slots are being sent to another node
@@ -22,14 +22,16 @@ class Interest(IntEnum):
 class Interests:
     """Each part declares its own interest."""
 
-    __slots__ = ("_databases", "_declared", "_readiness", "any_key_observed", "attentive")
+    __slots__ = ("_databases", "_declared", "_readiness", "attentive")
 
     def __init__(self, readiness: Readiness, databases: Databases) -> None:
         self._readiness = readiness
         self._databases = databases
         self._declared: set[Interest] = set()
         self.attentive = False  #: there is an interest
-        self.any_key_observed = False  #: there is one that is not limited to known slots or prefixes
+
+    def __contains__(self, interest: Interest) -> bool:
+        return interest in self._declared
 
     def declare(self, interest: Interest, applies: bool) -> None:
         """Add an interest if it applies, and remove it otherwise."""
@@ -37,6 +39,6 @@ class Interests:
         if applies != (interest in declared):
             declared ^= {interest}
             self.attentive = bool(declared)
-            self.any_key_observed = Interest.MESSAGES in declared
             self._databases.attend(bool(declared - {Interest.ACCOUNTING}))
-            self._readiness.update_lane()
+            if interest is not Interest.OBSERVED_KEYS:
+                self._readiness.update_lane()

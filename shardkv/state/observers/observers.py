@@ -10,7 +10,7 @@ from ..call import Call
 from .blocking import Waiting
 from .interests import Interest, Interests
 from .monitors import Monitors
-from .observed_slots import ObservedSlots
+from .observed_keys import ObservedKeys
 from .push_messages import Messages
 from .watch import Watches
 
@@ -22,7 +22,7 @@ class Observers:
         self,
         call: Call,
         interests: Interests,
-        observed: ObservedSlots,
+        observed: ObservedKeys,
         messages: Messages,
         monitors: Monitors,
         watches: Watches,
@@ -52,9 +52,10 @@ class Observers:
             database.usage.used(key_slot(key), key)
         if self.migration is not None:
             self.migration(database, key)
-        self.watches.touched(database, key)
-        if self.waiting and wakes:
-            self.waiting.touched(database, key)
+        if key in self.observed.counts:
+            self.watches.touched(database, key)
+            if wakes:
+                self.waiting.touched(database, key)
         if self.messages.tracking:
             self.messages.changed(key)
         if event is not None:

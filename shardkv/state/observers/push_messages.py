@@ -71,6 +71,7 @@ class Messages:
         """Call after ``notify-keyspace-events`` or a client's tracking has changed."""
         self.wanted = wanted(self._config.notify_keyspace_events)
         self._interests.declare(Interest.MESSAGES, bool(self.tracking) or self.wanted is not None)
+        self._interests.declare(Interest.DETAILS, self.wanted is not None and self.wanted.detailed)
 
     def leave(self, session: Session) -> None:
         """Remove a client's subscriptions and tracking."""

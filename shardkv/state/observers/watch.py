@@ -7,17 +7,15 @@ from collections.abc import Iterable
 from ...keyspace.database import Database
 from ...keyspace.slots import key_slot
 from ..session import NAME_BYTES, Session
-from .interests import Interest, Interests
-from .observed_slots import ObservedSlots
+from .observed_keys import ObservedKeys
 
 
 class Watches:
     """The watching sessions by database and key. ``Session.watching`` is the reverse index."""
 
-    __slots__ = ("_by_key", "_interests", "_observed")
+    __slots__ = ("_by_key", "_observed")
 
-    def __init__(self, interests: Interests, observed: ObservedSlots) -> None:
-        self._interests = interests
+    def __init__(self, observed: ObservedKeys) -> None:
         self._observed = observed
         self._by_key: dict[tuple[int, bytes], dict[Session, None]] = {}
 
@@ -34,7 +32,6 @@ class Watches:
                 session.watched_bytes += NAME_BYTES + len(key)
                 self._by_key.setdefault(place, {})[session] = None
                 self._observed.add(key)
-        self._interests.declare(Interest.WATCHES, bool(self._by_key))
 
     def remove(self, session: Session) -> None:
         """Remove all watches of a session."""
@@ -47,7 +44,6 @@ class Watches:
         session.watching.clear()
         session.watched_bytes = 0
         session.watch_broken = False
-        self._interests.declare(Interest.WATCHES, bool(self._by_key))
 
     def touched(self, database: Database, key: bytes) -> None:
         """A key was changed."""

@@ -233,9 +233,9 @@ class Scripts:
             run.slot = key_slot(run.words[3])
         if sandbox.limit != self._config.lua_memory_limit:
             sandbox.set_limit(self._config.lua_memory_limit)
-        calm = session.plain and self._readiness.calm
-        run.free = calm and not self._sharding.routing
-        run.direct = run.free or (calm and bool(run.flags & _ANY_SLOT))
+        calm = session.on_lane and not session.readonly and self._readiness.calm
+        run.free = calm and not self._sharding.routing and not session.restricted
+        run.direct = calm and (not self._sharding.routing or bool(run.flags & _ANY_SLOT))
         run.starved = self._memory.starved and not session.is_primary and not run.flags & ScriptFlags.ALLOW_OOM
         ctx.effects = []
         self._calls.begin(run, sandbox)

@@ -48,7 +48,7 @@ class ReplicaReads:
 
     def slots_for(self, session: Session) -> bytearray | None:
         """The slots that a session may read without the gates (1 by slot), or None."""
-        if not self.open or not session.reader:
+        if not self.open or not session.on_lane:
             return None
         if self.clustered:
             return self._shard if session.readonly else None

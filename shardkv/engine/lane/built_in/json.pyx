@@ -179,7 +179,7 @@ cdef list matches_at_keys(Lane lane, Request *request, Request *others, int coun
         if i and (not lane.seek(&others[i], &request.word[i + 1]) or (lane.clustered and others[i].slot != request.slot)):
             return None
         text = match_text(&others[i], location)
-        if text is None and (others[i].value != NULL or lane.attended):
+        if text is None and (others[i].value != NULL or lane.inspected):
             return None
         texts.append(text)
     return texts

@@ -78,3 +78,20 @@ cdef inline int restart_clocks(Lane lane) except -1:
     lane.stamped = True
     lane.engine_now = lane.engine.time.now
     return 0
+
+
+cdef int take_timed(Lane lane, Turn *turn, Request *request) except -1:
+    """``Lane.take`` for a slow log with a low threshold, and for the statistics by slot."""
+    cdef Known known = <Known>request.known
+    cdef size_t before = lane.size
+    if lane.slot_counts is not None and request.key == NULL and not known.keyless:
+        return LEFT  # its slot is not known here
+    cdef double started = read_clock(lane)
+    if not lane.take(request):
+        return LEFT
+    cdef double seconds = read_clock(lane) - started
+    if seconds >= lane.slow:
+        lane.observer.took(<object>turn.session, known.command, words_of(lane, request), seconds)
+    if lane.slot_counts is not None and request.key != NULL:
+        lane.slot_counts.stats.add(request.slot, seconds, request.end - request.start, lane.size - before)
+    return DONE

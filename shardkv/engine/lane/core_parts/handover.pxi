@@ -45,7 +45,7 @@ cdef int leave(Lane lane, Turn *turn, const char *start) except -1:
     spill(lane, turn)
     close_run(lane)
     turn.over = True
-    lane.stale = lane.busy = True
+    lane.stale = lane.busy = lane.called_python = True
     if lane.obeying:
         lane.left = start
         return restart_clocks(lane)

@@ -17,6 +17,11 @@ cdef class Known:
         self.keyed = command.simple_range and command.first == 1
         self.single = self.keyed and command.last == 1
         self.reads = self.keyed and command.flags & (Flags.READONLY | Flags.MAY_REPLICATE) == Flags.READONLY
+        if command.simple_range:
+            self.first, self.last, self.step = command.first, command.last, command.step
+        self.event = None if command.module else EVENTS.get(command.name)
+        self.tracked = not self.keyless and Flags.READONLY in command.flags and command.group != "scripting"
+        self.for_subscribers = command.name in SUBSCRIBER_COMMANDS and command.name != "ping"  # its reply differs
         self.path = NULL
 
 
@@ -24,6 +29,7 @@ class Nothing:
     """A placeholder for commands that are not in the lane's name table."""
 
     name = "NULL"
+    module = ""
     run = None
     fewest = most = 1 << 62
     first = last = 0

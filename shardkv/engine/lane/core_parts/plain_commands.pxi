@@ -20,12 +20,14 @@ cdef int call_plain(Lane lane, Turn *turn, Request *request) except -1:
     if known.fewest == NEVER or request.count > known.most:  # COMMAND is a container, too
         command = subcommand_of(known, words) or lane.look_up(words)
         known = None if command is None else lane.known_of(command)
-        # A command with an unusual name (rename-command) comes this way too, without the key that its path needs.
-        has_path = known is not None and known.path != NULL and not known.keyed
-        if has_path and known.fewest <= request.count <= known.most:
-            request.known = <PyObject *>known  # the path of a subcommand looks up its key itself
-            if run_path(lane, known, request):
-                return lane.record_call(turn, request, before)
+        if known is not None and known.fewest <= request.count <= known.most:
+            if not is_permitted(lane, turn.session, known, request):
+                return perform(lane, turn, words)
+            # A command with an unusual name (rename-command) comes this way too, without the key that its path needs.
+            if known.path != NULL and not known.keyed:
+                request.known = <PyObject *>known  # the path of a subcommand looks up its key itself
+                if run_path(lane, known, request):
+                    return lane.record_call(turn, request, before)
     if known is None or not known.fewest <= request.count <= known.most or not served_here(lane, request, known, words):
         return perform(lane, turn, words)
     return invoke(lane, turn, known, words)
@@ -35,9 +37,12 @@ cdef int perform(Lane lane, Turn *turn, list words) except -1:
     """Run a request through the gates."""
     hand_over(lane, turn)
     spill(lane, turn)
-    lane.stale = lane.busy = True
+    lane.stale = lane.busy = lane.called_python = True
     close_run(lane)
-    lane.engine.perform(<object>turn.session, words)
+    if lane.slot_counts is None:
+        lane.engine.perform(<object>turn.session, words)
+    else:
+        lane.slot_counts.measure(lane.engine.perform, <object>turn.session, words)
     return restart_clocks(lane)
 
 
@@ -67,7 +72,7 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
         slot_set(session, SESSION.last_seen, lane.engine_now)  # statistics are booked when a script could see them
     else:
         hand_over(lane, turn)
-    lane.stale = True
+    lane.stale = lane.called_python = True
     db = slot_get(session, SESSION.db)
     slot_set(context, CONTEXT.session, <object>session)
     slot_set(context, CONTEXT.db, <object>db)
@@ -115,6 +120,8 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
         close_run(lane)
         if seconds >= lane.slow and (<object>session).blocked is None and not lane.replaying:
             lane.observer.took(<object>session, known.command, words, seconds)
+    if known.tracked and slot_get(session, SESSION.tracking) != Py_None:
+        lane.messages.remember_read(<object>session, known.command, words)
     changes = slot_get(context, CONTEXT.dirty)
     if changes != <PyObject *>ZERO or (PyList_GET_SIZE(<PyObject *>lane.sinks) and lane.propagation.pending):
         if PyList_GET_SIZE(<PyObject *>lane.sinks):
@@ -169,6 +176,8 @@ cdef int write_reply(Lane lane, object reply) except -1:
         return add_reply_nil(lane)
     if reply is OK:
         return add_reply(lane, b"+OK\r\n", 5)
+    if type(reply) is ENCODED:
+        return add_reply(lane, PyBytes_AS_STRING(<PyObject *>reply), PyBytes_GET_SIZE(<PyObject *>reply))
     if type(reply) is list:
         count = PyList_GET_SIZE(<PyObject *>reply)
         add_reply_number(lane, c"*", count)

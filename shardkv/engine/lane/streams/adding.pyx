@@ -294,7 +294,8 @@ cdef int xadd(Lane lane, Request *request) except -1:
         add_collection(lane, request, made)
     append(lane, held, id, &request.word[at], count - at)
     if threshold and needs_trimming(held, most, roughly):
-        (<object>held).trim_length(most, approximately=roughly, limit=limit_of(lane.engine.config) if roughly else 0)
+        if (<object>held).trim_length(most, approximately=roughly, limit=limit_of(lane.engine.config) if roughly else 0):
+            lane.next_event = "xtrim"
     used(lane, request)
     lane.add_dirty(1)
     at = write_id(text, id) - text

@@ -1,0 +1,83 @@
+# Reports what paths read and change to watches, blocked clients and client-side caches; part of core.pyx.
+
+cdef Py_ssize_t READERS = slot_offset(InvalidationTable, b"_readers"), ITEMS = slot_offset(InvalidationTable, b"items")
+cdef Py_ssize_t PREFIXES = slot_offset(InvalidationTable, b"_prefixes")
+cdef Py_ssize_t BROADCAST = slot_offset(Tracking, b"broadcast"), OPTIN = slot_offset(Tracking, b"optin")
+
+
+cdef int remember_read(Lane lane, Known known, Request *request) except -1:
+    """``Messages.remember_read``. A client of the lane has no CLIENT CACHING in effect."""
+    cdef PyObject *tracking = slot_get(lane.session, SESSION.tracking)
+    cdef PyObject *table = slot_get(<PyObject *>lane.messages, MESSAGES.tracking)
+    if slot_get(tracking, BROADCAST) == Py_True or slot_get(tracking, OPTIN) == Py_True:
+        return 0
+    slot_set(<PyObject *>lane.context, CONTEXT.client, <object>lane.session)
+    if not known.single or request.key == NULL:
+        lane.messages.remember_read(<object>lane.session, known.command, words_of(lane, request))
+        return 0
+    readers, client = <object>slot_get(table, READERS), <object>slot_get(lane.session, SESSION.id)
+    cdef PyObject *held = PyDict_GetItemWithError(<PyObject *>readers, request.key)
+    if held == NULL:
+        readers[<object>request.key] = client
+    elif PyLong_CheckExact(held):
+        if <object>held == client:
+            return 0
+        readers[<object>request.key] = {<object>held: None, client: None}
+    elif client in <dict>held:
+        return 0
+    else:
+        (<dict>held)[client] = None
+    slot_add(table, ITEMS, 1)
+    if 0 < lane.tracked_most < PyDict_GET_SIZE(<PyObject *>readers):
+        lane.messages.bound_tracking()
+    return 0
+
+
+cdef int run_reported(Lane lane, Known known, Request *request) except -1:
+    """Run a write path, then do what ``Observers.attend`` does for other clients; see ``events.py``."""
+    cdef long long dirty = slot_int(lane.db, DIRTY)
+    lane.next_event = None
+    if not run_path(lane, known, request):
+        return LEFT
+    if known.event is False or slot_int(lane.db, DIRTY) == dirty:
+        return DONE
+    cdef bytes key = <bytes>request.key
+    cdef PyObject *table = slot_get(<PyObject *>lane.messages, MESSAGES.tracking)
+    if key in lane.observed:
+        lane.watches.touched(<object>lane.db, key)
+        lane.waiting.touched(<object>lane.db, key)
+    if not lane.attended:
+        return DONE
+    if PyDict_GET_SIZE(slot_get(table, PREFIXES)) or PyDict_GetItemWithError(slot_get(table, READERS), request.key):
+        slot_set(<PyObject *>lane.context, CONTEXT.client, <object>lane.session)
+        lane.messages.changed(key)
+    if slot_get(<PyObject *>lane.messages, MESSAGES.wanted) == Py_None:
+        return DONE
+    notice(lane, key, known.event)
+    if lane.next_event is not None and lane.next_event != known.event:
+        notice(lane, key, lane.next_event)
+    lane.locate(request)
+    if request.value == NULL and known.event != "del":
+        notice(lane, key, "del")
+    return DONE
+
+
+cdef inline bint has_consequences(Lane lane) noexcept:
+    return (
+        PyDict_GET_SIZE(slot_get(<PyObject *>lane.waiting, READY))
+        or slot_get(<PyObject *>lane.messages, MESSAGES.held) != Py_None
+    )
+
+
+cdef int deliver(Lane lane, Turn *turn) except -1:
+    """After a path's reply: serve the clients that it has unblocked, and send the client its own messages."""
+    hand_over(lane, turn)
+    close_run(lane)
+    if PyDict_GET_SIZE(slot_get(<PyObject *>lane.waiting, READY)):
+        lane.stale = lane.busy = lane.called_python = True
+        slot_set(<PyObject *>lane.context, CONTEXT.client, <object>turn.session)
+        lane.waiting.serve()
+    if slot_get(<PyObject *>lane.messages, MESSAGES.held) != Py_None:
+        spill(lane, turn)
+        lane.messages.replied()
+    return restart_clocks(lane)

@@ -1,0 +1,47 @@
+"""The keyspace events of the lane's write paths.
+
+The lane reports a change for a path that is listed here, if the dirty count has grown: the event, then a second one
+that the path has set (``next_event``), then ``del`` if the key is gone. Other writes are left to their plain commands
+while a key concerns other clients.
+"""
+
+from __future__ import annotations
+
+from typing import Final, Literal
+
+_COMMANDS: Final = {
+    "append": "append",
+    "del": "del unlink delex",
+    "expire": "expire pexpire",
+    "hdel": "hdel",
+    "hincrby": "hincrby",
+    "hincrbyfloat": "hincrbyfloat",
+    "hset": "hset hmset hsetnx",
+    "incrby": "incr decr incrby decrby",
+    "incrbyfloat": "incrbyfloat",
+    "lpop": "lpop",
+    "lpush": "lpush",
+    "lrem": "lrem",
+    "lset": "lset",
+    "persist": "persist",
+    "rpop": "rpop",
+    "rpush": "rpush",
+    "sadd": "sadd",
+    "set": "set setex psetex setnx getset",
+    "setrange": "setrange",
+    "spop": "spop",
+    "srem": "srem",
+    "xadd": "xadd",
+    "xtrim": "xtrim",
+    "zadd": "zadd geoadd",
+    "zincr": "zincrby",
+    "zpopmin": "zpopmin",
+    "zrem": "zrem",
+    "zremrangebyscore": "zremrangebyscore",
+}
+
+#: By command name. False: the change is not reported to anyone.
+EVENTS: Final[dict[str, str | Literal[False]]] = {
+    "xack": False,
+    **{name: event for event, names in _COMMANDS.items() for name in names.split()},
+}
