@@ -27,7 +27,8 @@ from .cluster.survey import survey
 from .cluster.view import parse_info
 from .exits import PROBLEM, Failure, run
 from .keeping.companion import WHOLE_SECONDS
-from .keeping.detached import LAUNCH_LOG, until_healthy
+from .keeping.detached import until_healthy
+from .launcher.background import LAUNCH_LOG
 from .launcher.launch import NODE_COMMAND, NODES_CONF, plan_launch, require_free_ports
 from .launcher.processes import Record, read_record, remove_record
 from .render import Progress, nodes_table, show

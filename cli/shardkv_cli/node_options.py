@@ -13,7 +13,7 @@ from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 
 _USAGE: Final = """\
 Usage: shardkv-node [FILE] [-] [--OPTION VALUE ...] ...
-       shardkv-node launch [--nodes N] [--port P] [--dir DIR] [--OPTION VALUE ...]
+       shardkv-node launch [--nodes N] [--port P] [--dir DIR] [--detach] [--OPTION VALUE ...]
        shardkv-node -v | --version
        shardkv-node -h | --help
 

@@ -20,6 +20,8 @@ class Place:
     id: NodeId
     host: str
     port: int
+    bus_port: int = 0  #: 0: the usual one
+    tls_port: int = 0
 
 
 def newborn_files(places: Sequence[Place], shards: int, spares: int = 0) -> list[str]:
@@ -28,7 +30,8 @@ def newborn_files(places: Sequence[Place], shards: int, spares: int = 0) -> list
     nodes: dict[NodeId, Node] = {}
     working = len(places) - spares
     for number, place in enumerate(places):
-        node = Node(place.id, ip=place.host, port=place.port, bus_port=place.port + BUS_OFFSET)
+        bus_port = place.bus_port or place.port + BUS_OFFSET
+        node = Node(place.id, ip=place.host, port=place.port, bus_port=bus_port, tls_port=place.tls_port)
         if number >= working:
             nodes[place.id] = replace(node, flags=MASTER, shard_id=place.id)
             continue

@@ -97,14 +97,17 @@ def create_files(plan: LaunchPlan, home: Home, access: Access, seed: Address | N
     if access.password is not None and access.user is None:
         lines += "".join(f"{name} {quote(access.password)}\n" for name in ("requirepass", "masterauth"))
     if seed is not None:  # in case this host's address changes across a restart
-        lines += f"cluster-seeds {seed} {' '.join(str(node.probe) for node in plan.nodes)}\n"
+        lines += f"cluster-seeds {seed} {' '.join(node.seed for node in plan.nodes)}\n"
     try:
         if lines:
             for node in plan.nodes:
                 file = node.home / NODE_CONF
                 write_private(file, file.read_text() + lines)
         if home.newborn is not None:
-            places = [Place(secrets.token_hex(20), node.probe.host, node.probe.port) for node in plan.nodes]
+            places = [
+                Place(secrets.token_hex(20), node.probe.host, node.probe.port, node.bus_port, node.tls_port)
+                for node in plan.nodes
+            ]
             texts = newborn_files(places, home.newborn.shards, home.newborn.spares)
             # The first node's file marks that all have been written: see plan_home.
             for node, text in reversed(list(zip(plan.nodes, texts, strict=True))):

@@ -15,6 +15,7 @@ from ..access import Access, access_options, json_option
 from ..address import HIGHEST_PORT, Address, address_word
 from ..cluster.plan import FEWEST_PRIMARIES
 from ..exits import run
+from ..launcher import background
 from ..launcher.launch import NODE_COMMAND, LaunchPlan, require_idle, runs, start
 from ..numbers import FloatRange
 from ..render import errors_as_json
@@ -154,7 +155,7 @@ def up(
             running = shared == kept and not keeping.on and runs(home.plan)
             if not running:
                 require_idle(home.plan)
-                detached.detach(home.plan.folder, launch)
+                background.detach(home.plan.folder, launch)
             first = home.plan.nodes[0].probe
             detached.show_cluster(first, access, home.plan.folder, was_running=running, as_json=as_json)
         elif home.roles:

@@ -8,6 +8,7 @@ import socket
 import sys
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +21,7 @@ from ..cluster.view import BUS_OFFSET
 from ..exits import Failure, run
 from ..platforms import cores, listener_on
 from ..render import emit, errors_as_json, show
+from . import background
 from .processes import read_record, remove_record, write_record
 from .secret import SECRET_FILE, cluster_secret, write_private
 from .supervise import LOG, Launcher, NodeSpec
@@ -134,7 +136,7 @@ def require_free_ports(plan: LaunchPlan) -> None:
     for node in plan.nodes:
         # On macOS a listener on all addresses does not keep another one from 127.0.0.1, only from all addresses.
         hosts = [node.probe.host] if "--bind" in node.words else [node.probe.host, "0.0.0.0"]
-        for port in (node.probe.port, node.probe.port + BUS_OFFSET):
+        for port in (node.probe.port, node.bus_port):
             if any(is_busy(host, port) for host in hosts):
                 holder = listener_on(port)
                 by = f" by {holder}" if holder else ""
@@ -177,7 +179,7 @@ def prepare(plan: LaunchPlan) -> None:
         for node in plan.nodes:
             node.home.mkdir(parents=True, exist_ok=True)
         secret = cluster_secret(plan.folder)
-        seeds = " ".join(str(node.probe) for node in plan.nodes)  # in case this host's addresses change
+        seeds = " ".join(node.seed for node in plan.nodes)  # in case this host's addresses change
         text = f"cluster-auth-secret {secret}\ncluster-seeds {seeds}\n{LOCAL_OPTIONS if plan.local else ''}"
         for node in plan.nodes:
             write_private(node.home / NODE_CONF, text)
@@ -194,7 +196,7 @@ def document(plan: LaunchPlan) -> dict[str, Any]:
         "nodes": [
             {
                 "port": node.probe.port,
-                "bus_port": node.probe.port + BUS_OFFSET,
+                "bus_port": node.bus_port,
                 "dir": str(node.home),
                 "command": list(node.words),
             }
@@ -210,7 +212,7 @@ def document(plan: LaunchPlan) -> dict[str, Any]:
         "auto_envvar_prefix": "SHARDKV_LAUNCH",
         "ignore_unknown_options": True,
     },
-    options_metavar="[--nodes N] [--port P] [--dir DIR]",
+    options_metavar="[--nodes N] [--port P] [--dir DIR] [--detach]",
 )
 @click.option("--nodes", type=click.IntRange(min=1), default=cores, show_default="one per core", help="Nodes to run.")
 @click.option("--port", type=click.IntRange(1, HIGHEST_PORT), default=7000, show_default=True, help="The first port.")
@@ -222,6 +224,7 @@ def document(plan: LaunchPlan) -> dict[str, Any]:
     show_default="the current folder",
     help="Holds a folder for each node, and the cluster secret that they share.",
 )
+@click.option("-d", "--detach", is_flag=True, help="Run in the background, and return once all nodes answer.")
 @click.option("--dry-run", is_flag=True, help="Show the processes that would be started, start none.")
 @json_option
 @click.option("--node-command", hidden=True, help="What to run instead of shardkv-node.")
@@ -230,6 +233,7 @@ def launch(
     nodes: int,
     port: int,
     folder: Path,
+    detach: bool,
     dry_run: bool,
     as_json: bool,
     node_command: str | None,
@@ -250,7 +254,19 @@ def launch(
         show_plan(plan, as_json)
         return
     with errors_as_json(as_json, command="launch"):
-        sys.exit(start(plan, as_json))
+        if not detach:
+            sys.exit(start(plan, as_json))
+        require_idle(plan)
+        background.detach(plan.folder, lambda ready: start(plan, as_json, beside=partial(_when_ready, ready)))
+    if as_json:
+        emit(document(plan))
+    else:
+        show(f"All {nodes} node(s) answer. Stop them with: shardkv-admin down --dir {plan.folder}")
+
+
+async def _when_ready(then: Callable[[], None], launcher: Launcher) -> None:
+    await launcher.wait_ready()
+    then()
 
 
 def start(

@@ -12,6 +12,7 @@ import signal
 import subprocess
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 from typing import BinaryIO
 
@@ -20,6 +21,7 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import connect, is_loading
+from ..cluster.view import BUS_OFFSET
 from ..exits import OK, PROBLEM, Failure
 from .backoff import Backoff
 from .board import Board, NodeStatus
@@ -39,6 +41,24 @@ class NodeSpec:
     probe: Address
     home: Path
     words: tuple[str, ...]
+
+    def _option(self, name: str) -> str:
+        return next((value for word, value in reversed(list(pairwise(self.words))) if word.lower() == name), "")
+
+    @property
+    def tls_port(self) -> int:
+        """0 if it has none."""
+        return int(port) if (port := self._option("--tls-port")).isdecimal() else 0
+
+    @property
+    def bus_port(self) -> int:
+        """With ``tls-cluster`` it follows from the TLS port."""
+        return ((self._option("--tls-cluster").lower() == "yes" and self.tls_port) or self.probe.port) + BUS_OFFSET
+
+    @property
+    def seed(self) -> str:
+        """How ``cluster-seeds`` names it."""
+        return str(self.probe) if self.bus_port == self.probe.port + BUS_OFFSET else f"{self.probe}@{self.bus_port}"
 
 
 class Launcher:
