@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from shardkv_cli.launcher.processes import read_record
 
 from shardkv.config.conffile import read
 from shardkv.engine.modules.tables import load_config
@@ -55,6 +56,8 @@ def run(words: list[str], code: str, folder: Path) -> str:
     try:
         said, _ = process.communicate(timeout=150)
     finally:
+        for record in filter(None, map(read_record, folder.glob("*/"))):  # a launcher has a session of its own
+            record.stop(signal.SIGKILL, 10)
         if process.poll() is None or words[0] == "bash":
             try:
                 os.killpg(process.pid, signal.SIGTERM)
