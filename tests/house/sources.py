@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import shutil
 import subprocess
 from collections.abc import Iterator
 from functools import cache
@@ -37,3 +38,11 @@ def modules(*folders: str) -> Iterator[tuple[Path, ast.Module]]:
 def syntax_tree(path: Path) -> ast.Module:
     """The syntax tree of one file."""
     return ast.parse((ROOT / path).read_text(), str(path))
+
+
+def copy_project(folder: Path) -> Path:
+    """Copy the project's files, without anything compiled, into a folder; returns it."""
+    for path in project_files():
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / path, folder / path)
+    return folder

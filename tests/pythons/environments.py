@@ -7,11 +7,13 @@ import platform
 import subprocess
 import sys
 import sysconfig
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Final
 
 import pytest
 
+from hatch_build import FLAGS, HEADERS
 from tests.house.sources import ROOT
 from tests.support import conda_packages
 from tests.support.debian_packages import Failed
@@ -29,6 +31,12 @@ LAWS: Final = (
     "laws/test_rdb_twins.py",
     "**/test_*kernels.py",
     "types/*/test_twins.py",
+)
+#: Errors from gcc 14 on.
+STRICT: Final = (
+    "-Werror=implicit-function-declaration",
+    "-Werror=incompatible-pointer-types",
+    "-Werror=int-conversion",
 )
 
 
@@ -53,6 +61,20 @@ def interpreter(version: str) -> Path:
         pytest.skip(f"{package} is not available: {reason}")
     assert run(python, "-c", "import sys; print(f'3.{sys.version_info.minor}{sys.abiflags}')") == version
     return python
+
+
+def compile_data_plane(tree: Path, *compiler: str) -> None:
+    """Put the extension modules into a copy of the checkout. The compiler's words name Python's headers."""
+
+    def compile_module(source: Path) -> None:
+        generated = ROOT / "build/extensions" / source.with_suffix(".c")
+        assert generated.exists(), f"{generated} is missing: 'make setup' generates it"
+        words = [*FLAGS, *(f"-I{folder}" for folder in (source.parent, *HEADERS))]
+        words += ["-O0", "-fwrapv", "-DNDEBUG", "-shared", "-fPIC", *STRICT]
+        run_nicely(*compiler, *words, generated, "-o", tree / source.with_suffix(".so"))
+
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        list(pool.map(compile_module, [path.relative_to(tree) for path in tree.rglob("*.pyx")]))
 
 
 def pip_install(python: Path, *wanted: str | Path) -> None:

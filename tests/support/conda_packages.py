@@ -12,7 +12,7 @@ import shutil
 import sys
 from importlib import import_module
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from .debian_packages import run
 
@@ -20,14 +20,17 @@ CHANNEL: Final = "conda-forge"
 HOME: Final = Path(sys.prefix) / "conda"
 
 
-def folder_of(package: str) -> Path:
+def folder_of(package: str, platform: str = "") -> Path:
     """Where a package such as ``redis-server=8.8.0`` is installed."""
-    return HOME / package.replace("=", "-")
+    return HOME / platform / package.replace("=", "-")
 
 
-def install(package: str) -> Path:
-    """Install a package with its dependencies, unless that was done before; its folder. Raises Failed."""
-    folder = folder_of(package)
+def install(package: str, platform: str = "") -> Path:
+    """Install a package with its dependencies, unless that was done before; its folder. Raises Failed.
+
+    ``platform`` is conda's name of another system, such as ``win-64``.
+    """
+    folder = folder_of(package, platform)
     complete = folder / ".complete"
     if complete.exists():
         return folder
@@ -37,19 +40,29 @@ def install(package: str) -> Path:
         if not complete.exists():
             shutil.rmtree(folder, ignore_errors=True)
             if shutil.which("micromamba"):
-                run("micromamba", "create", "-yq", "-p", str(folder), "--override-channels", "-c", CHANNEL, package)
+                wanted = ["--override-channels", "-c", CHANNEL, *(["--platform", platform] if platform else [])]
+                run("micromamba", "create", "-yq", "-p", str(folder), *wanted, package)
             else:
-                run(sys.executable, "-m", __name__, package)
+                run(sys.executable, "-m", __name__, package, platform)
             complete.touch()
     return folder
 
 
-async def _install_with_rattler(package: str) -> None:
+async def _install_with_rattler(package: str, platform: str) -> None:
     rattler = import_module("rattler")
-    records = await rattler.solve([CHANNEL], [package], virtual_packages=rattler.VirtualPackage.detect())
-    await rattler.install(records, folder_of(package), show_progress=False)
+    if platform:
+        system = {"platforms": [platform, "noarch"], "virtual_packages": [_windows(rattler)]}
+    else:
+        system = {"virtual_packages": rattler.VirtualPackage.detect()}
+    records = await rattler.solve([CHANNEL], [package], **system)
+    target = rattler.Platform(platform) if platform else None
+    await rattler.install(records, folder_of(package, platform), platform=target, show_progress=False)
+
+
+def _windows(rattler: Any) -> Any:
+    return rattler.GenericVirtualPackage(rattler.PackageName("__win"), rattler.Version("10"), "0")
 
 
 if __name__ == "__main__":
-    asyncio.run(_install_with_rattler(sys.argv[1]))
+    asyncio.run(_install_with_rattler(*sys.argv[1:]))
     os._exit(0)  # without finalizing the interpreter under the library's threads

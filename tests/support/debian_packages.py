@@ -21,9 +21,9 @@ class Failed(Exception):
 
 class Apt:
     """apt with lists and a cache of its own in a folder, and perhaps other sources than the system's. ``beside``: what
-    the system has installed is not downloaded again."""
+    the system has installed is not downloaded again. ``architecture``: Debian's name of another one."""
 
-    def __init__(self, place: Path, sources: str = "", *, beside: bool = False) -> None:
+    def __init__(self, place: Path, sources: str = "", *, beside: bool = False, architecture: str = "") -> None:
         for folder in ("lists/partial", "cache/archives/partial"):
             (place / folder).mkdir(parents=True)
         options = {
@@ -36,6 +36,8 @@ class Apt:
         if not beside:
             (place / "status").touch()  # as if nothing were installed: every library is wanted
             options["Dir::State::status"] = place / "status"
+        if architecture:
+            options |= {"APT::Architecture": architecture, "APT::Architectures": architecture}
         if sources:
             (place / "sources.list").write_text(sources)
             options |= {"Dir::Etc::sourcelist": place / "sources.list", "Dir::Etc::sourceparts": "/dev/null"}
@@ -44,8 +46,8 @@ class Apt:
         # An unrelated repository may be broken. Missing packages are detected later.
         self._complaint = _complaint_of(*self._words, "update")
 
-    def debian(self, release: str) -> str:
-        """The apt sources for a Debian release, on this machine's mirrors."""
+    def debian(self, release: str, kind: str = "deb") -> str:
+        """The apt sources for a Debian release, on this machine's mirrors. ``deb-src`` is the kind for source code."""
         told = run(
             *self._words, "indextargets", "--format", "$(SITE) $(CODENAME)", "Created-By: Packages", "Origin: Debian"
         )
@@ -54,20 +56,25 @@ class Apt:
         sites = {line.split()[0]: None for line in told.splitlines() if "-" not in line.split()[1]}
         if not sites:
             raise Failed("this is not Debian")
-        return "".join(f"deb {keyring}{site} {release} main\n" for site in sites)
+        return "".join(f"{kind} {keyring}{site} {release} main\n" for site in sites)
 
-    def download(self, package: str) -> list[Path]:
-        """The package and all that it depends on."""
+    def download(self, *packages: str) -> list[Path]:
+        """The packages and all that they depend on."""
         try:
-            run(*self._words, "--yes", "--download-only", "install", package)
+            run(*self._words, "--yes", "--download-only", "install", *packages)
         except Failed as failure:
             raise Failed(f"{self._complaint}\n{failure}".strip()) from failure
         return sorted(self._archives.glob("*.deb"))
 
+    def download_source(self, package: str) -> Path:
+        """The archive of a package's source code as its authors released it."""
+        run(*self._words, "--download-only", "source", package, cwd=self._archives)
+        return next(path for path in self._archives.glob("*.orig.tar.*") if path.suffix != ".asc")
 
-def run(*words: str) -> str:
+
+def run(*words: str, cwd: Path | None = None) -> str:
     """Run a program and return its output. Raises Failed."""
-    done = subprocess.run(words, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
+    done = subprocess.run(words, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL, cwd=cwd)
     if done.returncode:
         raise Failed(f"{words[0]}: {(done.stderr or done.stdout).strip()}")
     return done.stdout

@@ -1,0 +1,64 @@
+"""A Python for musl, which neither Debian nor conda-forge has: Debian's source, compiled without optimization.
+
+It lacks ``ssl`` and ``ctypes``, which trio imports, so it runs an engine in process but no node.
+"""
+
+from __future__ import annotations
+
+import re
+import tempfile
+from pathlib import Path
+from typing import Final
+
+from tests.support.debian_packages import Apt, run
+from tests.support.redis_tools import RELEASE
+
+from .downloads import debian, once, requirements, wheels
+
+PYTHON: Final = "3.11"
+_TRIPLE: Final = "x86_64-linux-musl"
+#: Large modules of the standard library that nothing here imports.
+_OMITTED: Final = "_decimal|_codecs_|_multibytecodec|pyexpat|_elementtree|audioop|ossaudiodev|_xx|xx"
+
+
+def compiler() -> list[str]:
+    """The system's gcc, with musl's headers and library."""
+    root = debian("musl", "musl", "musl-dev", "zlib1g-dev")
+    libraries = root / "usr/lib" / _TRIPLE
+    if not (specs := root / "specs").exists():
+        for link, target in (
+            (libraries / "libc.so", root / "lib" / _TRIPLE / "libc.so"),
+            (libraries / "libz.a", root / "usr/lib/x86_64-linux-gnu/libz.a"),
+            *((root / "usr/include" / _TRIPLE / name, root / "usr/include" / name) for name in ("zlib.h", "zconf.h")),
+        ):
+            link.unlink(missing_ok=True)
+            link.symlink_to(target)
+        specs.write_text(re.sub(r"(?<=[ L])/(?=usr/|lib/)", f"{root}/", (libraries / "musl-gcc.specs").read_text()))
+    return ["gcc", f"-specs={specs}"]
+
+
+def python() -> Path:
+    """The folder in which Python was built; it runs from there."""
+    return once("musl-python", _build)
+
+
+def packages() -> Path:
+    """The dependencies."""
+    tags = ["musllinux_1_1_x86_64", "musllinux_1_2_x86_64"]
+    return wheels("musl-site", PYTHON, tags, requirements(python_version=PYTHON))
+
+
+def _build(folder: Path) -> None:
+    with tempfile.TemporaryDirectory(dir=folder) as place:
+        sources = Apt(Path(place, "system")).debian(RELEASE, "deb-src")
+        archive = Apt(Path(place, "sources"), sources).download_source(f"python{PYTHON}")
+        run("tar", "--extract", "--strip-components=1", f"--file={archive}", cwd=folder)
+    # gcc names glibc's triple whatever its specs say.
+    run("sed", "--in-place", f"s/$CC --print-multiarch/echo {_TRIPLE}/", "configure", cwd=folder)
+    settings = [f"CC={' '.join(compiler())}", "OPT=-O0 -DNDEBUG -fwrapv", "PKG_CONFIG=false", "MODULE_BUILDTYPE=static"]
+    run("nice", "./configure", "--disable-test-modules", "--without-ensurepip", *settings, cwd=folder)
+    # Modules are linked into the interpreter, because setup.py would mix in the headers of glibc.
+    modules = (folder / "Modules/Setup.stdlib").read_text()
+    (folder / "Modules/Setup.local").write_text(re.sub(rf"(?m)^({_OMITTED}).*\n", "", modules))
+    run("nice", "make", "-s", "Makefile", cwd=folder)
+    run("nice", "make", "-s", "-j2", "python", "pybuilddir.txt", cwd=folder)
