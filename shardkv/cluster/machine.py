@@ -76,7 +76,7 @@ from .links import deadline, link_lost, link_up, tend
 from .losses import follow_successor, keep, prepare_to_serve
 from .manual_failover import compare_with_replicas, send_paused_offset, tend_manual, time_out
 from .message_handling import handle_message
-from .messages import COUNTER_NAMES, PAUSED
+from .messages import COUNTER_NAMES, PAUSED, Header
 from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
 from .primary_watch import watch
@@ -97,7 +97,7 @@ _PATIENCE = 5
 """Node timeouts for which a restarted primary waits for a better replica to take over."""
 
 
-_RELAXED_TIMEOUT = 5.0
+_RELAXED_TIMEOUT = 2.0
 """The shortest node timeout, in seconds, at which ``Progress`` may come late."""
 
 
@@ -140,7 +140,7 @@ class ClusterMachine:
             return core.started
         due = min(deadline(core), core.health_due, core.news_due, core.search.due, core.leadership.due)
         if core.view.me.is_replica:
-            due = min(due, core.election_due, core.watch_due, core.adopt_due, lag_deadline(core))
+            due = min(due, core.election_due, core.watch_due, lag_deadline(core))
         return due if core.manual_until is None else min(due, core.manual_until)
 
     @property
@@ -155,6 +155,11 @@ class ClusterMachine:
         strict = settings.quorum or settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT
         changing = core.alerted or core.hesitating or core.heir or core.manual_until is not None
         return core.view.state == "ok" and not (strict or changing or core.view.my_shard_primary.flags & FAILING)
+
+    def is_behind(self, header: Header) -> bool:
+        """Whether this is from this replica's primary, with an offset beyond the last ``Progress``. A new one should
+        come first then, or the copy would count as stale."""
+        return header.offset > self._core.offset and header.sender == self._core.view.me.primary
 
     @property
     def hesitates(self) -> bool:

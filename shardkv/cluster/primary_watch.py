@@ -18,7 +18,7 @@ _PATIENCE_MAX = 0.15
 
 def _pong_timeout(core: Core) -> float:
     """Seconds that a pong may take before other nodes are alerted. The rest of the interval lies between two pings."""
-    return min(core.settings.watch_interval / 2, _PATIENCE_MAX)
+    return min(core.settings.watch_interval / 4, _PATIENCE_MAX)
 
 
 def primary_answered(core: Core, primary: Peer) -> None:

@@ -37,6 +37,8 @@ FRAME_LIMIT = 1024 * 1024
 
 TEXT_MAX = 4096  # bytes of one str: ids, addresses, hostnames, reasons
 
+_HEARTBEAT_MAX = 4096  # bytes of a payload that is remembered
+
 HEADER = 4  # bytes of the length before a payload
 
 __all__ = [
@@ -168,6 +170,7 @@ class FrameReader:
         self._codec = codec
         self._unseal = unseal
         self._cutter = FrameCutter(codec.limit + overhead)
+        self._last: tuple[bytes | None, Any] = (None, None)  # a payload and its message: heartbeats repeat
         self.fault: str | None = None
         self.skipped = 0  # frames of a type that only a newer version knows
 
@@ -179,7 +182,9 @@ class FrameReader:
         try:
             for payload in self._cutter.cut(data):
                 plain = payload if self._unseal is None else self._unseal(payload)
-                message = self._codec.unpack(plain)
+                message = self._last[1] if plain == self._last[0] else self._codec.unpack(plain)
+                if len(plain) <= _HEARTBEAT_MAX:
+                    self._last = plain, message
                 if message is None:
                     self.skipped += 1
                 else:

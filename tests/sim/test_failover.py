@@ -331,3 +331,14 @@ def test_replicas_of_several_dead_primaries_do_not_share_the_votes_for_ever(seed
     assert took < NODE_TIMEOUT + 4
     world.until(world.agreed, 30, "all agree")
     world.check()
+
+
+@pytest.mark.parametrize("phase", [0.0, 0.04, 0.08, 0.12, 0.16])
+def test_a_hung_primary_is_reported_within_a_tenth_of_the_node_timeout(pairs: Cluster, phase: float) -> None:
+    """Whenever it stops between two of its replica's pings."""
+    replica = pairs.hosts["n3"].machine
+    pairs.wait(3 + phase)
+    assert replica.steady
+    pairs.partition(["n0"], ["n1", "n2", "n3", "n4", "n5"])
+    pairs.wait(NODE_TIMEOUT / 10 + 0.01)
+    assert not replica.steady

@@ -108,7 +108,7 @@ class Bus:
         link = self._links.get(number)
         if link is None or not link.ready:
             return
-        if message is not self._packed[0]:  # a broadcast sends one object to many
+        if message is not self._packed[0] and message != self._packed[0]:  # broadcasts and heartbeats repeat
             try:
                 self._packed = message, BUS.pack(message)
             except ValueError as why:

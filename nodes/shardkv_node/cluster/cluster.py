@@ -17,7 +17,7 @@ from shardkv.acl.user import hashed
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import Emptied, KeysLeft, Progress, Received, Reconfigured, Resolved, Strayed, Tick
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.messages import OffsetReply, OffsetRequest
+from shardkv.cluster.messages import Header, OffsetReply, OffsetRequest
 from shardkv.cluster.migration_tasks import MigrationTask
 from shardkv.cluster.nodes import NodeId, bitmap_of, slots_of
 from shardkv.cluster.orders import Order, ResetNode
@@ -33,7 +33,7 @@ from ..clients.listeners import listen_tcp
 from ..clients.reactor import Reactor
 from ..disk.durable_files import FileLock
 from ..process import clock
-from ..process.periodic import repeat, still_idle
+from ..process.periodic import is_slowed, repeat, still_idle
 from .bus import Bus
 from .bus_links import BusLimits
 from .definition_sync import DefinitionSync
@@ -227,8 +227,8 @@ class ClusterNode:
         if self._unreachable and isinstance(event, Received) and event.message.header.sender in self._unreachable:
             return
         message = event.message if isinstance(event, Received) else None
-        if isinstance(message, OffsetRequest | OffsetReply):
-            self.driver.submit(self._progress())  # offset messages need the current offset
+        if isinstance(message, OffsetRequest | OffsetReply) or (message and self._is_outdated_by(message.header)):
+            self.driver.submit(self._progress())  # these messages need the current offset
         self.driver.submit(event)
         if isinstance(message, OffsetReply):
             self._renew_lease_while_ok()
@@ -237,6 +237,9 @@ class ClusterNode:
         if self.machine.hurried:
             self._progress_needed.set()
         self._reactor.flush_woken()
+
+    def _is_outdated_by(self, header: Header) -> bool:
+        return self.machine.is_behind(header) and is_slowed()
 
     def _on_persisted(self) -> None:
         """Resume what was waiting for nodes.conf. Clients that sent CLUSTER commands come first, because becoming a

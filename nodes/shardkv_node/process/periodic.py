@@ -142,6 +142,11 @@ def slow_down(seconds: float, is_idle: Callable[[], bool]) -> None:
     scheduler.set_shortest(seconds)
 
 
+def is_slowed() -> bool:
+    """Whether jobs are called less often than they ask."""
+    return bool(_current().shortest)
+
+
 def still_idle() -> bool:
     """Whether jobs stay slowed. Call it after an event: if that ended the idleness, their intervals apply at once."""
     scheduler = _current()
