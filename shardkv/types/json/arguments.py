@@ -9,7 +9,7 @@ from ...resp.numbers import parse_int_or
 from .document import Document
 from .nodes import Node, Steps
 from .parsing import parse
-from .paths import Path, path_of
+from .paths import Path, read_path
 
 NO_KEY: Final = "ERR could not perform this operation on a key that doesn't exist"
 WRONG_FORMAT: Final = "ERR wrong reply format"
@@ -25,8 +25,8 @@ def root_at(ctx: Context, key: bytes, *, writing: bool = False) -> Node | None:
     return None if document is None else document.root
 
 
-def optional_path(words: list[bytes], index: int = 2) -> Path:
-    return path_of(words[index] if len(words) > index else b".")
+def optional_path(words: list[bytes], index: int = 2) -> Steps[Path]:
+    return read_path(words[index] if len(words) > index else b".")
 
 
 def json_value(ctx: Context, word: bytes) -> Steps[Node]:

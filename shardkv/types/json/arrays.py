@@ -22,7 +22,7 @@ from .building import Builder
 from .editing import extended, spliced
 from .nodes import ARRAY, Location, Node, Steps, type_name
 from .parsing import parse
-from .paths import path_of
+from .paths import read_path
 from .reading import first_match
 from .replies import in_format
 from .results import usual
@@ -43,7 +43,7 @@ def _trimmed(node: Node, start: int, stop: int) -> Node:
 
 
 def _insert(ctx: Context, words: list[bytes], index: int | None, texts: list[bytes]) -> Steps[Reply]:
-    path, builder = path_of(words[2]), Builder(ARRAY)
+    path, builder = (yield from read_path(words[2])), Builder(ARRAY)
     for later, text in enumerate(texts):
         builder.add((yield from json_value(ctx, text)))
         if later:
@@ -86,7 +86,7 @@ def _pop_format(ctx: Context, words: list[bytes]) -> tuple[bytes, list[bytes]]:
 def arrpop(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.ARRPOP."""
     form, rest = _pop_format(ctx, words)
-    path = optional_path(rest, 0)
+    path = yield from optional_path(rest, 0)
     if path.legacy and form != b"STRINGS":
         raise ReplyError("Legacy paths are supported only with FORMAT STRINGS")
     try:
@@ -100,19 +100,19 @@ def arrpop(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         position = _clamped(index, access.length(node))
         return spliced(node, position, position + 1, []), in_format(access.value_at(node, position), form)
 
-    return update(ctx, words[1], path, _ARRAYS, change, usual(ctx, path, _NO_ARRAY))
+    return (yield from update(ctx, words[1], path, _ARRAYS, change, usual(ctx, path, _NO_ARRAY)))
 
 
 def arrtrim(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.ARRTRIM."""
-    path, start, stop = path_of(words[2]), integer_value(words[3]), integer_value(words[4])
+    path, start, stop = (yield from read_path(words[2])), integer_value(words[3]), integer_value(words[4])
 
     def change(location: Location, node: Node) -> tuple[Node, Reply]:
         if length := access.length(node):
             node = _trimmed(node, max(start, _clamped(start, length)), _clamped(stop, length) + 1)
         return node, access.length(node)
 
-    return update(ctx, words[1], path, _ARRAYS, change, usual(ctx, path, _NO_ARRAY))
+    return (yield from update(ctx, words[1], path, _ARRAYS, change, usual(ctx, path, _NO_ARRAY)))
 
 
 def _index_of(node: Node, sought: Node, start: int = 0, stop: int = 0) -> Steps[int | None]:
@@ -137,7 +137,7 @@ def _index_of(node: Node, sought: Node, start: int = 0, stop: int = 0) -> Steps[
 
 def arrindex(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.ARRINDEX."""
-    path, bounds = path_of(words[2]), list(map(integer_value, words[4:6]))
+    path, bounds = (yield from read_path(words[2])), list(map(integer_value, words[4:6]))
     if len(words) > 6:
         raise ctx.command.arity_error()
     root = root_at(ctx, words[1])

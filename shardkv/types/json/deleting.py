@@ -67,7 +67,7 @@ def _pruned(node: Node, marks: _Marks) -> Steps[tuple[Node, int]]:
 
 def delete(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.DEL and JSON.FORGET."""
-    key, path = words[1], optional_path(words)
+    key, path = words[1], (yield from optional_path(words))
 
     def work(original: Node | None) -> Steps[tuple[Node | None, int]]:
         if original is None:
@@ -105,4 +105,5 @@ def clear(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.CLEAR."""
     if len(words) > 3 and not ctx.obeying:
         raise ctx.command.arity_error()
-    return update(ctx, words[1], optional_path(words), CONTAINERS + NUMBERS, _clear, Count)
+    path = yield from optional_path(words)
+    return (yield from update(ctx, words[1], path, CONTAINERS + NUMBERS, _clear, Count))

@@ -31,7 +31,7 @@ def _first_or_none(root: Node | None, path: Path) -> Steps[Node | None]:
 
 def type_(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.TYPE."""
-    path, root = optional_path(words), root_at(ctx, words[1])
+    path, root = (yield from optional_path(words)), root_at(ctx, words[1])
     reply: Reply
     if root is None or path.legacy:
         node = yield from _first_or_none(root, path)
@@ -43,7 +43,7 @@ def type_(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 
 def strlen(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.STRLEN."""
-    path, root = optional_path(words), root_at(ctx, words[1])
+    path, root = (yield from optional_path(words)), root_at(ctx, words[1])
     if not path.legacy:
         return (yield from _lengths(ctx, root, path, STRING))
     node = root and (yield from first_match(root, path))
@@ -54,7 +54,7 @@ def strlen(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 
 def arrlen(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.ARRLEN."""
-    path, root = optional_path(words), root_at(ctx, words[1])
+    path, root = (yield from optional_path(words)), root_at(ctx, words[1])
     if not path.legacy:
         return (yield from _lengths(ctx, root, path, ARRAY))
     node = root and (yield from first_match(root, path, path.original))
@@ -65,7 +65,7 @@ def arrlen(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 
 def objlen(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.OBJLEN."""
-    path, root = optional_path(words), root_at(ctx, words[1])
+    path, root = (yield from optional_path(words)), root_at(ctx, words[1])
     if not path.legacy:
         if root is None:
             raise no_path(path.text, "not an object")
@@ -86,7 +86,7 @@ def _names(node: Node, resp3: bool) -> Steps[Reply]:
 
 def objkeys(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.OBJKEYS."""
-    path, root = optional_path(words), root_at(ctx, words[1])
+    path, root = (yield from optional_path(words)), root_at(ctx, words[1])
     if not path.legacy:
         if root is None:
             raise ReplyError(NO_KEY)
@@ -110,7 +110,7 @@ def debug(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         raise ReplyError("ERR unknown subcommand - try `JSON.DEBUG HELP`")
     if len(words) < 3:
         raise ctx.command.arity_error()
-    path, root = optional_path(words, 3), root_at(ctx, words[2])
+    path, root = (yield from optional_path(words, 3)), root_at(ctx, words[2])
     if root is None:
         return 0 if path.legacy else []
     if path.legacy:

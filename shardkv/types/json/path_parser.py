@@ -12,11 +12,13 @@ from ...errors import ReplyError
 from .codec import INT64, dumps, pattern
 from .expressions import Arithmetic, Call, Operand, Relative
 from .filters import Comparison, Condition, Filter, Negation, Test
-from .nodes import T
+from .nodes import Steps, T
 from .selectors import Descendants, Keys, Query, Selector, Slice, Wildcard
 
 MAX_LENGTH: Final = 32 * 1024
 MAX_NESTING: Final = 64
+#: Bytes of a path that are read between two pauses.
+_SLICE: Final = 256
 
 _NAME: Final = rb"[-A-Za-z0-9_`+#%$^/:]+"
 _EARLIER_NAME: Final = rb"[-A-Za-z0-9_`+#%$^/:~]+"
@@ -50,13 +52,15 @@ class Parsed(NamedTuple):
     is_extended: bool  #: Redis before 8.10 and earlier releases refuse it, or could find other matches
 
 
-def parse_path(text: bytes, *, earlier: bool = False) -> Parsed:
+def parse_path(text: bytes, *, earlier: bool = False) -> Steps[Parsed]:
     """Compile a JSONPath in UTF-8. ``earlier``: by the grammar of Redis before 8.10."""
     if len(text) > MAX_LENGTH:
         raise ReplyError(f"ERR the path is longer than {MAX_LENGTH} bytes")
     parser = _Parser(text, earlier)
-    first = parser.methods(Query(parser.selectors([]))) if parser.take_root() else None
-    expression = parser.expression("operand", first)
+    first = None
+    if parser.take_root():
+        first = yield from parser.methods(Query((yield from parser.selectors([]))))
+    expression = yield from parser.expression("operand", first)
     parser.require(rb"\Z", "end")
     return Parsed(expression, parser.is_extended)
 
@@ -68,7 +72,7 @@ class _Parser:
         self._text = text
         self._earlier = earlier
         self.is_extended = False
-        self._at = 0
+        self._at = self._paused_at = 0
         self._nesting = 0
         self._furthest = 0
         self._expected: set[str] = set()
@@ -82,15 +86,23 @@ class _Parser:
             raise self._error()
         return token
 
-    def selectors(self, found: list[Selector], label: str = "descent") -> list[Selector]:
+    def _may_pause(self) -> bool:
+        due = self._at - self._paused_at >= _SLICE
+        if due:
+            self._paused_at = self._at
+        return due
+
+    def selectors(self, found: list[Selector], label: str = "descent") -> Steps[list[Selector]]:
         while True:
+            if self._may_pause():
+                yield
             if self._take(rb"\.\.", "descent" if found else label):
-                following = self._after_dot()
+                following = yield from self._after_dot()
                 found += Descendants(following), following
             elif self._take(rb"\.(?! *%b)" % _FUNCTION):
-                found.append(self._after_dot())
+                found.append((yield from self._after_dot()))
             elif self._take(rb"\["):
-                found.append(self._bracket())
+                found.append((yield from self._bracket()))
             else:
                 return found
 
@@ -115,38 +127,40 @@ class _Parser:
             f'Error occurred on position {self._furthest}, "{place}", expected one of the following: {expected}.'
         )
 
-    def _after_dot(self) -> Selector:
+    def _after_dot(self) -> Steps[Selector]:
         if selector := self._bare("name", "wildcard"):
             return selector
         self.require(rb"\[")
-        return self._bracket()
+        return (yield from self._bracket())
 
     def _bare(self, name_label: str = "", wildcard_label: str = "") -> Selector | None:
         if name := self._take(_EARLIER_NAME if self._earlier else _NAME, name_label):
             return Keys([b'"%b"' % name])
         return Wildcard() if self._take(rb"\*", wildcard_label) else None
 
-    def _bracket(self) -> Selector:
+    def _bracket(self) -> Steps[Selector]:
         selector: Selector
         if self._take(b"(?=(?:%b)? *:)" % _INTEGER, "slice") is not None:
             selector = self._slice()
         elif index := self._take(_INTEGER, "index"):
-            selector = Keys(list(map(_index, self._list(index, _INTEGER, "index"))))
+            selector = Keys((yield from self._list(_index, index, _INTEGER, "index")))
         elif name := self._take(_QUOTED, "names"):
-            selector = Keys(list(map(_string, self._list(name, _QUOTED))))
+            selector = Keys((yield from self._list(_string, name, _QUOTED)))
         elif self._take(rb"\*", "wildcard"):
             selector = Wildcard()
         else:
             self.require(rb"\?")
-            selector = self._filter()
+            selector = yield from self._filter()
         self.require(rb"\]")
         return selector
 
-    def _list(self, first: bytes, source: bytes, label: str = "") -> list[bytes]:
-        tokens = [first]
+    def _list(self, convert: Callable[[bytes], T], first: bytes, source: bytes, label: str = "") -> Steps[list[T]]:
+        keys = [convert(first)]
         while self._take(b","):
-            tokens.append(self.require(source, label))
-        return tokens
+            keys.append(convert(self.require(source, label)))
+            if self._may_pause():
+                yield
+        return keys
 
     def _slice(self) -> Slice:
         start = self._take(_INTEGER, "index")
@@ -173,104 +187,110 @@ class _Parser:
         self.is_extended |= token is not None
         return token
 
-    def _filter(self) -> Filter:
+    def _filter(self) -> Steps[Filter]:
         with self._nested():
-            alternatives = [[self._condition()]]
+            alternatives = [[(yield from self._condition())]]
             while junction := self._take(rb"&&|\|\|", "junction"):
                 if junction == b"||":
                     alternatives.append([])
-                alternatives[-1].append(self._condition())
+                alternatives[-1].append((yield from self._condition()))
         return Filter(alternatives)
 
-    def _condition(self) -> Condition:
+    def _condition(self) -> Steps[Condition]:
         if negations := self._take_extension(rb"![ !]*"):
-            condition = self._condition()
+            condition = yield from self._condition()
             return Negation(condition) if negations.count(b"!") % 2 else condition
         first = None
         if self._take(rb"\("):
-            inner = self._filter()
+            inner = yield from self._filter()
             self.require(rb"\)")
             if self._earlier or (first := inner.operand) is None:
                 return inner
-        left = self.expression("condition", first)
+        left = yield from self.expression("condition", first)
         sign = self._take(rb"[<>]=?|[=!]=|=~", "operator") or self._take_extension(_WORD_OPERATOR)
         self.is_extended |= first is not None and sign is not None
         if sign:
-            return Comparison(sign, left, self.expression("operand"))
+            return Comparison(sign, left, (yield from self.expression("operand")))
         self.is_extended |= left == b"false"
         return Test(b"true" if self._earlier and left == b"false" else left)
 
-    def expression(self, label: str, first: Operand | None = None) -> Operand:
+    def expression(self, label: str, first: Operand | None = None) -> Steps[Operand]:
         """A sum of products. ``first``: its first factor, if that has been read."""
-        left, rest = self._product(label, first), []
+        left, rest = (yield from self._product(label, first)), []
         while sign := self._take_extension(rb"[-+]"):
-            rest.append((sign, self._product("operand", None)))
+            rest.append((sign, (yield from self._product("operand", None))))
         return Arithmetic(left, rest) if rest else left
 
-    def _product(self, label: str, first: Operand | None) -> Operand:
-        left, rest = first or self._factor(label), []
+    def _product(self, label: str, first: Operand | None) -> Steps[Operand]:
+        left, rest = first or (yield from self._factor(label)), []
         while sign := self._take_extension(rb"[*/%]"):
-            rest.append((sign, self._factor("operand")))
+            rest.append((sign, (yield from self._factor("operand"))))
         return Arithmetic(left, rest) if rest else left
 
-    def _factor(self, label: str) -> Operand:
+    def _factor(self, label: str) -> Steps[Operand]:
+        if self._may_pause():
+            yield
         sign = self._take_extension(rb"-(?![0-9])|\+")
         if self._take_extension(rb"\("):
             with self._nested():
-                operand = self.expression(label)
+                operand = yield from self.expression(label)
             self.require(rb"\)")
         else:
-            operand = self.methods(self._term(label))
+            operand = yield from self.methods((yield from self._term(label)))
         return Arithmetic(operand, [(b"*", sign.strip(b"+") + b"1")]) if sign else operand
 
-    def methods(self, receiver: Operand) -> Operand:
+    def methods(self, receiver: Operand) -> Steps[Operand]:
         """The receiver with the ``~`` or the calls that follow it."""
         if self._take_extension(b"~"):
             return Call(b"keys", receiver)
         outer = self._nesting
         while method := self._take_extension(rb"\. *" + _FUNCTION):
             self._deepen()
-            receiver = Call(method.strip(b". ("), receiver, *self._items(rb"\)", partial(self.expression, "operand")))
+            arguments = yield from self._items(rb"\)", partial(self.expression, "operand"))
+            receiver = Call(method.strip(b". ("), receiver, *arguments)
         self._nesting = outer
         return receiver
 
-    def _term(self, label: str) -> Operand:
+    def _term(self, label: str) -> Steps[Operand]:
         if start := self._take(rb"[@$]"):
             is_operator = not self._earlier and self._take(b"(?=%b)" % _WORD_OPERATOR) is not None
             first = None if is_operator else self._bare()
-            selectors = self.selectors([first] if first else [], "selectors")
+            selectors = yield from self.selectors([first] if first else [], "selectors")
             query = Relative(selectors) if start == b"@" else Query(selectors)
             self.is_extended |= query.location is None
             # Before 8.10, several matches counted as none.
             return Call(b"value", query) if self._earlier and query.location is None else query
         if function := self._take_extension(_FUNCTION):
-            return Call(function.strip(b" ("), *self._items(rb"\)", partial(self._term, "operand")))
-        return self._literal(label)
+            return Call(function.strip(b" ("), *(yield from self._items(rb"\)", partial(self._term, "operand"))))
+        return (yield from self._literal(label))
 
-    def _literal(self, label: str = "operand") -> bytes:
+    def _literal(self, label: str = "operand") -> Steps[bytes]:
         if digits := self._take(_INTEGER + rb"(?:\.[0-9]+)?"):
             return _number(digits)
         if quoted := self._take(_QUOTED):
             return _string(quoted)
         if self._take_extension(rb"\["):
-            return b"[%b]" % b",".join(self._items(rb"\]", self._literal))
+            return b"[%b]" % b",".join((yield from self._items(rb"\]", self._literal)))
         if self._take_extension(rb"\{"):
-            return b"{%b}" % b",".join(map(b":".join, dict(self._items(rb"\}", self._member)).items()))
+            members = dict((yield from self._items(rb"\}", self._member)))
+            return b"{%b}" % b",".join(map(b":".join, members.items()))
         return self.require(b"true|false|null", label)
 
-    def _member(self) -> tuple[bytes, bytes]:
+    def _member(self) -> Steps[tuple[bytes, bytes]]:
         name = _string(self.require(_QUOTED, "name"))
         self.require(b":")
-        return name, self._literal()
+        return name, (yield from self._literal())
 
-    def _items(self, end: bytes, item: Callable[[], T]) -> list[T]:
+    def _items(self, end: bytes, item: Callable[[], Steps[T]]) -> Steps[list[T]]:
         """Items between commas, up to a closing bracket."""
         if self._take(end):
             return []
         with self._nested():
-            items = [item()]
+            items = [(yield from item())]
             while self._take(b","):
-                items.append(item())
+                items.append((yield from item()))
+                if self._may_pause():
+                    yield
         self.require(end)
         return items
 

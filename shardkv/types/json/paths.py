@@ -11,7 +11,7 @@ from ...extensions import is_compiled
 from . import access
 from .codec import pattern
 from .expressions import evaluate
-from .nodes import Location, Node, Steps
+from .nodes import Location, Node, Steps, finish
 from .parsing import utf8
 from .path_parser import Parsed, parse_path
 from .programs import Program
@@ -45,6 +45,7 @@ class Path:
             text = "$" if text == "." else "$." + text.removeprefix(".")
         self.text = text  #: as JSONPath
         self.is_root = text == "$"
+        self._error: str | None = None  #: of an earlier attempt to parse it
 
     @cached_property
     def as_stored(self) -> Path:
@@ -55,10 +56,19 @@ class Path:
     @cached_property
     def parsed(self) -> Parsed:
         """Raises ReplyError."""
+        if self._error is not None:
+            raise ReplyError(self._error)
         if self._stored:
             with suppress(ReplyError):
-                return parse_path(self.text.encode(), earlier=True)
-        return parse_path(self.text.encode())
+                return finish(parse_path(self.text.encode(), earlier=True))
+        return finish(parse_path(self.text.encode()))
+
+    def parse_in_steps(self) -> Steps[None]:
+        """Compute ``parsed`` ahead of its use. An error is kept until then."""
+        try:
+            self.parsed = yield from parse_path(self.text.encode())
+        except ReplyError as error:
+            self._error = error.text
 
     @cached_property
     def query(self) -> Query:
@@ -128,3 +138,11 @@ _cached: Final = lru_cache(maxsize=1024)(Path)
 
 def path_of(word: bytes) -> Path:
     return _cached(word) if len(word) <= _CACHED_LENGTH else Path(word)
+
+
+def read_path(word: bytes) -> Steps[Path]:
+    """``path_of`` for a command, which pauses while a long path is parsed."""
+    path = path_of(word)
+    if len(word) > _CACHED_LENGTH:
+        yield from path.parse_in_steps()
+    return path

@@ -14,7 +14,7 @@ from .codec import dumps
 from .document import Document
 from .nodes import ARRAY, OBJECT, PAGE, Node, Steps
 from .parsing import utf8
-from .paths import Path, path_of
+from .paths import Path, path_of, read_path
 from .replies import as_resp, as_text, in_format
 
 _LAYOUT: Final = (b"INDENT", b"NEWLINE", b"SPACE")
@@ -65,7 +65,7 @@ def _by_path(root: Node, paths: list[Path]) -> Steps[Node]:
     return (yield from builder.result())
 
 
-def _get_arguments(ctx: Context, words: list[bytes]) -> tuple[list[Path], dict[bytes, bytes]]:
+def _get_arguments(ctx: Context, words: list[bytes]) -> Steps[tuple[list[Path], dict[bytes, bytes]]]:
     paths: list[Path] = []
     options = {}
     rest = iter(words[2:])
@@ -80,13 +80,13 @@ def _get_arguments(ctx: Context, words: list[bytes]) -> tuple[list[Path], dict[b
                 raise ReplyError(WRONG_FORMAT)
             options[name] = option
         elif name != b"NOESCAPE":
-            paths.append(path_of(word))
+            paths.append((yield from read_path(word)))
     return paths or [path_of(b".")], options
 
 
 def get(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.GET."""
-    paths, options = _get_arguments(ctx, words)
+    paths, options = yield from _get_arguments(ctx, words)
     root = root_at(ctx, words[1])
     if root is None:
         return None
@@ -106,7 +106,7 @@ def get(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 
 def mget(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.MGET."""
-    path = path_of(words[-1])
+    path = yield from read_path(words[-1])
     roots = [held.root if isinstance(held, Document) else None for held in map(ctx.look, words[1:-1])]
     if not path.is_valid:
         return [None] * len(roots)
@@ -120,7 +120,7 @@ def mget(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 
 def resp(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.RESP."""
-    path, root = optional_path(words), root_at(ctx, words[1])
+    path, root = (yield from optional_path(words)), root_at(ctx, words[1])
     if root is None:
         return None
     convert = partial(as_resp, resp3=ctx.resp3, native=False)

@@ -16,7 +16,7 @@ from .codec import INT64, dumps, number
 from .editing import extended
 from .nodes import BOOLEANS, NUMBERS, STRING, Location, Node, Steps, type_name
 from .parsing import parse
-from .paths import path_of
+from .paths import read_path
 from .results import Each, JsonArray, Results, usual
 
 
@@ -41,7 +41,7 @@ def _power(base: float, exponent: float) -> float:
 
 
 def _calculate(ctx: Context, words: list[bytes], operation: Callable[[float, float], float]) -> Steps[Reply]:
-    path, resp3 = path_of(words[2]), ctx.resp3
+    path, resp3 = (yield from read_path(words[2])), ctx.resp3
     operand = yield from _operand(words[3])
 
     def change(location: Location, node: Node) -> tuple[Node, Reply]:
@@ -84,19 +84,19 @@ def numpowby(ctx: Context, words: list[bytes]) -> Steps[Reply]:
 
 def toggle(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.TOGGLE."""
-    path = path_of(words[2])
+    path = yield from read_path(words[2])
 
     def change(location: Location, node: Node) -> tuple[Node, Reply]:
         new = b"false" if node == b"true" else b"true"
         return new, new if path.legacy else int(new == b"true")
 
-    return update(ctx, words[1], path, BOOLEANS, change, usual(ctx, path, "not a bool"))
+    return (yield from update(ctx, words[1], path, BOOLEANS, change, usual(ctx, path, "not a bool")))
 
 
 def strappend(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.STRAPPEND."""
     word, text = words[2:4] if len(words) > 3 else (b".", words[2])
-    path = path_of(word)
+    path = yield from read_path(word)
     suffix = yield from _operand(text)
 
     def change(location: Location, node: Node) -> tuple[Node, Reply]:

@@ -16,7 +16,7 @@ from .binary_formats import from_bson
 from .editing import replaced, with_member, without_member
 from .nodes import OBJECT, Node, Steps
 from .parsing import utf8
-from .paths import Path, path_of
+from .paths import Path, path_of, read_path
 from .precision import DIGITS, rounded
 
 _ONLY_AT_ROOT: Final = "ERR new objects must be created at the root"
@@ -97,7 +97,7 @@ def _converted(ctx: Context, text: bytes, settings: dict[str, str]) -> Steps[Nod
 
 
 def _write(ctx: Context, words: list[bytes], mode: str) -> Steps[Reply]:
-    key, path = words[1], path_of(words[2])
+    key, path = words[1], (yield from read_path(words[2]))
     value, mode = yield from _with_options(ctx, words[3], words[4:], mode)
     try:
         root = yield from on_current(ctx, (key,), lambda original: _assigned(ctx, original, path, value, mode))
@@ -128,7 +128,7 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
             raise ReplyError(_ONLY_AT_ROOT)
         if text is None:
             raise ctx.command.arity_error()
-        assignments.append((key, path_of(word), (yield from json_value(ctx, text))))
+        assignments.append((key, (yield from read_path(word)), (yield from json_value(ctx, text))))
         yield
 
     def work(*originals: Node | None) -> Steps[list[tuple[bytes, Node, bool]]]:

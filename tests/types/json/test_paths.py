@@ -8,13 +8,30 @@ from random import Random
 import pytest
 
 from shardkv.errors import ReplyError
+from shardkv.types.json import paths
 from shardkv.types.json.api import Document, compile_path, dumps, select, select_texts
+from shardkv.types.json.nodes import finish
 from tests.support.engine_client import EngineClient
 from tests.types.json import examples
 
 
 def matching(source: str, texts: list[str]) -> list[str]:
     return select(Document(dumps({"regex": source, "texts": texts})), compile_path(b"$.texts[?@=~$.regex]"))
+
+
+@pytest.mark.parametrize(
+    "path",
+    ["$" + ".a" * 5000, f"$.a[{'0,' * 5000}0]", f"$.a[?{'@==0||' * 2000}@==1]", f"$.a[?@ in [{'1,' * 5000}1]]"],
+    ids=["names", "indexes", "conditions", "array"],
+)
+@pytest.mark.parametrize("ending", ["", "]"], ids=["valid", "invalid"])
+def test_a_long_path_is_parsed_once_and_in_steps(path: str, ending: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    steps = paths.read_path((path + ending).encode())
+    for _ in range(30):
+        next(steps)
+    parsed = finish(steps)
+    monkeypatch.delattr(paths, "parse_path")
+    assert parsed.is_valid == (not ending)
 
 
 def test_indexes_get_values_and_texts() -> None:
