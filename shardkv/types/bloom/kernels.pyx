@@ -4,7 +4,7 @@ Loaders validate every value. The kernels still derive their bounds from the siz
 """
 
 from cpython.array cimport array, clone
-from cpython.bytearray cimport PyByteArray_AS_STRING
+from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_FromStringAndSize
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from libc.math cimport M_PI, isfinite, log, log1p, pow
 from libc.stdint cimport UINT32_MAX, int64_t, uint8_t, uint32_t, uint64_t
@@ -52,6 +52,7 @@ cdef inline size_t cell_of(const char *data, size_t size, size_t width, size_t r
     return row * width + murmur32(data, size, row) % width
 
 
+include "buffers.pxi"
 include "bf/loops.pxi"
 include "cuckoo/loops.pxi"
 include "cms/loops.pxi"

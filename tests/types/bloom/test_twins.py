@@ -6,6 +6,7 @@ from importlib import import_module
 
 import pytest
 
+from shardkv.types.bloom.buffers import zeroed_bytes, zeroed_counters
 from tests.support.recordings import Player
 from tests.types.bloom.workload import KEYS, workload
 
@@ -51,3 +52,13 @@ def test_a_full_buffer_is_merged_at_the_same_value(compression: int) -> None:
         requests += [b"TDIGEST.ADD {k}td1 " + values, b"TDIGEST.INFO {k}td1"]
     words = [request.split() for request in requests]
     assert history(Player(lane=True), words) == history(Player(), words)
+
+
+@pytest.mark.parametrize("count", [0, 1, 2**20 - 1, 2**20, 2**20 + 4097])
+def test_buffers_are_zero_also_in_memory_that_was_used(count: int) -> None:
+    for _ in range(3):
+        data, counters = zeroed_bytes(count), zeroed_counters(count)
+        assert (data, counters.tobytes()) == (bytes(count), bytes(4 * count))
+        data[:] = b"\xff" * count
+        memoryview(counters).cast("B")[:] = data * 4
+        del data, counters

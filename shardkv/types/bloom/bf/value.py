@@ -7,6 +7,7 @@ from struct import Struct
 from typing import TYPE_CHECKING, Final, Self
 
 from ....module import Malformed, Reader, Writer
+from ..buffers import zeroed_bytes
 from ..chunks import load_requests
 from ..compiled import loops_of
 from ..limits import MAX_COUNT, MAX_UINT32
@@ -36,7 +37,7 @@ class BloomFilter(Sketch, name="MBbloom--", version=4):
 
     def append(self, layer: Layer) -> None:
         """Add a layer, and allocate its bit array unless it has one."""
-        layer.data = layer.data or bytearray(layer.nbytes)
+        layer.data = layer.data or zeroed_bytes(layer.nbytes)
         self.layers.append(layer)
         self.nbytes += layer.nbytes
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from array import array
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, Self
 
 from ....module import Malformed, Reader, Writer
+from ..buffers import zeroed_counters
 from ..compiled import loops_of
 from ..limits import MAX_COUNT
 from ..sketch import Sketch
@@ -27,7 +27,7 @@ class CountMinSketch(Sketch, name="CMSk-TYPE", version=0):
 
     def __init__(self, width: int, depth: int) -> None:
         self.width, self.depth = width, depth
-        self.counters = array("I", [0]) * (width * depth)
+        self.counters = zeroed_counters(width * depth)
         self.total = 0  #: of all increments, modulo 2**64
 
     def add(self, item: bytes, increment: int) -> int:

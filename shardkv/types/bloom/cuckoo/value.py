@@ -7,6 +7,7 @@ from struct import Struct
 from typing import TYPE_CHECKING, Final, Self
 
 from ....module import Malformed, Reader, Writer
+from ..buffers import zeroed_bytes
 from ..chunks import load_requests
 from ..compiled import loops_of
 from ..limits import MAX_BUCKET_SIZE, MAX_COUNT, MAX_EXPANSION, MAX_ITERATIONS, MAX_TABLES
@@ -44,7 +45,7 @@ class CuckooFilter(Sketch, name="MBbloomCF", version=4):
 
     def grow(self) -> None:
         """Add an empty table."""
-        self._append(bytearray(self.table_bytes(len(self.tables))))
+        self._append(zeroed_bytes(self.table_bytes(len(self.tables))))
 
     def _append(self, table: bytearray) -> None:
         self.tables.append(table)

@@ -6,11 +6,11 @@ replicas and a replayed AOF reach exactly the primary's state.
 
 from __future__ import annotations
 
-from array import array
 from struct import Struct
 from typing import TYPE_CHECKING, Final, Self
 
 from ....module import Malformed, Reader, Writer
+from ..buffers import zeroed_counters
 from ..compiled import loops_of
 from ..sketch import Sketch
 
@@ -36,8 +36,8 @@ class TopK(Sketch, name="TopK-TYPE", version=0):
 
     def __init__(self, k: int, width: int, depth: int, decay: float) -> None:
         self.width, self.depth, self.decay = width, depth, decay
-        self.table = array("I", [0, 0]) * (width * depth)
-        self.heap = array("I", [0, 0]) * k
+        self.table = zeroed_counters(2 * width * depth)
+        self.heap = zeroed_counters(2 * k)
         self.items: list[bytes | None] = [None] * k  #: in the order of the heap
         self.item_bytes = 0
         self.draws = 0  #: random numbers used so far, modulo 2**32
