@@ -229,7 +229,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "vectors": ("vector sets: CPU time of VADD and VSIM, and recall", _vectors),
     "modules": ("the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory", _modules),
     "retention": ("time series: memory and waits during ten million TS.ADD with a retention period", _retention),
-    "search": ("100,000 documents beside Redis Stack: indexing, twelve queries, memory", _search),
+    "search": ("100,000 documents beside Redis Stack: indexing, thirteen queries, memory", _search),
     "search-scale": ("a million small documents: growth of costs, waits of other clients", _search_scale),
     "fixtures": ("how long tests wait for a client, a node and a cluster; CPU beside fakeredis", _fixtures),
     "watching": ("what the dashboard and a scrape of the metrics cost a node", _watching),

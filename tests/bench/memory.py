@@ -83,6 +83,24 @@ def _collections(command: bytes, keys: int) -> Iterator[Words]:
         yield command, b"%b:%d" % (command, number), *(b"element:%d" % (number + place) for place in range(100))
 
 
+def _one_hash(fields: int) -> Iterator[Words]:
+    return ((b"HSET", b"hash", b"field:%d" % number, b"value-%d" % number) for number in range(fields))
+
+
+def _one_set(members: int) -> Iterator[Words]:
+    return ((b"SADD", b"set", b"member:%d" % number) for number in range(members))
+
+
+def _one_zset(members: int) -> Iterator[Words]:
+    return ((b"ZADD", b"zset", b"%d" % (number * 7 % 1000), b"member:%d" % number) for number in range(members))
+
+
+def _jobs(keys: int) -> Iterator[Words]:
+    """Hashes with one value that is too long for a listpack."""
+    for number in range(keys):
+        yield b"HSET", b"job:%d" % number, b"name", b"send", b"data", b"x" * 140, b"timestamp", b"%d" % number
+
+
 def _strings(keys: int, pattern: bytes, *options: bytes) -> Iterator[Words]:
     for number in range(keys):
         yield b"SET", b"key:%d" % number, pattern % number, *options
@@ -101,7 +119,8 @@ def _churn(keys: int) -> Iterator[Words]:
 
 
 def data(scale: float = 1.0) -> list[Data]:
-    """The data sets: 100,000 small hashes, 10,000 collections of each other type, one and five million strings."""
+    """The data sets: 100,000 small hashes, 10,000 collections of each other type, single ones of 400,000 elements, one
+    and five million strings."""
     small, many = int(100_000 * scale), int(10_000 * scale)
     strings = int(1_000_000 * scale)
     return [
@@ -111,6 +130,10 @@ def data(scale: float = 1.0) -> list[Data]:
         Data("zsets of 100", 1.0, 100 * many, lambda: _zsets(many)),
         Data("lists of 100", 1.0, 100 * many, lambda: _collections(b"RPUSH", many)),
         Data("sets of 100", 1.0, 100 * many, lambda: _collections(b"SADD", many)),
+        Data("one large hash", 1.2, 4 * small, lambda: _one_hash(4 * small)),
+        Data("one large set", 1.2, 4 * small, lambda: _one_set(4 * small)),
+        Data("one large zset", 1.2, 4 * small, lambda: _one_zset(4 * small)),
+        Data("job hashes", 1.2, small, lambda: _jobs(small)),
         Data("integers", 1.0, strings, lambda: _strings(strings, b"%d")),
         Data("strings of 32", 1.0, strings, lambda: _strings(strings, b"v%031d")),
         Data("with an expiry", 1.0, strings, lambda: _strings(strings, b"value-%d", b"EX", b"3600")),

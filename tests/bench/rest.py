@@ -11,19 +11,17 @@ from tests.support.debian_packages import run
 from tests.support.oracle import Redis
 from tests.support.processes import Node, Server
 
-#: The most that a node may use, as a multiple of redis-server, by the number of nodes.
-BUDGET: Final = {1: 2.5, 6: 3.5}
+#: The most that a node may use, as a multiple of redis-server, by the number of nodes and the node timeout.
+BUDGET: Final = {(1, 15_000): 2.5, (6, 15_000): 3.5, (6, 2000): 5.0}
 SETTLE_SECONDS: Final = 10
 
-#: Percent of one core by the number of nodes: shardkv, redis-server.
-Shares = dict[int, tuple[float, float]]
+#: Percent of one core for each of these: shardkv, redis-server.
+Shares = dict[tuple[int, int], tuple[float, float]]
 
 
-def _start(stack: ExitStack, kind: type[Server], count: int) -> list[Server]:
-    clustered = "yes" if count > 1 else "no"
-    servers = [
-        stack.enter_context(kind(save="", cluster_enabled=clustered, repl_diskless_sync_delay=0)) for _ in range(count)
-    ]
+def _start(stack: ExitStack, kind: type[Server], count: int, timeout: int) -> list[Server]:
+    options = {"cluster_enabled": "yes" if count > 1 else "no", "cluster_node_timeout": timeout}
+    servers = [stack.enter_context(kind(save="", repl_diskless_sync_delay=0, **options)) for _ in range(count)]
     if count > 1:
         addresses = [f"{server.host}:{server.port}" for server in servers]
         run("redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", "1", "--cluster-yes")
@@ -38,22 +36,22 @@ def _cpu_seconds(servers: list[Server]) -> float:
 
 def compare(seconds: float) -> Shares:
     with ExitStack() as stack:
-        groups = {(kind, count): _start(stack, kind, count) for kind in (Node, Redis) for count in BUDGET}
+        groups = {(kind, case): _start(stack, kind, *case) for kind in (Node, Redis) for case in BUDGET}
         time.sleep(SETTLE_SECONDS)
         before = {name: _cpu_seconds(servers) for name, servers in groups.items()}
         time.sleep(seconds)
         used = {name: 100 * (_cpu_seconds(servers) - before[name]) / seconds for name, servers in groups.items()}
-    return {count: (used[Node, count], used[Redis, count]) for count in BUDGET}
+    return {case: (used[Node, case], used[Redis, case]) for case in BUDGET}
 
 
 def as_table(shares: Shares) -> str:
-    rows = [f"{count:5}  {ours:7.2f}  {theirs:12.2f}" for count, (ours, theirs) in shares.items()]
-    return "\n".join(["nodes  shardkv  redis-server  (percent of a core, at rest)", *rows])
+    rows = [f"{count:5}  {ms:7}  {ours:7.2f}  {theirs:12.2f}" for (count, ms), (ours, theirs) in shares.items()]
+    return "\n".join(["nodes  timeout  shardkv  redis-server  (percent of a core, at rest)", *rows])
 
 
 def missed(shares: Shares) -> list[str]:
     return [
-        f"{count} node(s) at rest: {ours / theirs:.1f} times the CPU of redis-server, more than {BUDGET[count]}"
-        for count, (ours, theirs) in shares.items()
-        if ours > BUDGET[count] * theirs
+        f"{case[0]} node(s) at rest, timeout {case[1]}: {ours / theirs:.1f} times Redis's CPU, over {BUDGET[case]}"
+        for case, (ours, theirs) in shares.items()
+        if ours > BUDGET[case] * theirs
     ]

@@ -1,4 +1,4 @@
-"""Search beside Redis Stack: CPU time of indexing and of twelve queries, and memory.
+"""Search beside Redis Stack: CPU time of indexing and of thirteen queries, and memory.
 
 A document has 45 words of a Zipf distribution, tags, two numbers and a place; every fifth has a vector.
 """
@@ -80,6 +80,8 @@ def queries(n: int) -> dict[str, Request]:
     }
     reducers = ("REDUCE", "COUNT", 0, "REDUCE", "AVG", 1, "@price")
     found["GROUPBY over all"] = ("FT.AGGREGATE", "docs", "*", "GROUPBY", 1, "@category", *reducers)
+    loaded = ("LOAD", 2, "@labels", "@year", "GROUPBY", 1, "@year", "REDUCE", "COUNT", 0)
+    found["LOAD and GROUPBY"] = ("FT.AGGREGATE", "docs", "@year:[1950 1981]", *loaded)
     return {name: (*words, "DIALECT", 2, "TIMEOUT", 0) for name, words in found.items()}
 
 

@@ -78,6 +78,13 @@ def _long_work(count: int) -> dict[str, list[Request]]:
             *(("HSET", f"d:{word}", "t", word) for word in words),
             _search("|".join(words)),
         ],
+        "an expression of 10,000 tokens": [_aggregate(f"LIMIT 0 10 FILTER {'||'.join(['@n==1'] * 2499)}")],
+        "10,000 FILTERs": [_search("*", *["FILTER", "n", 0, 100] * 10_000)],
+        "a phrase of 600 words": [
+            *(("HSET", f"d:ha{n}", "t", "ha " * 300) for n in range(130)),
+            _search(f'"{"ha " * 600}"'),
+        ],
+        "EXPLAINSCORE of 6,000 words": [_search("ha " * 6000, "WITHSCORES", "EXPLAINSCORE", "LIMIT", 0, 1)],
         "indexing a polygon of 40,000 points": [("HSET", "d:shape", "s", polygon), _INDEXED],
         "a query with that polygon": [_search("@s:[INTERSECTS $p]", "PARAMS", 2, "p", polygon)],
         "FT.DROPINDEX DD": [("FT.DROPINDEX", "i", "DD")],
