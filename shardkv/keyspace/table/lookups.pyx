@@ -3,7 +3,7 @@
 
 from cpython.object cimport PyObject
 
-from ..slots import key_slot
+from ..hash_slots cimport slot_of
 from .compact cimport Entry, Key, KeyTable, Lookup, find_entry, prefetch_keys, view_value
 
 cdef enum:
@@ -12,12 +12,11 @@ cdef enum:
 
 def view_many(slots, list keys not None):
     """``slots[key_slot(key)].view(key)`` for each key."""
-    cdef list numbers = [key_slot(each) for each in keys], found = []
-    cdef list tables = [slots[number] for number in numbers]
+    cdef bytes key
+    cdef list tables = [slots[slot_of(key, len(key))] for key in keys], found = []
     cdef Lookup[TOGETHER] lookups
     cdef Py_ssize_t start, at, count
     cdef Entry *entry
-    cdef bytes key
     for table in tables:
         if not isinstance(table, KeyTable):
             return [tables[at].view(keys[at]) for at in range(len(keys))]

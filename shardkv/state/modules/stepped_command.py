@@ -40,6 +40,7 @@ class SteppedCommand:
     __slots__ = (
         "_commands",
         "_downstream",
+        "_fallback",
         "_may_wait",
         "_propagation",
         "_readiness",
@@ -82,6 +83,7 @@ class SteppedCommand:
         self._may_wait = not (ctx.inside or ctx.obeying or session.is_primary or commands.replies_at_once)
         self._silent = session.reply_off or bool(session.reply_skip)
         self._received: list[Any] | ReplyError | None = None  #: the result of the last yield
+        self._fallback: list[bytes] | None = None  #: the request to run here if the primary's reply is an error
         self._suspended_at: float | None = None
         self._waited = 0.0  #: seconds between its slices
 
@@ -110,13 +112,15 @@ class SteppedCommand:
         sliced = self._may_wait and not self._silent and self._services.scheduler is not None
         until = self._time.stopwatch() + SLICE_SECONDS if sliced else inf
         while True:
-            received, self._received = self._received, None
+            if self._fallback is not None and isinstance(self._received, ReplyError):
+                self._answer_here(ctx, self._fallback)
+            received, self._received, self._fallback = self._received, None, None
             try:
                 asked = steps.throw(received) if isinstance(received, ReplyError) else steps.send(received)
             except StopIteration as end:
                 return end.value
             if isinstance(asked, AskShards):
-                if self._ask(ctx, asked.words):
+                if self._ask(ctx, asked):
                     return NO_REPLY
             elif sliced and (asked is CHECKPOINT or not ctx.dirty) and self._time.stopwatch() >= until:
                 self._wait(ctx, self._time.now + 1)
@@ -175,11 +179,14 @@ class SteppedCommand:
 
     # ---- other shards
 
-    def _ask(self, ctx: Call, words: list[bytes]) -> bool:
+    def _ask(self, ctx: Call, asked: AskShards) -> bool:
         """Send a request to all shards. Returns whether the client has to wait for their replies."""
+        words = asked.words
         if not self._sharding.sharded:
-            self._received = replies_of(encode([self._commands.run_inside(words)], ctx.resp3))
-            return False
+            if not (asked.primary_first and self._may_wait and self._sharding.can_ask_primary):
+                self._answer_here(ctx, words)
+                return False
+            self._fallback = words
         if not self._may_wait:
             name = ctx.command.name
             self._received = ReplyError(f"ERR '{name}' needs all shards and cannot run in a transaction or script")
@@ -187,6 +194,9 @@ class SteppedCommand:
         self._wait(ctx, None)
         send_to_shards(self._sharding, self._commands.names, self._session, words, self._answered)
         return True
+
+    def _answer_here(self, ctx: Call, words: list[bytes]) -> None:
+        self._received = replies_of(encode([self._commands.run_inside(words)], ctx.resp3))
 
     def _answered(self, result: bytes | None) -> None:
         blocked = self._blocked

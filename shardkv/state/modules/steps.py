@@ -8,12 +8,14 @@ from typing import Any, Final, TypeAlias
 
 class AskShards:
     """Yield this to send a request to the primary of every shard; the ``yield`` returns the list of replies. An error
-    of any shard is raised there. A node that holds all slots runs the request itself."""
+    of any shard is raised there. A node that holds all slots runs the request itself, and so does its replica, unless
+    the request is for the ``primary_first``: then only if the primary does not answer it."""
 
-    __slots__ = ("words",)
+    __slots__ = ("primary_first", "words")
 
-    def __init__(self, words: Sequence[bytes]) -> None:
+    def __init__(self, words: Sequence[bytes], *, primary_first: bool = False) -> None:
         self.words = list(words)
+        self.primary_first = primary_first
 
 
 class Checkpoint:

@@ -65,6 +65,13 @@ class Sharding:
         own = (view.myself, view.me.primary)
         return bool(view.migrating) or any(node.slots and node.id not in own for node in view.nodes.values())
 
+    @property
+    def can_ask_primary(self) -> bool:
+        """Whether this is a replica in a cluster that is up."""
+        if self.cluster is None or self.forwarder is None or not self._time.horizon:
+            return False
+        return bool(self.cluster.view.me.is_replica) and self.cluster.view.state == "ok"
+
     def unwatch(self, session: Session) -> None:
         """Remove a client's watches on other nodes."""
         if self.forwarder is not None:

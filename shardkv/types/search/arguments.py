@@ -51,6 +51,15 @@ def to_number(word: bytes) -> float | None:
     return None if isnan(number) or b"_" in word or word[-1:].isspace() else number
 
 
+def to_numbers(words: Sequence[Any]) -> list[float] | None:
+    """``to_number`` of each, much faster. None unless all are strings that spell numbers without blanks."""
+    try:
+        numbers, text = list(map(float, words)), b"".join(words)
+    except (TypeError, ValueError):
+        return None
+    return numbers if len(text.translate(None, b"_ \t\n\v\f\r")) == len(text) and not isnan(sum(numbers)) else None
+
+
 def to_integer(word: bytes) -> int | None:
     """The integer that ``word`` spells, or None."""
     return int(word) if word.removeprefix(b"-").isdigit() and len(word) <= _LONGEST_INTEGER else None

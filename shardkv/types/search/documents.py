@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
-from contextlib import suppress
-from math import isnan
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final
 
@@ -14,7 +12,7 @@ from shardkv.types.json.api import MAX_REPLY_DEPTH, Document, compile_path, dump
 from shardkv.values.corruption import DamagedValue
 from shardkv.values.hashes import HashValue
 
-from .arguments import to_number
+from .arguments import to_number, to_numbers
 from .fields.field_index import scalars
 from .tables import loops
 
@@ -207,11 +205,7 @@ def load_columns(schema: Schema, values: list[Any], names: Iterable[bytes]) -> l
 def _typed(field: Field | None, texts: list[Any]) -> list[Any]:
     if field is None or field.kind != "NUMERIC":
         return texts
-    with suppress(TypeError, ValueError):
-        numbers = list(map(float, texts))
-        if not isnan(sum(numbers)):
-            return numbers
-    return [to_number(text) if text else None for text in texts]
+    return to_numbers(texts) or [to_number(text) if text else None for text in texts]
 
 
 def _json_column(schema: Schema, documents: list[Document], name: bytes) -> list[Any] | None:

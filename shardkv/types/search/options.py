@@ -21,6 +21,7 @@ _NO_ITERATORS: Final = "queries are evaluated on bitmaps"
 _OWN_LAYOUT: Final = "indexes have another layout here"
 _BUILT_IN: Final = "only the built-in scorers and tokenizers exist"
 _NO_COORDINATOR: Final = "shards are asked over the cluster's own connections"
+_NO_MEMORY_CHECK: Final = "queries and indexing go on above maxmemory"
 _GROWS: Final = "indexes grow as needed"
 
 
@@ -46,7 +47,9 @@ class SearchOptions(Table, title="search"):
 
     search_timeout = Option(_COUNT, 500, "Milliseconds that a query may run. 0: no limit.")
     search_on_timeout = Option(
-        Choice("return", "fail"), "return", "Whether a query that times out returns partial results or an error."
+        Choice("return", "fail", "return-strict"),
+        "return",
+        "Whether a query that times out returns partial results or an error. return-strict is the same as return.",
     )
     search_default_dialect = Option(Integer(1, 4), 1, "The dialect of queries without DIALECT.")
     search_default_scorer = Option(
@@ -66,6 +69,7 @@ class SearchOptions(Table, title="search"):
     )
     search_max_search_results = Option(Integer(0, UNLIMITED), 1_000_000, "The largest LIMIT of FT.SEARCH.")
     search_max_aggregate_results = Option(Integer(0, UNLIMITED), UNLIMITED, "The largest LIMIT of FT.AGGREGATE.")
+    search_max_aggregate_groups = Option(Integer(1, 1 << 26), 1_000_000, "The most groups of a GROUPBY on one shard.")
     search_cursor_max_idle = Option(_POSITIVE, 300_000, "Milliseconds after which an unused cursor is deleted.")
     search_index_cursor_limit = Option(_COUNT, 128, "The maximum number of open cursors per index.")
     search__print_profile_clock = Option(
@@ -91,6 +95,18 @@ class SearchOptions(Table, title="search"):
     search_topology_validation_timeout = Option(
         _COUNT, 30_000, "Milliseconds to wait for connections to all shards.", no_effect=_NO_COORDINATOR
     )
+    search_connect_timeout = Option(_COUNT, 10_000, "Milliseconds to connect to a shard.", no_effect=_NO_COORDINATOR)
+    search_on_oom = Option(
+        Choice("return", "fail", "ignore"), "return", "What a query does above maxmemory.", no_effect=_NO_MEMORY_CHECK
+    )
+    search_monitor_expiration = Option(
+        Flag(), True, "Leaves expired keys and fields out of results.", no_effect="they are always left out"
+    )
+    search_bg_index_sleep_duration_us = Option(
+        Integer(1, 999_999), 1, "Microseconds of a pause of indexing.", no_effect=_NO_THREADS
+    )
+    search__bg_index_mem_pct_thr = _internal("bg-index-mem-pct-thr", Integer(0, 100), 100, _NO_MEMORY_CHECK)
+    search__bg_index_oom_pause_time = _internal("bg-index-oom-pause-time", _COUNT, 0, _NO_MEMORY_CHECK)
     search__free_resource_on_thread = _internal("free-resource-on-thread", Flag(), True, _NO_THREADS)
     search__numeric_compress = _internal("numeric-compress", Flag(), False, _OWN_LAYOUT)
     search__numeric_ranges_parents = _internal("numeric-ranges-parents", Integer(0, 2), 0, _OWN_LAYOUT)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import pairwise
 from math import isfinite
@@ -140,6 +140,15 @@ def parse_fields(args: Arguments, schema: Schema, *, skip_existing: bool = False
 
 def _count_texts(fields: dict[bytes, Field]) -> int:
     return sum(field.kind == "TEXT" and not field.noindex for field in fields.values())
+
+
+def check_names(fields: Iterable[Field]) -> None:
+    """Refuse the names that Redis refuses in a new field. Stored indexes may have them."""
+    for field in fields:
+        if not field.name:
+            raise ReplyError("Field name cannot be empty")
+        if b"\0" in field.name + field.path:
+            raise ReplyError(f"Field {'name' if 0 in field.name else 'path'} cannot contain null bytes")
 
 
 def check_widening(schema: Schema, fields: dict[bytes, Field]) -> None:

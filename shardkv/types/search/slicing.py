@@ -30,20 +30,22 @@ def in_slices(values: Iterator[T], count: int) -> Steps[list[T]]:
 def encoded(reply: Any, resp3: bool, leaf: Callable[[Any], Any] = lambda value: value) -> Steps[EncodedParts]:
     """A reply of nested lists and dicts as RESP. ``leaf`` converts the other values and the keys."""
     parts: list[bytes] = []
-    pieces = _pieces(reply, resp3, leaf)
+    pieces = pieces_of(reply, resp3, leaf)
     while part := b"".join(islice(pieces, _RUN // 4)):
         parts.append(part)
         yield
     return EncodedParts(tuple(parts))
 
 
-def _pieces(reply: Any, resp3: bool, leaf: Callable[[Any], Any]) -> Iterator[bytes]:
+def pieces_of(reply: Any, resp3: bool, leaf: Callable[[Any], Any], map_type: type = dict) -> Iterator[bytes]:
+    """One piece of RESP for each value at any depth. ``map_type`` is a dict, or a class of sequences of pairs."""
     unread: list[Iterator[Any]] = [iter((reply,))]
     while unread:
         for value in unread[-1]:
-            if type(value) is dict:
-                yield b"%%%d\r\n" % len(value) if resp3 else b"*%d\r\n" % (2 * len(value))
-                unread.append(chain.from_iterable(value.items()))
+            if type(value) is map_type:
+                pairs = dict(value)  # type: ignore[call-overload]  # a dict or pairs, by ``map_type``
+                yield b"%%%d\r\n" % len(pairs) if resp3 else b"*%d\r\n" % (2 * len(pairs))
+                unread.append(chain.from_iterable(pairs.items()))
                 break
             if type(value) in (list, tuple):
                 yield b"*%d\r\n" % len(value)

@@ -77,6 +77,7 @@ def test_a_single_old_version_is_freed_after_a_while(client):
         (["FT.SEARCH", "i", "word", "HIGHLIGHT", "TAGS", "<" * 2000, ">"], "may add at most"),
         (["FT.AGGREGATE", "i", "*", *(DOUBLING * 30).split()], "lists within lists"),
         (["FT.AGGREGATE", "i", "*", *(COPYING * 30).split()], "lists within lists"),
+        (split(f"FT.AGGREGATE i * GROUPBY 0 REDUCE COLLECT 1028 FIELDS 1026 {'@n ' * 1026}"), "FIELDS count"),
         (["FT.AGGREGATE", "i", "*", "FILTER", "&&".join(["upper(@t)"] * 50)], "bytes of text for one row"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",

@@ -59,3 +59,24 @@ def test_pages_from_any_nodes_add_up_to_the_result_of_a_single_node(seed):
                 assert sorted(identity for identity, _ in paged) == sorted(identity for identity, _ in whole), line
         for client in clients:
             client.close()
+
+
+def test_the_replica_of_an_only_shard_orders_ties_as_its_primary_does() -> None:
+    """It answers by itself in a transaction, and if the primary refuses."""
+    requests = ["FT.SEARCH i * NOCONTENT SORTBY n LIMIT 5 20", "FT.AGGREGATE i * LOAD 1 @__key SORTBY 1 @n LIMIT 5 20"]
+    with Cluster(shards=1, replicas=1, enable_debug_command="yes") as cluster:
+        primary = cluster.primary_of("a")
+        [replica] = [node for node in cluster.nodes if node is not primary]
+        with primary.client(protocol=2) as first, replica.client(protocol=2) as second:
+            ask(first, CREATE)
+            for number in range(SIZE):
+                first.hset(f"doc:{number}", "n", 1)
+            assert first.wait(1, 30_000) == 1
+            ask(second, "DEBUG RELOAD")  # it indexes the keys again, in the order of their slots
+            expected = [ask(first, line) for line in requests]
+            assert [ask(second, line) for line in requests] == expected
+            own = second.pipeline().execute_command(*requests[0].split()).execute()[0]
+            assert own[0] == SIZE
+            assert own != expected[0]
+            ask(first, "ACL SETUSER default -ft.search")
+            assert ask(second, requests[0]) == own

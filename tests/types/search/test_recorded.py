@@ -51,6 +51,7 @@ KNOWN = (
         accept=lambda _, have: str(have).startswith(("-Unknown field at", "-Expected a ", "-Invalid numeric range")),
         request=r"FT.(SEARCH|EXPLAIN) ",
     ),
+    Difference("a field needs a name", request="FT.CREATE d SCHEMA  TEXT", accept=lambda _, have: "empty" in have),
     Difference("intersections are flat", "query: how", r"FT.EXPLAIN books a1\*"),
     # Faults of Redis Stack
     Difference("the total is always exact", request=".*(DIALECT 4|WITHOUTCOUNT)", accept=_same_rows),

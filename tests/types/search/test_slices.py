@@ -13,7 +13,9 @@ from shardkv.errors import ReplyError
 from shardkv.state.modules import stepped_command
 from shardkv.types.search import backlog
 from shardkv.types.search.commands import definitions
+from shardkv.types.search.query import hits
 from shardkv.types.search.results import info
+from shardkv.types.search.text import loops
 from tests.support.engine_client import EngineClient
 
 _POLYGON = f"POLYGON(({','.join(f'{x} {x * x}' for x in range(300))}))"
@@ -55,6 +57,46 @@ def test_a_long_query_is_parsed_in_slices(client: EngineClient, command: str, qu
     client.send(command, "i", query + ")")
     assert _slices_until(client, lambda: client.session.out) > 10
     assert b"Syntax error" in client.taken()
+
+
+@pytest.mark.parametrize(
+    ("words", "ending"),
+    [
+        (["FT.SEARCH", "i", "*", *["FILTER", "n", 0, 1] * 1000, "NO"], b"Unknown argument"),
+        (["FT.AGGREGATE", "i", "*", "FILTER", "@n==1||" * 500 + ")"], b"Syntax error"),
+        (["FT.AGGREGATE", "i", "*", "LOAD", 4000, *["@n"] * 4000, "NO"], b"Unknown argument"),
+    ],
+    ids=["filters", "expression", "load"],
+)
+def test_many_arguments_are_read_in_slices(client: EngineClient, words: list[Any], ending: bytes) -> None:
+    client.send(*words)
+    assert _slices_until(client, lambda: client.session.out) > 10
+    assert ending in client.taken()
+
+
+def test_a_score_is_explained_in_slices(client: EngineClient) -> None:
+    client("FT.CREATE", "books", "PREFIX", 1, "book", "SCHEMA", "t", "TEXT")
+    client("HSET", "book", "t", "whale")
+    slices = []
+    for options in (["NOCONTENT"], ["NOCONTENT"], ["NOCONTENT", "EXPLAINSCORE"]):
+        client.send("FT.SEARCH", "books", "whale " * 100, "VERBATIM", "WITHSCORES", *options)
+        slices.append(_slices_until(client, lambda: client.session.out))
+        reply = client.taken()
+    assert slices[2] >= slices[1] + 100
+    assert reply.count(b"whale: (") == 100
+
+
+def test_a_phrase_takes_fewer_documents_at_a_time_if_they_have_many_positions(client, monkeypatch):
+    client("FT.CREATE", "books", "PREFIX", 1, "book", "SCHEMA", "t", "TEXT")
+    for number in range(30):
+        client("HSET", f"book{number}", "t", "ha " * 50 + "ho " * (number % 2))
+    positions, near = [], loops.near
+    monkeypatch.setattr(hits, "_POSITIONS_PER_SLICE", 2000)
+    monkeypatch.setattr(
+        loops, "near", lambda ids, parts, **rule: positions.append(sum(map(len, parts))) or near(ids, parts, **rule)
+    )
+    assert _reply(client, "FT.SEARCH", "books", f'"{"ha " * 19} ho"', "LIMIT", 0, 0) == b"*1\r\n:15\r\n"
+    assert max(positions[1:]) <= 2000 < positions[0]
 
 
 def test_a_polygon_can_be_replaced_while_it_is_being_indexed(client: EngineClient) -> None:

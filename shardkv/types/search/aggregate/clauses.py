@@ -8,8 +8,8 @@ from typing import Final, NamedTuple, TypeAlias
 
 from shardkv.module import ReplyError
 
-from ..arguments import Arguments, bad_argument, shown
-from ..expressions.parser import parse_expression
+from ..arguments import Arguments, Steps, bad_argument, shown
+from ..expressions.parser import read_expression
 from ..options import SearchOptions
 from .collecting import Collect
 from .grouping import Group
@@ -21,6 +21,7 @@ from .stages import Apply, Filter
 MAX_STEPS: Final = 128
 MAX_PROPERTIES: Final = 1024
 MAX_EXPRESSION_BYTES: Final = 256 << 10
+_WORDS_PER_SLICE: Final = 256
 _REDUCERS: Final = REDUCERS | {"COLLECT": Collect}
 _UINT32_MAX: Final = (1 << 32) - 1
 
@@ -61,16 +62,16 @@ class Clauses:
     arranging: Arranging | None = None
     paging: Paging | None = None
 
-    def take(self, args: Arguments) -> bool:
+    def take(self, args: Arguments) -> Steps[bool]:
         """Consume one clause, if one comes next."""
         if args.accept(b"LOAD"):
-            self.steps.append(Loading(None if args.accept(b"*") else _loaded_fields(args)))
+            self.steps.append(Loading(None if args.accept(b"*") else (yield from _loaded_fields(args))))
         elif args.accept(b"APPLY"):
             text = _expression_text(args)
             name = args.required("AS needs argument") if args.accept(b"AS") else text
-            self.steps.append(Apply(parse_expression(text), name))
+            self.steps.append(Apply((yield from read_expression(text)), name))
         elif args.accept(b"FILTER"):
-            self.steps.append(Filter(parse_expression(_expression_text(args))))
+            self.steps.append(Filter((yield from read_expression(_expression_text(args)))))
         elif args.accept(b"GROUPBY"):
             self.steps.append(self._group(args))
             self.arranging = None
@@ -134,7 +135,7 @@ class Clauses:
         while args.accept(b"REDUCE"):
             name, reducer = self._reducer(args)
             reducers[_unique(name, taken)] = reducer
-        return Group(names, reducers)
+        return Group(names, reducers, self.settings.search_max_aggregate_groups)
 
     def _reducer(self, args: Arguments) -> tuple[bytes, Reducer]:
         word = args.word("REDUCE")
@@ -161,11 +162,12 @@ def _unique(name: bytes, taken: set[bytes]) -> bytes:
     return name
 
 
-def _loaded_fields(args: Arguments) -> dict[bytes, bytes]:
+def _loaded_fields(args: Arguments) -> Steps[dict[bytes, bytes]]:
     if args and not args.peek().lstrip(b"-").isdigit():
         raise bad_argument("LOAD", "Expected number of fields or `*`")
     words = Arguments(args.counted("LOAD"))
     fields: dict[bytes, bytes] = {}
+    pause_at = _WORDS_PER_SLICE
     while words:
         name = path = words.word().removeprefix(b"@")
         if words.accept(b"AS"):
@@ -173,4 +175,7 @@ def _loaded_fields(args: Arguments) -> dict[bytes, bytes]:
                 raise ReplyError("Alias for LOAD cannot be `AS`")
             name = words.required("LOAD path AS name - must be accompanied with NAME")
         fields.setdefault(name, path)
+        if words.at >= pause_at:
+            pause_at += _WORDS_PER_SLICE
+            yield
     return fields

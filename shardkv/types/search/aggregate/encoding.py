@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
-from itertools import chain, repeat
+from itertools import repeat
 
 from shardkv.module import Simple
 from shardkv.resp.encoder import encode
@@ -13,6 +13,7 @@ from shardkv.resp.replies import EncodedParts, Reply
 from ..arguments import number_text
 from ..expressions.values import NULL, Value
 from ..results.reply import marked_sort_key
+from ..slicing import pieces_of
 from . import loops
 from .batches import ALL_FIELDS, Batch, displayed
 from .collecting import Entry
@@ -81,29 +82,11 @@ class RowEncoder:
                 piece.append(encode(name, self._resp3))
                 if isinstance(value, tuple):
                     yield b"".join(piece)
-                    yield from self._nested(value)
+                    yield from pieces_of(value, self._resp3, self._shown, Entry)
                     piece = []
                 else:
                     piece.append(encode(self._shown(value), self._resp3))
             yield b"".join((*piece, self._end))
-
-    def _nested(self, value: tuple[Value, ...]) -> Iterator[bytes]:
-        """A list, one piece for each of its values at any depth."""
-        unread: list[Iterator[Value]] = [iter((value,))]
-        while unread:
-            for item in unread[-1]:
-                if type(item) is tuple:
-                    yield b"*%d\r\n" % len(item)
-                    unread.append(iter(item))
-                    break
-                if type(item) is Entry:
-                    pairs = dict(item)
-                    yield self._map_header(len(pairs))
-                    unread.append(chain.from_iterable(pairs.items()))
-                    break
-                yield encode(self._shown(item), self._resp3)
-            else:
-                unread.pop()
 
     def _shown(self, value: Value) -> Reply:
         kind = type(value)

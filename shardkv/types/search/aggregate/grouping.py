@@ -41,9 +41,10 @@ class Group(Collector):
 
     title = "Grouper"
 
-    def __init__(self, names: list[bytes], reducers: dict[bytes, Reducer]) -> None:
+    def __init__(self, names: list[bytes], reducers: dict[bytes, Reducer], max_groups: int) -> None:
         self.names = names
         self.reducers = reducers
+        self._max_groups = max_groups  #: of one shard
         #: By the tuple of values, or by the value itself if there is one property.
         self._numbers: SplitDict[int] = SplitDict()
         self._columns: dict[Name, list[Value]] = {name: untracked([]) for name in names}
@@ -114,6 +115,8 @@ class Group(Collector):
         return number
 
     def _reduce(self, groups: Sequence[int], batch: Batch) -> Iterator[None]:
+        if self._count > self._max_groups and not self._reads_states:
+            raise ReplyError(f"Aggregate GROUPBY exceeded MAX_AGGREGATE_GROUPS limit of {self._max_groups} groups")
         yield
         for name, reducer in self.reducers.items():
             reducer.grow(self._count)

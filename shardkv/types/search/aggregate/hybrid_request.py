@@ -113,7 +113,7 @@ class HybridRequest:
                 unsorted = True
             elif args.peek() in (b"PARAMS", b"TIMEOUT", b"FORMAT"):
                 self.options.take(args)
-            elif not self.clauses.take(args):
+            elif not (yield from self.clauses.take(args)):
                 raise _unknown(args, "FT.HYBRID")
         if unsorted and self.clauses.arranging and self.clauses.arranging.keys:
             raise ReplyError("NOSORT is not allowed with SORTBY")

@@ -12,7 +12,7 @@ from operator import itemgetter
 from typing import Any, ClassVar, Final
 
 from ....errors import ReplyError
-from ..arguments import Arguments, Steps, shown
+from ..arguments import Arguments, Steps, shown, to_numbers
 from ..expressions.values import NULL, Value, as_number, as_text, sort_key
 from ..slicing import in_slices, sorted_start
 from . import loops
@@ -83,6 +83,8 @@ class Reducer(ABC):
         values = batch.column(self.properties[0])
         if loops.all_of_type(values, float):
             return groups, values
+        if (spelled := to_numbers(values)) is not None:
+            return groups, spelled
         numbers = ((group, as_number(item)) for group, value in self._values(groups, batch) for item in items(value))
         pairs = [(group, number) for group, number in numbers if number is not None]
         return [group for group, _ in pairs], [number for _, number in pairs]

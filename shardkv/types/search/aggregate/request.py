@@ -40,7 +40,7 @@ def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOpti
             flags.add(args.word().upper())
         elif args.peek() in (b"RETURN", b"HIGHLIGHT", b"SUMMARIZE"):
             raise ReplyError(f"{shown(args.peek())} is not supported on FT.AGGREGATE")
-        elif not clauses.take(args) and not options.take(args):
+        elif not (yield from clauses.take(args)) and not options.take(args):
             raise ReplyError(f"Unknown argument `{shown(args.word())}` at position {args.at - 3} for <main>")
         yield
     options.check_format(index.schema, ctx.resp3)
@@ -54,6 +54,7 @@ def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOpti
         _count_exactly(clauses, settings.search_max_aggregate_results)
     for step in clauses.steps:
         plan.add(step)
+        yield
     sort_by = clauses.arranging.keys[0][0] if clauses.arranging and clauses.arranging.keys else None
     plan.layout = Layout(b"NOCONTENT" not in flags, b"WITHSORTKEYS" in flags, sort_by)
     origin.with_terms = plan.uses_terms

@@ -12,7 +12,7 @@ from shardkv.resp.replies import Reply
 from ..arguments import Arguments, Steps
 from ..options import SearchOptions
 from ..results.profile import Profile
-from ..results.search import cluster_statistics, unpacked_statistics
+from ..results.search import asks_primaries, cluster_statistics, unpacked_statistics
 from .cursors import Cursors
 from .encoding import joined, labelled
 from .fusion import TEXT_SCORE, VECTOR_SCORE
@@ -71,7 +71,7 @@ def _start(
         if request.paging is not None:
             raise ReplyError("FT.PROFILE does not support cursor")
         profile.parsed(options)
-    if ctx.sharded:
+    if asks_primaries(ctx, profile):
         statistics = b"" if request.scored is None else (yield from cluster_statistics(_as_search(request)))
         defaults = b"%d" % options.dialect, b"%d" % options.timeout, options.scorer.encode()
         plan.split(on_shard=False)

@@ -63,7 +63,7 @@ class FromShards(Prepared):
 
     def start(self) -> Steps[None]:
         """See Origin."""
-        replies = yield AskShards(self._request)
+        replies = yield AskShards(self._request, primary_first=True)
         for total, warnings, *reports in (msgpack.unpackb(reply[0]) for reply in replies):
             self._reports += reports
             self.found += total

@@ -81,7 +81,7 @@ def _done(ctx: Context, *words: bytes) -> Reply:
 def create(ctx: Context, words: list[bytes]) -> Reply:
     """Creates an index over the hashes or JSON documents whose keys have one of the prefixes."""
     from ..definition_requests import requests_of
-    from ..schema_parser import parse_create
+    from ..schema_parser import check_names, parse_create
 
     if ctx.db.index != 0:
         raise ReplyError("Cannot create index on db != 0")
@@ -91,6 +91,8 @@ def create(ctx: Context, words: list[bytes]) -> Reply:
             return OK
         raise ReplyError("Index already exists")
     schema = parse_create(words, stored=ctx.obeying or _is_lenient(ctx))
+    if not (ctx.obeying or _is_lenient(ctx)):
+        check_names(schema.fields.values())
     check_rights(ctx, schema, write=schema.temporary is not None)  # a temporary index takes its documents with it
     indexes.create(schema)
     ctx.sharding.revisions.count(Kind.INDEX, schema.name)
@@ -107,7 +109,7 @@ def create(ctx: Context, words: list[bytes]) -> Reply:
 @_after_pending_writes
 def alter(ctx: Context, words: list[bytes]) -> Reply:
     """Adds fields to an index."""
-    from ..schema_parser import check_widening, parse_fields
+    from ..schema_parser import check_names, check_widening, parse_fields
 
     index = open_index(ctx, words[1], UNKNOWN_INDEX)
     args = Arguments(words, 2)
@@ -119,6 +121,8 @@ def alter(ctx: Context, words: list[bytes]) -> Reply:
     if not args:
         raise ReplyError("No fields provided")
     fields = parse_fields(args, index.schema, skip_existing=_is_lenient(ctx))
+    if not (ctx.obeying or _is_lenient(ctx)):
+        check_names(field for name, field in fields.items() if name not in index.schema.fields)
     if not _is_lenient(ctx):
         check_widening(index.schema, fields)
     if len(fields) > len(index.schema.fields):

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import lru_cache
 
 from ....errors import ReplyError
 from .parser import parse_expression
 from .values import Value
 
 
+@lru_cache(maxsize=1)  # FT.CREATE checks a filter, and then its index uses it
 def compile_filter(text: bytes) -> Callable[[Callable[[bytes], Value]], bool]:
     """A predicate over a function that looks up a document's properties. Raises ReplyError for a bad expression.
 

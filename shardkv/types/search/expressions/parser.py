@@ -9,7 +9,8 @@ from operator import itemgetter
 from typing import Final, NamedTuple
 
 from ....errors import ReplyError
-from ..arguments import shown
+from ..arguments import Steps, shown
+from ..slicing import finished
 from .columns import ColumnEvaluator, over_columns
 from .functions import FUNCTIONS, MAX_TEXT_BYTES, NUMERIC, TOO_MUCH_TEXT
 from .operators import BINARY, Evaluator, Row, logical, negation
@@ -17,6 +18,7 @@ from .values import NULL, Value, as_number, as_text
 
 MAX_DEPTH: Final = 100
 MAX_TOKENS: Final = 10_000
+_TOKENS_PER_SLICE: Final = 128
 #: Shorter strings cost about as much as a token.
 _LONG_TEXT: Final = 64
 _RETURN_TEXT: Final = ("case", "format", "lower", "substr", "to_str", "upper")
@@ -84,9 +86,14 @@ class Expression(NamedTuple):
 
 
 def parse_expression(text: bytes) -> Expression:
-    """Compile an expression. Raises ReplyError."""
+    """Compile an expression without a break. Raises ReplyError."""
+    return finished(read_expression(text))
+
+
+def read_expression(text: bytes) -> Steps[Expression]:
+    """``parse_expression`` in slices."""
     parser = _Parser(text)
-    root = parser.expression(0)
+    root = yield from parser.expression(0)
     if parser.kind != "end":
         raise parser.syntax_error()
     return Expression(
@@ -110,7 +117,7 @@ def _check_depth(depth: int) -> int:
 
 
 def _above(name: str, evaluate: Evaluator, *operands: _Node) -> _Node:
-    height = _check_depth(1 + max((operand.height for operand in operands), default=0))
+    height = _check_depth(1 + max([0, *[operand.height for operand in operands]]))
     kind = "Function" if name[0].isalpha() else "Operator" if name in "+-*/%^" else "Predicate"
     label = "Inverted" if name == "!" else f"{kind} {name}"
     return _Node(
@@ -123,9 +130,9 @@ def _above(name: str, evaluate: Evaluator, *operands: _Node) -> _Node:
 
 
 def _constant(value: Value) -> _Node:
-    label = f"Literal {shown(as_text(value))}"
+    text = as_text(value)
     columns = (lambda columns: repeat(value)) if type(value) is float else None
-    return _Node(lambda row: value, columns, label, may_be_long=len(as_text(value)) > _LONG_TEXT)
+    return _Node(lambda row: value, columns, f"Literal {shown(text)}", 0, len(text) > _LONG_TEXT)
 
 
 class _Parser:
@@ -133,10 +140,11 @@ class _Parser:
 
     def __init__(self, text: bytes) -> None:
         self.properties: dict[bytes, int] = {}
-        self.tokens = self._depth = self._offset = 0
+        self.tokens = self._depth = self._offset = self._paused_at = 0
         self.kind = ""
         self.meter = Meter()
         self._text = self._near = b""
+        self._leaves: dict[bytes, _Node] = {}  #: properties by name
         self._matches = _TOKEN.finditer(text)
         self._advance()
 
@@ -165,18 +173,21 @@ class _Parser:
         if not self._accept(sign):
             raise self.syntax_error()
 
-    def expression(self, lowest: int) -> _Node:
+    def expression(self, lowest: int) -> Steps[_Node]:
         """An operand and all following operators whose precedence is at least ``lowest``."""
         self._depth = _check_depth(self._depth + 1)
-        left = self._operand()
+        if self.tokens - self._paused_at >= _TOKENS_PER_SLICE:
+            self._paused_at = self.tokens
+            yield
+        left = yield from self._operand()
         while (level := _PRECEDENCE.get(self._text, -1)) >= lowest:
             sign = self._advance()
-            operands = [left, self.expression(level if sign == b"^" else level + 1)]
+            operands = [left, (yield from self.expression(level if sign == b"^" else level + 1))]
             if sign in BINARY:
                 left = _above(sign.decode(), BINARY[sign](*map(self._watched, operands)), *operands)
                 continue
             while self._accept(sign):
-                operands.append(self.expression(level + 1))
+                operands.append((yield from self.expression(level + 1)))
             left = _above(sign.decode(), logical(sign == b"||", [operand.evaluate for operand in operands]), *operands)
         self._depth -= 1
         return left
@@ -184,18 +195,20 @@ class _Parser:
     def _watched(self, node: _Node) -> Evaluator:
         return node.watched or (self.meter.watched(node.evaluate) if node.may_be_long else node.evaluate)
 
-    def _operand(self) -> _Node:
+    def _operand(self) -> Steps[_Node]:
         if self.kind == "property":
-            return self._property(b"".join(_ESCAPE.split(self._advance())))
+            if (name := self._advance()) not in self._leaves:
+                self._leaves[name] = self._property(b"".join(_ESCAPE.split(name)))
+            return self._leaves[name]
         if self.kind == "string":
             return _constant(b"".join(_ESCAPE.split(self._advance()[1:-1])))
         if self.kind == "symbol" and self._text != b"inf":
-            return self._symbol(self._advance())
+            return (yield from self._symbol(self._advance()))
         if self._accept(b"!"):
-            operand = self.expression(_PRECEDENCE[b"=="])
+            operand = yield from self.expression(_PRECEDENCE[b"=="])
             return _above("!", negation(operand.evaluate), operand)
         if self._accept(b"("):
-            inner = self.expression(0)
+            inner = yield from self.expression(0)
             self._expect(b")")
             return inner
         return _constant(self._number())
@@ -231,7 +244,7 @@ class _Parser:
         spend = self.meter.spend
         return _Node(evaluate, itemgetter(at), f"Property {shown(name)}", watched=watched)
 
-    def _symbol(self, word: bytes) -> _Node:
+    def _symbol(self, word: bytes) -> Steps[_Node]:
         if not self._accept(b"("):
             if self.kind not in ("sign", "end"):
                 raise self.syntax_error()
@@ -245,7 +258,7 @@ class _Parser:
         while not self._accept(b")"):
             if arguments:
                 self._expect(b",")
-            arguments.append(self.expression(0))
+            arguments.append((yield from self.expression(0)))
         _check_count(name, len(arguments))
         metered = name in FUNCTIONS and name not in _UNMETERED
         evaluators = [self._watched(argument) if metered else argument.evaluate for argument in arguments]

@@ -21,7 +21,7 @@ from ..text.analysis import STEM
 from ..text.words import MAX_WORD_BYTES
 from . import nodes
 from .expansion import Expander
-from .hits import POSITIONS_COST, Hits, batch_size, batches, positions_of
+from .hits import Hits, batches, compare_positions
 from .lexer import unescape
 from .nodes import Node
 from .options import MAX_SLOP, QueryOptions
@@ -37,7 +37,7 @@ FULL_EXPANSIONS: Final = 50
 _TRUNCATED: Final = "Max prefix expansions limit was reached"
 _NEEDS_INDEXEMPTY: Final = "Use `INDEXEMPTY` in field creation in order to index and query for empty strings"
 _NONE: Final = BitMap()
-_UNITED_AT_ONCE: Final = 64
+_COMBINED_AT_ONCE: Final = 64
 _MANY_PARTS: Final = 256
 _FIELD_KINDS: Final[dict[type[Node], str]] = {
     nodes.Tags: "TAG",
@@ -58,8 +58,8 @@ def _union(children: list[Hits], description: bytes) -> Steps[Hits]:
         one, other = children[0].ids, children[1].ids  # often a word and its stem
         return Hits("UNION", other if one.issubset(other) else one | other, children, term=description)
     ids = BitMap()
-    for start in range(0, len(children), _UNITED_AT_ONCE):
-        ids = ids.union(*[child.ids for child in children[start : start + _UNITED_AT_ONCE]])
+    for start in range(0, len(children), _COMBINED_AT_ONCE):
+        ids = ids.union(*[child.ids for child in children[start : start + _COMBINED_AT_ONCE]])
         yield
     return Hits("UNION", ids, children, term=description) if children else nothing()
 
@@ -171,15 +171,16 @@ class Evaluator:
         in_order = self._options.in_order if node.in_order is None else node.in_order
         if isinstance(node, nodes.Phrase):
             slop, in_order = 0, True
-        hits = Hits("INTERSECT", reduce(and_, sorted([child.ids for child in children], key=len)), children)
+        sets = sorted([child.ids for child in children], key=len)
+        ids = reduce(and_, sets[:_COMBINED_AT_ONCE])
+        for start in range(_COMBINED_AT_ONCE, len(sets), _COMBINED_AT_ONCE):
+            yield
+            ids = reduce(and_, sets[start : start + _COMBINED_AT_ONCE], ids)
         if slop >= 0 or in_order:
-            candidates, hits.ids = batches(hits.ids, batch_size(POSITIONS_COST + len(children))), BitMap()
-            for batch in candidates:
-                parts = yield from positions_of(children, batch)
-                hits.ids.update(loops.near(batch, parts, slop if slop >= 0 else MAX_SLOP, in_order))
-                yield
-        hits.ordered = in_order
-        return hits
+            near = partial(loops.near, slop=slop if slop >= 0 else MAX_SLOP, in_order=in_order)
+            candidates, ids = ids.to_array(), BitMap()
+            yield from compare_positions(children, candidates, near, ids.update)
+        return Hits("INTERSECT", ids, children, ordered=in_order)
 
     # ---- text
 

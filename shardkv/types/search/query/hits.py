@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from array import array
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
@@ -21,6 +21,9 @@ _SLICE_WORK: Final = 32_768
 _SMALLEST_BATCH: Final = 128
 #: Reading a document's positions takes about this many times as long as scoring it.
 POSITIONS_COST: Final = 8
+_POSITIONS_PER_SLICE: Final = 500_000
+#: With more parts than this, the first batch is a probe of as many documents.
+_FEW_PARTS: Final = 8
 
 
 @dataclass(slots=True, eq=False, repr=False)
@@ -72,7 +75,7 @@ class Hits:
             ids = (BitMap(ids, optimize=False) & self.ids).to_array()
         if self.postings is not None:
             return loops.read_positions(*self.postings, ids)
-        runs = deque((yield from positions_of(() if self.kind == "NOT" else self.children, ids)))
+        runs = deque((yield from _positions_of(() if self.kind == "NOT" else self.children, ids)))
         while len(runs) > 1:
             runs.append(loops.merge_positions(runs.popleft(), runs.popleft()))
             yield
@@ -84,7 +87,24 @@ def batch_size(cost: int = 1) -> int:
     return max(_SMALLEST_BATCH, _SLICE_WORK // cost)
 
 
-def positions_of(parts: Sequence[Hits], ids: array[int]) -> Steps[list[array[int]]]:
+def compare_positions(
+    parts: Sequence[Hits],
+    ids: array[int],
+    compare: Callable[[array[int], list[array[int]]], Iterable[int]],
+    collect: Callable[[Iterable[int]], object],
+) -> Steps[None]:
+    """Collect what ``compare`` gives for batches of the documents with the parts' positions in them. A batch is smaller
+    if the one before had many positions."""
+    most = batch_size(POSITIONS_COST + len(parts))
+    start, size = 0, most if len(parts) <= _FEW_PARTS else _FEW_PARTS
+    while batch := ids[start : start + size]:
+        positions = yield from _positions_of(parts, batch)
+        collect(compare(batch, positions))
+        start, size = start + size, max(1, min(most, size * _POSITIONS_PER_SLICE // (1 + sum(map(len, positions)))))
+        yield
+
+
+def _positions_of(parts: Sequence[Hits], ids: array[int]) -> Steps[list[array[int]]]:
     """``positions`` of each part."""
     found = []
     for part in parts:

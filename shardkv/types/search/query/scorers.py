@@ -8,7 +8,6 @@ from operator import truediv
 from typing import Any, ClassVar, Final
 
 from ..arguments import Steps, shown
-from ..slicing import finished
 from ..text.analysis import display
 from ..text.postings import HIGHEST_FREQUENCY, LENGTH
 from .hits import POSITIONS_COST, Hits
@@ -45,14 +44,14 @@ class TfIdf(_Classic):
             return f"(TFIDF {score:.2f} = Weight {score:.2f} * Frequency 1)"
         return f"(TFIDF {score:.2f} = Weight {leaf.weight:.2f} * TF {frequency:.0f} * IDF {self.scale(leaf):.2f})"
 
-    def explain(self, doc: int) -> Any:
+    def explain(self, doc: int) -> Steps[Any]:
         ids = array("I", [doc])
-        [words], [slop] = finished(self.sums(ids)), finished(self.slops(ids))
+        [words], [slop] = (yield from self.sums(ids)), (yield from self.slops(ids))
         line = (
             f"Final TFIDF : words TFIDF {words:.2f} * document score {self.document_score(doc):.2f} "
             f"/ norm {self.index.text.norms(ids, self.norm)[0]:.0f} / slop {slop}"
         )
-        return [line, [self.explain_part(self.root, doc)]]
+        return [line, [(yield from self.explain_part(self.root, doc))]]
 
 
 class TfIdfByLength(TfIdf):
@@ -61,10 +60,10 @@ class TfIdfByLength(TfIdf):
     norm = LENGTH
 
 
-def _final_bm25(scorer: TreeScorer, doc: int, ending: str = "") -> list[Any]:
-    [words] = finished(scorer.sums(array("I", [doc])))
+def _final_bm25(scorer: TreeScorer, doc: int, ending: str = "") -> Steps[list[Any]]:
+    [words] = yield from scorer.sums(array("I", [doc]))
     line = f"Final BM25 : words BM25 {words:.2f} * document score {scorer.document_score(doc):.2f}{ending}"
-    return [line, [scorer.explain_part(scorer.root, doc)]]
+    return [line, [(yield from scorer.explain_part(scorer.root, doc))]]
 
 
 class LegacyBm25(_Classic):
@@ -87,8 +86,9 @@ class LegacyBm25(_Classic):
             f"* Average Len {self.average_length:.2f})))"
         )
 
-    def explain(self, doc: int) -> Any:
-        return _final_bm25(self, doc, f" / slop {finished(self.slops(array('I', [doc])))[0]}")
+    def explain(self, doc: int) -> Steps[Any]:
+        [slop] = yield from self.slops(array("I", [doc]))
+        return (yield from _final_bm25(self, doc, f" / slop {slop}"))
 
 
 class Bm25(TreeScorer):
@@ -126,7 +126,7 @@ class Bm25(TreeScorer):
             f"* Doc Len {length:.0f} / Average Doc Len {self.average_length:.2f})))"
         )
 
-    def explain(self, doc: int) -> Any:
+    def explain(self, doc: int) -> Steps[Any]:
         return _final_bm25(self, doc)
 
 
@@ -139,10 +139,10 @@ class Bm25Tanh(Bm25):
         scores = yield from super().scores(ids)
         return array("d", [tanh(score / self.tanh_factor) for score in scores])
 
-    def explain(self, doc: int) -> Any:
-        [score] = finished(super().scores(array("I", [doc])))
+    def explain(self, doc: int) -> Steps[Any]:
+        [score] = yield from super().scores(array("I", [doc]))
         line = f"Final Normalized BM25 : tanh(stretch factor 1/{self.tanh_factor} * Final BM25 {score:.2f})"
-        return [line, [super().explain(doc)]]
+        return [line, [(yield from super().explain(doc))]]
 
 
 class DisMax(TreeScorer):
@@ -160,7 +160,7 @@ class DisMax(TreeScorer):
     def leaf_line(self, leaf: Hits, doc: int, score: float, frequency: float) -> str:
         return f"DISMAX {score:.2f} = Weight {leaf.weight:.2f} * Frequency {frequency * self.scale(leaf):.0f}"
 
-    def explain(self, doc: int) -> Any:
+    def explain(self, doc: int) -> Steps[Any]:
         return self.explain_part(self.root, doc)
 
 
@@ -173,7 +173,8 @@ class DocumentScore(Scorer):
         yield
         return array("d", self.document_scores(ids))
 
-    def explain(self, doc: int) -> Any:
+    def explain(self, doc: int) -> Steps[Any]:
+        yield
         return f"Document's score is {self.document_score(doc):.2f}"
 
 
@@ -192,7 +193,8 @@ class Hamming(Scorer):
         yield
         return array("d", [0.0 if bits is None else 1 / (1 + bits) for bits in map(self._distance, ids)])
 
-    def explain(self, doc: int) -> Any:
+    def explain(self, doc: int) -> Steps[Any]:
+        yield
         bits = self._distance(doc)
         if bits is None:
             return "Payloads provided to scorer vary in length"

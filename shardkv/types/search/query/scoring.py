@@ -11,9 +11,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 from pyroaring import BitMap
 
-from ..slicing import finished
 from ..text import loops
-from .hits import Hits, positions_of
+from .hits import Hits, compare_positions
 
 if TYPE_CHECKING:
     from ..arguments import Steps
@@ -66,7 +65,7 @@ class Scorer(ABC):
         """The scores of matching documents, whose ids are sorted."""
 
     @abstractmethod
-    def explain(self, doc: int) -> Any:
+    def explain(self, doc: int) -> Steps[Any]:
         """For EXPLAINSCORE: a line, or a pair of a line and the list of explanations of its parts."""
 
     def is_zero(self) -> bool:
@@ -178,18 +177,23 @@ class TreeScorer(Scorer):
         for part in parts:
             loops.accumulate(matched, ids, (part.ids & wanted).to_array(), None, None, 1.0, False)
             yield
-        spreads = loops.spreads(ids, (yield from positions_of(parts, ids)))
+        spreads: list[int] = []
+        yield from compare_positions(parts, ids, loops.spreads, spreads.extend)
         return [spread or int(count) - 1 or 1 for spread, count in zip(spreads, matched, strict=True)]
 
-    def explain_part(self, hits: Hits, doc: int) -> Any:
+    def explain_part(self, hits: Hits, doc: int) -> Steps[Any]:
         """The explanation of one node's score."""
         ids = array("I", [doc])
-        [score] = finished(self.sums(ids, hits))
-        parts = [self.explain_part(child, doc) for child in self._parts(hits) if doc in child.ids]
+        [score] = yield from self.sums(ids, hits)
+        parts = []
+        for child in self._parts(hits):
+            if doc in child.ids:
+                parts.append((yield from self.explain_part(child, doc)))
+            yield
         if parts and hits.kind == "OPTIONAL" and hits.weight == 1:
             return parts[0]
         if parts:
-            [unweighted] = finished(self.sums(ids, replace(hits, weight=1.0)))
+            [unweighted] = yield from self.sums(ids, replace(hits, weight=1.0))
             return [self.group_line.format(score=score, weight=hits.weight, sum=unweighted), parts]
         frequency = array("d", [1.0])
         if hits.postings is not None:

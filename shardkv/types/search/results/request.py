@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from ..index import Index
     from ..options import SearchOptions
 
+_WORDS_PER_SLICE: Final = 256
 _FLAGS: Final = {
     b"NOCONTENT": "no_content",
     b"WITHSCORES": "with_scores",
@@ -30,7 +31,7 @@ _FLAGS: Final = {
 
 
 class SearchRequest:
-    """``FT.SEARCH index query ...``. The options are read at once, the query by ``parsed``."""
+    """``FT.SEARCH index query ...``. Options and query are read by ``parsed``."""
 
     def __init__(self, index: Index, words: Sequence[bytes], settings: SearchOptions, resp3: bool) -> None:
         self.schema = index.schema
@@ -44,16 +45,20 @@ class SearchRequest:
         self.returned: dict[bytes, bytes] | None = None  #: what RETURN reads for each name; None: everything
         self.markup = Markup()
         self._filters: list[nodes.Node] = []
-        args = Arguments(words, 2)
-        self._query = args.required("No query string provided")
-        while args:
-            if not self.options.take(args):
-                self._take(args)
-        self.options.check_format(self.schema, resp3)
-        self.marks = bool(self.markup)
+        self._args = Arguments(words, 2)
+        self._query = self._args.required("No query string provided")
 
     def parsed(self) -> Steps[SearchRequest]:
         """This request, checked and with the ``root`` of its query."""
+        args, pause_at = self._args, _WORDS_PER_SLICE
+        while args:
+            if not self.options.take(args):
+                self._take(args)
+            if args.at >= pause_at:
+                pause_at = args.at + _WORDS_PER_SLICE
+                yield
+        self.options.check_format(self.schema, self.resp3)
+        self.marks = bool(self.markup)
         self.root = self._filtered((yield from parse_query(self._query, self.schema, self.options)))
         self._check()
         return self

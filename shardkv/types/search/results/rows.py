@@ -90,10 +90,11 @@ class RowLoader:
         return picks
 
     def page(self, docs: Sequence[int], scores: Sequence[float], sort_values: Sequence[Any]) -> Page:
-        """The results for these documents, without those whose keys have been deleted since the query started."""
+        """The results for these documents, without those whose keys have been deleted since the query started, and
+        without explanations."""
         index = self._index
         keys, nothing = index.keys.values(docs), [None] * len(docs)
-        fields = None if None in keys or self._request.explain_score else self._plain_fields(docs, keys)
+        fields = None if None in keys else self._plain_fields(docs, keys)
         if fields is None:
             return page_of(list(filter(None, map(self._row, docs, scores, sort_values))))
         payloads = index.payloads.values(docs) if self._request.with_payloads else nothing
@@ -115,8 +116,7 @@ class RowLoader:
             if (source := index.source(key)) is None:
                 return None
             fields = self._chosen(doc, source) if self._returned else self._all(doc, source)
-        explanation = self._matches.scorer.explain(doc) if request.explain_score else None
-        return Row(key, score, sort_value, self._nearest.get(doc), index.payloads.get(doc), explanation, fields, doc)
+        return Row(key, score, sort_value, self._nearest.get(doc), index.payloads.get(doc), None, fields, doc)
 
     def _all(self, doc: int, source: Source) -> dict[bytes, Any]:
         options = self._request.options

@@ -52,7 +52,7 @@ def answer(ctx: Context, words: Sequence[bytes]) -> Reply:
     """The reply to FT.SEARCH: at once if there is a plan for it, else in slices."""
     index = open_index(ctx, words[1])
     prepared = take(index.prepared, words, ctx.options(SearchOptions), ctx.resp3)
-    if prepared is not None and not ctx.sharded:
+    if prepared is not None and not asks_primaries(ctx, None):
         if prepared.plan is None and (plan := plan_for(index, prepared.request, prepared.root)) is not None:
             prepared = prepared._replace(plan=plan)
         if prepared.plan is not None and (reply := prepared.plan.answer()) is not None:
@@ -81,7 +81,7 @@ def _search(
     if profile is not None:
         profile.parsed(request.options)
     writer = ReplyWriter(request)
-    if ctx.sharded:
+    if asks_primaries(ctx, profile):
         total, rows, warnings = _merged(request, (yield from _ask_shards(request, words, profile)))
         for _ in islice(rows, request.offset):
             yield
@@ -123,6 +123,7 @@ def _find(
         if start > offset:
             yield
         docs, values = zip(*ranking[start : start + size], strict=True)
+        explanation = (yield from matches.scorer.explain(docs[0])) if request.explain_score else None
         if request.sort_by is None:
             page = loader.page(docs, values, [None] * len(docs))
         else:
@@ -130,6 +131,8 @@ def _find(
             page = loader.page(docs, scores, values)
         if request.marks and page[0]:
             yield from loader.mark(docs[0], Row(*(column[0] for column in page)).fields)
+        if request.explain_score and page[0]:
+            page = page_of([Row(*(column[0] for column in page))._replace(explanation=explanation)])
         loaded += len(page[0])
         emit(page)
     if len(ranking) > _ROWS_PER_SLICE:
@@ -148,6 +151,14 @@ def _scores(matches: Matches, docs: Sequence[int]) -> Steps[list[float]]:
 # ---- clusters
 
 
+def asks_primaries(ctx: Context, profile: Profile | None) -> bool:
+    """Whether a query is answered by the primaries. Every node numbers its documents itself, and the numbers break
+    ties, so a replica asks even the only primary of a cluster."""
+    if ctx.sharded:
+        return True
+    return profile is None and not ctx.inside and ctx.sharding.can_ask_primary and ctx.replication.linked
+
+
 def _ask_shards(request: SearchRequest, words: Sequence[bytes], profile: Profile | None) -> Steps[list[Part]]:
     """Two rounds, so that every shard scores with the statistics of the whole cluster."""
     options = request.options
@@ -157,7 +168,7 @@ def _ask_shards(request: SearchRequest, words: Sequence[bytes], profile: Profile
         statistics = yield from cluster_statistics(arguments)
     mode = b"ROWS" if profile is None else b"LIMITED" if profile.limited else b"PROFILE"
     parts = []
-    for reply in (yield AskShards([b"_FT.SEARCH", mode, statistics, *arguments])):
+    for reply in (yield AskShards([b"_FT.SEARCH", mode, statistics, *arguments], primary_first=True)):
         total, warnings, divisor, report = unpackb(reply[0])
         parts.append(Part(total, starmap(Row, chain.from_iterable(map(unpackb, reply[1:]))), warnings, divisor))
         if profile is not None:
@@ -168,7 +179,7 @@ def _ask_shards(request: SearchRequest, words: Sequence[bytes], profile: Profile
 
 def cluster_statistics(arguments: Sequence[bytes]) -> Steps[bytes]:
     """What the scores of an FT.SEARCH with these arguments depend on, over all shards and packed."""
-    replies = yield AskShards([b"_FT.SEARCH", b"STATISTICS", b"", *arguments])
+    replies = yield AskShards([b"_FT.SEARCH", b"STATISTICS", b"", *arguments], primary_first=True)
     return bytes(packb(merge_statistics(map(unpackb, replies))))
 
 
