@@ -74,6 +74,7 @@ TEMPLATES = {
         "HSET job|task|table a|b $value b|c $value",
         "HDEL job|task|table|timed|text a|b|c |a|b,c|a,a",
         "HGETALL|OBJECT,ENCODING|DUMP|HLEN job|task",
+        "DEL|UNLINK job|none task|none|job |timed|large",
         "CONFIG SET hash-max-listpack-entries 1|128|128",
     ],
     "job lists": [

@@ -37,6 +37,7 @@ _COMMANDS: Final = {
     "zincr": "zincrby",
     "zpopmin": "zpopmin",
     "zrem": "zrem",
+    "zremrangebyrank": "zremrangebyrank",
     "zremrangebyscore": "zremrangebyscore",
 }
 

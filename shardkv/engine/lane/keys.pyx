@@ -13,9 +13,9 @@ from ...keyspace.table.compact cimport (
 from ...persist.rdb.payload import SHORT_STRING, dump_short_string
 from ...values.stored import type_name
 from ..cluster.restore_asking import ordinary_value
-from .borrowed cimport PyByteArray_AS_STRING, PyDict_GET_SIZE, slot_get, slot_offset
+from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyDict_GET_SIZE, slot_get, slot_offset
 from .core cimport Lane
-from .keyspace cimport table_at, used
+from .keyspace cimport KEYS_MAX, is_reported, table_at, used
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .packing cimport add_collection
 from .requests cimport Request, Word, integer, is_word, word
@@ -85,10 +85,36 @@ cdef int ttl(Lane lane, Request *request) except -1:
     return add_reply_integer(lane, (lane.expiry(request) - lane.now + 500) // 1000 if request.timed else -1)
 
 
-cdef int delete(Lane lane, Request *request) except -1:
-    """DEL and UNLINK of one key."""
-    if request.count != 2:
+cdef int delete_many(Lane lane, Request *request) except -1:
+    cdef Request[KEYS_MAX] keys
+    cdef int i, deleted = 0, count = request.count - 1
+    if count > KEYS_MAX or is_reported(lane, request):
         return LEFT
+    keys[0] = request[0]
+    for i in range(1, count):
+        keys[i].key = NULL
+    try:
+        for i in range(1, count):
+            if not lane.seek_entry(&keys[i], &request.word[i + 1]) or (lane.clustered and keys[i].slot != request.slot):
+                return LEFT
+        for i in range(count):
+            lane.locate(&keys[i])  # the same key may be given twice
+            if keys[i].value != NULL:
+                lane.remove(&keys[i])
+                deleted += 1
+    finally:
+        for i in range(1, count):
+            Py_XDECREF(keys[i].key)
+    if deleted:
+        lane.add_dirty(deleted)
+        lane.propagate(request.start, request.end - request.start)
+    return add_reply_integer(lane, deleted)
+
+
+cdef int delete(Lane lane, Request *request) except -1:
+    """DEL and UNLINK."""
+    if request.count != 2:
+        return delete_many(lane, request)
     if request.value == NULL:
         return add_reply_integer(lane, 0)
     lane.remove(request)
