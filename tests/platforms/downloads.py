@@ -30,12 +30,16 @@ def once(name: str, fill: Callable[[Path], object]) -> Path:
     return folder
 
 
-def debian(name: str, *packages: str, architecture: str = "") -> Path:
-    """The root folder of Debian packages and of their dependencies, except those that this system has."""
+def debian(name: str, *packages: str, architecture: str = "", release: str = "") -> Path:
+    """The root folder of Debian packages and of their dependencies, except those that this system has if they
+    are of its own release and architecture."""
 
     def unpack(root: Path) -> None:
         with tempfile.TemporaryDirectory(dir=HOME) as place:
-            if architecture:
+            if release:
+                sources = Apt(Path(place, "system")).debian(release)
+                archives = Apt(Path(place, release), sources).download(*packages)
+            elif architecture:
                 archives = Apt(Path(place), architecture=architecture).download(*packages)
             else:
                 archives = Apt(Path(place), beside=True).download("--reinstall", *packages)

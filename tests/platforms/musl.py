@@ -17,23 +17,25 @@ from .downloads import debian, once, requirements, wheels
 
 PYTHON: Final = "3.11"
 _TRIPLE: Final = "x86_64-linux-musl"
+#: Wheels have relocations that musl understands from 1.2.4 on.
+_MUSL_RELEASE: Final = "trixie"
 #: Large modules of the standard library that nothing here imports.
 _OMITTED: Final = "_decimal|_codecs_|_multibytecodec|pyexpat|_elementtree|audioop|ossaudiodev|_xx|xx"
 
 
 def compiler() -> list[str]:
     """The system's gcc, with musl's headers and library."""
-    root = debian("musl", "musl", "musl-dev", "zlib1g-dev")
+    root = debian("musl", "musl", "musl-dev", release=_MUSL_RELEASE)
+    zlib = debian("zlib", "zlib1g-dev")
     libraries = root / "usr/lib" / _TRIPLE
     if not (specs := root / "specs").exists():
         for link, target in (
-            (libraries / "libc.so", root / "lib" / _TRIPLE / "libc.so"),
-            (libraries / "libz.a", root / "usr/lib/x86_64-linux-gnu/libz.a"),
-            *((root / "usr/include" / _TRIPLE / name, root / "usr/include" / name) for name in ("zlib.h", "zconf.h")),
+            (root / "lib", root / "usr/lib"),
+            (libraries / "libz.a", zlib / "usr/lib/x86_64-linux-gnu/libz.a"),
+            *((root / "usr/include" / _TRIPLE / name, zlib / "usr/include" / name) for name in ("zlib.h", "zconf.h")),
         ):
-            link.unlink(missing_ok=True)
             link.symlink_to(target)
-        specs.write_text(re.sub(r"(?<=[ L])/(?=usr/|lib/)", f"{root}/", (libraries / "musl-gcc.specs").read_text()))
+        specs.write_text(re.sub(r"(?<=[ :L])/(?=usr/|lib/)", f"{root}/", (libraries / "musl-gcc.specs").read_text()))
     return ["gcc", f"-specs={specs}"]
 
 
@@ -59,6 +61,8 @@ def _build(folder: Path) -> None:
     run("nice", "./configure", "--disable-test-modules", "--without-ensurepip", *settings, cwd=folder)
     # Modules are linked into the interpreter, because setup.py would mix in the headers of glibc.
     modules = (folder / "Modules/Setup.stdlib").read_text()
-    (folder / "Modules/Setup.local").write_text(re.sub(rf"(?m)^({_OMITTED}).*\n", "", modules))
+    modules = re.sub(rf"(?m)^({_OMITTED}).*\n", "", modules)
+    # configure rejects Debian's zlib for a part that needs glibc, and that Python does not use.
+    (folder / "Modules/Setup.local").write_text(f"zlib zlibmodule.c -lz\n{modules}")
     run("nice", "make", "-s", "Makefile", cwd=folder)
     run("nice", "make", "-s", "-j2", "python", "pybuilddir.txt", cwd=folder)
