@@ -155,7 +155,7 @@ KILLED: tuple[list[str], ...] = (
 
 
 @pytest.mark.parametrize("words", KILLED, ids=" ".join)
-def test_the_same_are_killed(valkey: Valkey, node: Node, words: list[str]) -> None:
+def test_client_kill_filters_match_the_same_clients(valkey: Valkey, node: Node, words: list[str]) -> None:
     outcomes = []
     for server in (valkey, node):
         with crowds(server) as (crowd,):

@@ -290,5 +290,5 @@ FINISHED = r"""
 """
 
 
-def test_a_move_that_ends(pairs: tuple[Side, Side]) -> None:
+def test_a_finished_slot_migration_is_answered_alike(pairs: tuple[Side, Side]) -> None:
     agree(*pairs, FINISHED)

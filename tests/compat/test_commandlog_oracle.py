@@ -114,7 +114,7 @@ def small(client: Client, other: Client) -> None:
 
 
 @pytest.mark.parametrize("story", [values, collections, pipeline, odd_clients])
-def test_what_is_large_is_noted(servers: tuple[Node, Valkey], story: Story) -> None:
+def test_commandlog_records_large_requests_and_replies(servers: tuple[Node, Valkey], story: Story) -> None:
     node, valkey = servers
     theirs = noted(valkey, story)
     assert noted(node, story) == theirs
@@ -126,7 +126,7 @@ def test_thresholds_are_exact(servers: tuple[Node, Valkey]) -> None:
     assert noted(node, small, request=57, reply=36) == noted(valkey, small, request=57, reply=36)
 
 
-def test_0_is_every_one_and_minus_1_none(servers: tuple[Node, Valkey]) -> None:
+def test_commandlog_thresholds_of_0_and_minus_1_mean_all_and_none(servers: tuple[Node, Valkey]) -> None:
     node, valkey = servers
     assert noted(node, values, request=0, reply=0) == noted(valkey, values, request=0, reply=0)
     assert noted(node, values, request=-1, reply=-1) == {"large-request": [], "large-reply": []}
@@ -174,7 +174,7 @@ ASKED: tuple[tuple[Word, ...], ...] = (
 
 
 @pytest.mark.parametrize("words", ASKED, ids=lambda words: " ".join(map(str, words)))
-def test_it_is_asked_as_there(servers: tuple[Node, Valkey], words: tuple[Word, ...]) -> None:
+def test_commandlog_replies_as_in_valkey(servers: tuple[Node, Valkey], words: tuple[Word, ...]) -> None:
     answers = []
     for server in servers:
         with server.client() as client:
@@ -199,7 +199,7 @@ def test_the_slow_log_is_one_of_them(servers: tuple[Node, Valkey]) -> None:
             assert client("COMMANDLOG", "LEN", "slow") == 0
 
 
-def test_the_oldest_are_forgotten(servers: tuple[Node, Valkey]) -> None:
+def test_commandlog_drops_its_oldest_entries(servers: tuple[Node, Valkey]) -> None:
     def story(client: Client, other: Client) -> None:
         other.must("CONFIG", "SET", "commandlog-large-reply-max-len", 2)
         for number in range(4):

@@ -136,21 +136,21 @@ def test_an_option_of_redis_is_here(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ROWS)
-def test_its_default_is_that_of_redis(name: str) -> None:
+def test_an_option_has_the_default_of_redis(name: str) -> None:
     default = ROWS[name]["default"]
     if name not in DIFFERENT_DEFAULT and not default.startswith("(not listed"):
         assert Config().get([name.encode()]) == {name: default}
 
 
 @pytest.mark.parametrize("name", ROWS)
-def test_it_changes_when_that_of_redis_does(name: str) -> None:
+def test_an_option_is_mutable_if_it_is_in_redis(name: str) -> None:
     row = ROWS[name]
     wanted = Mutability.PROTECTED if "protected" in row["extra_flags"] else Mutability[row["mutability"].upper()]
     assert _option(name).mutable is wanted
 
 
 @pytest.mark.parametrize("name", [name for name, row in ROWS.items() if row["range_or_values"]])
-def test_it_takes_what_that_of_redis_takes(name: str) -> None:
+def test_an_option_accepts_the_values_that_redis_accepts(name: str) -> None:
     row, kind = ROWS[name], _option(name).kind
     if "|" in row["range_or_values"]:
         if isinstance(kind, Choice) and name not in DIFFERENT_VALUES:

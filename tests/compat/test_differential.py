@@ -45,7 +45,7 @@ def test_random_commands_are_answered_as_by_the_oracle(profile: Profile, process
     assert report.counted["commands"] > 20 * report.sequences
 
 
-def test_what_is_left_out_is_named_rightly() -> None:
+def test_the_excluded_commands_exist_and_are_never_drawn() -> None:
     assert LEFT_OUT.keys() <= SERVER_COMMANDS.keys()
     assert {command.name for command in drawn()}.isdisjoint(LEFT_OUT)
 
@@ -64,7 +64,7 @@ def test_a_difference_that_is_not_meant_is_found_and_made_small() -> None:
     assert len(told.splitlines()) <= 6  # the seed, two steps at most, and what differs
 
 
-def test_what_fails_without_half_of_it_is_halved() -> None:
+def test_shrinking_keeps_only_the_items_that_cause_the_failure() -> None:
     assert shrunk(range(100), lambda items: 3 in items and 77 in items) == [3, 77]
     assert shrunk(range(7), lambda items: len(items) > 4) == [1, 2, 3, 4, 5]
 

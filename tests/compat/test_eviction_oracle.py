@@ -188,7 +188,7 @@ def test_out_of_memory_is_said_to_the_same_requests_in_the_same_words(redis: Ser
     agree(redis, FULL.replace("{policy}", policy).replace("{library}", LIBRARY))
 
 
-def test_use_is_reported_as_the_policy_counts_it(redis: Server) -> None:
+def test_object_idletime_and_freq_follow_the_eviction_policy(redis: Server) -> None:
     agree(redis, USE)
 
 

@@ -95,7 +95,7 @@ def test_any_sequence_makes_the_same_strings_as_redis(redis_process: Redis, requ
 
 
 @pytest.mark.parametrize("step", [1, 7, 200])
-def test_a_growing_one_is_the_same_all_the_way_to_dense(oracle: Redis, step: int) -> None:
+def test_pfadd_gives_the_same_bytes_from_sparse_to_dense(oracle: Redis, step: int) -> None:
     requests = []
     for start in range(0, 400 * step if step < 10 else 20_000, step):
         requests.append([b"PFADD", b"h", *(b"%d" % number for number in range(start, start + step))])

@@ -145,7 +145,7 @@ def test_each_state_has_the_fields_of_redis(
         assert names(info(ours)) == wanted
 
 
-def test_so_have_a_primary_and_its_replica_and_the_one_that_is_left(redis_kind: type[Redis]) -> None:
+def test_a_primary_and_its_replica_have_the_info_fields_of_redis(redis_kind: type[Redis]) -> None:
     def seen(make: Make) -> list[dict[str, list[str]]]:
         with pair(make) as (server, primary, replica):
             found = [names(info(primary)), names(info(replica))]
@@ -156,7 +156,7 @@ def test_so_have_a_primary_and_its_replica_and_the_one_that_is_left(redis_kind: 
     assert seen(Node) == seen(redis_kind)
 
 
-def test_so_has_one_that_loads(redis_kind: type[Redis], tmp_path: Path) -> None:
+def test_a_loading_node_has_the_info_fields_of_redis(redis_kind: type[Redis], tmp_path: Path) -> None:
     (tmp_path / "theirs").mkdir()
     (tmp_path / "ours").mkdir()
     with loading(redis_kind, tmp_path / "theirs") as theirs:

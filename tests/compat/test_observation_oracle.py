@@ -95,7 +95,7 @@ def shown(server: Server) -> list[str]:
                 return lines
 
 
-def test_an_onlooker_sees_the_same_lines(oracle: Redis, node: Node) -> None:
+def test_monitor_shows_the_same_lines(oracle: Redis, node: Node) -> None:
     assert shown(node) == shown(oracle)
 
 

@@ -126,7 +126,7 @@ def test_every_payload_of_redis_is_restored_here_and_ours_there(oracle: Redis) -
         assert told(client.must("XINFO", "STREAM", "stream", "FULL")) == told(kv("XINFO", "STREAM", "stream", "FULL"))
 
 
-def test_what_is_made_here_is_restored_there_and_comes_back(oracle: Redis) -> None:
+def test_dump_payloads_restore_on_redis_and_back(oracle: Redis) -> None:
     kv, again = an_engine(), an_engine()
     fill(kv)
     if not holds("digests have scores in few digits", oracle):
@@ -202,7 +202,7 @@ def test_payloads_and_errors_are_those_of_redis(oracle: Redis) -> None:
     ],
 )
 @pytest.mark.parametrize("version", [1, 9, 10])
-def test_what_is_restored_and_what_refused_is_the_same(oracle: Redis, body: bytes, version: int) -> None:
+def test_restore_accepts_and_refuses_the_same_payloads(oracle: Redis, body: bytes, version: int) -> None:
     script = [[b"RESTORE", b"k", b"0", sealed(body, version)], [b"GET", b"k"]]
     assert differences(oracle, script) == []
 

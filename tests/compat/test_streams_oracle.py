@@ -184,7 +184,7 @@ def test_odd_words_and_errors(oracle: Redis, valkey: Valkey) -> None:
     agree(valkey, EDGES)
 
 
-def test_what_is_newer_than_7_0(valkey: Valkey) -> None:
+def test_stream_features_after_7_0_match_valkey(valkey: Valkey) -> None:
     agree(valkey, LATER)
 
 

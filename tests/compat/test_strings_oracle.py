@@ -315,7 +315,7 @@ def test_lcs_answers_as_in_redis(oracle: Redis) -> None:
     agree(oracle, LCS)
 
 
-def test_what_valkey_added_answers_as_there(valkey: Valkey) -> None:
+def test_the_string_commands_of_valkey_reply_alike(valkey: Valkey) -> None:
     agree(valkey, LATER_THAN_7_0)
 
 

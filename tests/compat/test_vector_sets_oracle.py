@@ -198,7 +198,9 @@ def _fill(ours: EngineClient, theirs: Client, random: Random, options: tuple[str
 
 
 @pytest.mark.parametrize("options", [(), ("NOQUANT", "M", "5"), ("BIN", "SETATTR", "{}"), ("REDUCE", "7")])
-def test_each_loads_what_the_other_has_dumped(server: RedisOfWheel, seed: int, options: tuple[str, ...]) -> None:
+def test_dumped_vector_sets_restore_in_both_directions(
+    server: RedisOfWheel, seed: int, options: tuple[str, ...]
+) -> None:
     random = Random(seed)
     ours = a_client()
     with server.client() as theirs:

@@ -416,7 +416,7 @@ def refuse_each(node: FailingNode, work: Work) -> None:
 @pytest.mark.parametrize(
     "name", [name if name in OFTEN else pytest.param(name, marks=pytest.mark.long) for name in STORIES]
 )
-def test_whatever_the_system_refuses_the_node_lives_on(name: str, failing: FailingNode) -> None:
+def test_a_node_survives_every_failing_system_call(name: str, failing: FailingNode) -> None:
     work, options = STORIES[name]
     with failing.client() as client:
         before = {option: client.must("CONFIG", "GET", option) for option in options}

@@ -53,7 +53,7 @@ def test_databases_as_commands_make_another_engine_equal(number: int, step: int)
 
 
 @given(st.integers(0, 1 << 32), st.integers(1, 5000), st.booleans(), st.booleans())
-def test_what_was_recorded_makes_another_engine_equal(number: int, step: int, compiled: bool, stamped: bool) -> None:
+def test_replaying_the_aof_gives_an_equal_engine(number: int, step: int, compiled: bool, stamped: bool) -> None:
     writer = EngineClient(config=config())
     recorder = Recorder()
 

@@ -70,7 +70,7 @@ def everything(client: Client) -> Any:
 
 @settings(max_examples=20)  # each takes a second, because the tools and a node do real work
 @given(KEYS, LIBRARIES)
-def test_what_was_saved_comes_back(
+def test_a_backup_restores_all_keys_and_functions(
     cluster: Node, keys: dict[tuple[int, bytes], tuple[Any, int | None]], libraries: set[str]
 ) -> None:
     place = f"127.0.0.1:{cluster.port}"

@@ -60,7 +60,7 @@ def test_every_set_up_frame_comes_back_as_it_was(message: Any) -> None:
 
 
 @given(parcels, st.lists(st.integers(1, 5000), min_size=1, max_size=5))
-def test_however_the_bytes_are_cut_the_messages_are_the_same(sent: list[Any], sizes: list[int]) -> None:
+def test_bus_messages_do_not_depend_on_how_the_bytes_are_split(sent: list[Any], sizes: list[int]) -> None:
     reader = FrameReader()
     got = [message for piece in cuts(b"".join(map(encode, sent)), sizes) for message in reader.feed(piece)]
     assert (got, reader.fault) == (sent, None)

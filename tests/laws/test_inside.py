@@ -87,7 +87,7 @@ GUARDS = st.one_of(
     heard=st.booleans(),
     accounted=st.booleans(),
 )
-def test_what_is_queued_is_one_on_both(
+def test_multi_queues_alike_with_and_without_the_lane(
     steps: Steps, limits: list[bytes], resp3: bool, watched: bool, heard: bool, accounted: bool
 ) -> None:
     common.compare(LaneClient(resp3=resp3), steps, limits, resp3, watched=watched, heard=heard, accounted=accounted)

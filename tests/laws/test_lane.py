@@ -308,7 +308,9 @@ SCORES = st.one_of(SCORE, st.integers(-(2**33), 2**33).map(lambda number: b"%d" 
 
 
 @given(members=MEMBERS, scores=st.lists(SCORES, min_size=40, max_size=40), limits=common.LIMITS)
-def test_what_is_made_at_once_rests_alike(members: list[bytes], scores: list[bytes], limits: list[bytes]) -> None:
+def test_new_collections_are_packed_alike_with_and_without_the_lane(
+    members: list[bytes], scores: list[bytes], limits: list[bytes]
+) -> None:
     requests = [
         [b"SADD", b"set", *members],
         [b"RPUSH", b"right", *members],

@@ -197,7 +197,7 @@ def test_no_command_reaches_a_key_that_is_not_allowed(limited: Limited, group: s
 
 
 @pytest.mark.parametrize("group", KEYS)
-def test_what_is_allowed_is_reached(limited: Limited, group: str) -> None:
+def test_a_limited_user_reaches_the_permitted_keys(limited: Limited, group: str) -> None:
     rng = Random(group)
     reached = 0
     for _ in range(5):

@@ -57,7 +57,7 @@ def test_engines_have_their_own_modules_and_counters(kv: EngineClient) -> None:
         ("m.py", HEAD + "module = Module('vectorset')", "a module named 'vectorset'"),
     ],
 )
-def test_what_cannot_be_loaded_is_refused_with_its_cause(
+def test_a_module_that_cannot_be_loaded_is_refused_with_its_cause(
     kv: EngineClient, tmp_path: Path, name: str, source: str | None, reason: str
 ) -> None:
     if source is not None:

@@ -36,7 +36,7 @@ SAID = {
 
 
 @pytest.mark.parametrize("line", NAMES.strip().splitlines())
-def test_what_was_imported_can_be_imported(line: str) -> None:
+def test_the_released_names_can_still_be_imported(line: str) -> None:
     module, _, names = line.partition(": ")
     assert [name for name in names.split() if not hasattr(import_module(module), name)] == []
 

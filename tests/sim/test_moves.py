@@ -59,7 +59,7 @@ def test_the_new_owner_outbids_an_epoch_of_which_it_had_not_heard(trio_of_primar
     world.check()
 
 
-def test_so_does_the_new_owner_of_slots_that_move_as_a_whole(trio_of_primaries: Cluster) -> None:
+def test_the_new_owner_outbids_an_unknown_epoch_in_an_atomic_migration(trio_of_primaries: Cluster) -> None:
     world = trio_of_primaries
     assert world.order(SOURCE, OfferSlots(0xFF, world.id(TARGET))) == OK
     raise_unheard(world)

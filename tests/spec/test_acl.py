@@ -209,7 +209,7 @@ def test_auth_and_quit_need_no_permission(kv: EngineClient) -> None:
     assert as_user(kv)("QUIT") == "OK"
 
 
-def test_rights_that_change_hold_at_once(kv: EngineClient) -> None:
+def test_acl_setuser_takes_effect_at_once(kv: EngineClient) -> None:
     ada = as_user(kv, "allkeys", "allchannels", "+@all")
     assert ada.session.plain
     kv("ACL", "SETUSER", "ada", "-get")
@@ -334,7 +334,7 @@ def test_a_refused_command_spoils_the_transaction(kv: EngineClient) -> None:
         ada("EXEC")
 
 
-def test_rights_are_asked_again_when_the_transaction_runs(kv: EngineClient) -> None:
+def test_exec_checks_permissions_again(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "~a", "~b")
     ada("MULTI")
     ada("SET", "a", "1")
@@ -348,7 +348,7 @@ def test_rights_are_asked_again_when_the_transaction_runs(kv: EngineClient) -> N
     assert kv("EXISTS", "b") == 0
 
 
-def test_rights_are_asked_again_when_a_wait_ends(kv: EngineClient) -> None:
+def test_an_unblocked_command_checks_permissions_again(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "~a")
     ada.send("BLPOP", "a", 0)
     kv("ACL", "SETUSER", "ada", "resetkeys")
@@ -451,7 +451,7 @@ def test_without_a_file_nothing_is_loaded_or_saved(kv: EngineClient) -> None:
             kv("ACL", verb)
 
 
-def test_what_is_saved_is_what_is_loaded(filed: EngineClient) -> None:
+def test_acl_load_restores_the_users_of_acl_save(filed: EngineClient) -> None:
     filed("ACL", "SETUSER", "ada", "on", ">pw", "~a", "&c", "+@all", "-set", "(%R~b +get)")
     before = filed("ACL", "LIST")
     filed("ACL", "SAVE")

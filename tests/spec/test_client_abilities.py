@@ -30,7 +30,7 @@ def test_a_replica_sends_to_its_primary_what_touches_keys(able: EngineClient, wo
         able(*words.split())
 
 
-def test_it_answers_the_rest_itself(able: EngineClient) -> None:
+def test_a_replica_does_not_redirect_commands_without_keys(able: EngineClient) -> None:
     assert able("PING") == "PONG"
     assert able("EVAL", "return 1", 0) == 1
 
@@ -75,7 +75,7 @@ def test_while_a_node_hands_its_place_over_they_wait_for_how_that_ends(able: Eng
     assert able.taken() == b"-%b\r\n" % PRIMARY.encode()
 
 
-def test_who_said_nothing_needs_a_cluster_for_readonly(kv: EngineClient) -> None:
+def test_readonly_without_client_capa_needs_a_cluster(kv: EngineClient) -> None:
     with refused("ERR This instance has cluster support disabled"):
         kv("READONLY")
 

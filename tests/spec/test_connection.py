@@ -124,7 +124,7 @@ def test_hello_that_fails_changes_nothing(kv: EngineClient, words: list[str], te
 # ---- passwords
 
 
-def test_nothing_is_answered_before_the_password(locked: EngineClient) -> None:
+def test_commands_before_auth_get_noauth(locked: EngineClient) -> None:
     with refused("NOAUTH Authentication required."):
         locked("GET", "name")
     assert locked("AUTH", "secret") == "OK"

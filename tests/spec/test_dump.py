@@ -153,7 +153,7 @@ def test_freq_counts_under_an_lfu_policy(kv: EngineClient, payload: bytes) -> No
     assert kv("OBJECT", "FREQ", "copy") == 3
 
 
-def test_what_is_propagated_has_the_point_in_time(kv: EngineClient, payload: bytes) -> None:
+def test_restore_is_propagated_with_absttl(kv: EngineClient, payload: bytes) -> None:
     sent = kv.propagated()
     kv("RESTORE", "one", 0, payload)
     kv("RESTORE", "two", 5000, payload, "REPLACE")

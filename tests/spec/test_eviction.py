@@ -150,7 +150,7 @@ def test_a_lower_limit_is_obeyed_without_another_request(kv: EngineClient) -> No
     assert kv("DBSIZE") == 0
 
 
-def test_giving_up_stops_after_a_while_and_goes_on_later(kv: EngineClient) -> None:
+def test_eviction_pauses_after_its_time_and_resumes(kv: EngineClient) -> None:
     limited(kv, "allkeys-lru", 2**30)
     kv("CONFIG", "SET", "maxmemory-eviction-tenacity", 0)
     fill(kv, 3000)
@@ -228,7 +228,7 @@ def test_a_pipeline_ends_where_its_requests_would_have_been_refused_one_by_one(p
 
 
 @pytest.mark.skipif(PURE, reason="it tests the compiled lane")
-def test_room_is_made_before_a_pipeline_of_writes() -> None:
+def test_keys_are_evicted_before_a_pipeline_of_writes() -> None:
     kv = LaneClient()
     limited(kv, "allkeys-lru")
     fill(kv, 8000)
@@ -331,7 +331,7 @@ def test_a_transaction_that_takes_memory_is_refused_while_it_is_queued_and_when_
         kv("EXEC")
 
 
-def test_what_is_refused_is_counted(kv: EngineClient) -> None:
+def test_oom_refusals_are_counted(kv: EngineClient) -> None:
     limited(kv, "noeviction", 1)
     kv("CONFIG", "RESETSTAT")
     with refused(OUT):

@@ -78,7 +78,7 @@ def test_a_search_in_a_box(sicily: EngineClient) -> None:
     assert sicily("GEOSEARCH", "sicily", "FROMMEMBER", "Palermo", "BYBOX", 400, 100, "km") == ["Palermo"]
 
 
-def test_what_is_reported_comes_in_a_fixed_order(sicily: EngineClient) -> None:
+def test_georadius_options_reply_in_a_fixed_order(sicily: EngineClient) -> None:
     words = ("WITHCOORD", "WITHHASH", "WITHDIST")
     (told,) = sicily("GEORADIUS", "sicily", 15, 37, 100, "km", *words)
     assert told == ["Catania", "56.4413", 3479447370796909, ["15.087267458438873", "37.50266842333162"]]

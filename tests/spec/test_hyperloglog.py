@@ -59,7 +59,7 @@ def test_many_elements_are_counted_within_the_error(kv: EngineClient) -> None:
     assert kv("STRLEN", "h") == 12_304
 
 
-def test_it_becomes_dense_when_sparse_takes_more_than_the_option_allows(kv: EngineClient) -> None:
+def test_a_hyperloglog_becomes_dense_above_hll_sparse_max_bytes(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "hll-sparse-max-bytes", 40)
     kv("PFADD", "h", "a")
     assert kv("PFDEBUG", "ENCODING", "h") == "sparse"
@@ -75,7 +75,7 @@ def test_other_strings_are_refused(kv: EngineClient) -> None:
     assert kv("EXISTS", "d") == 0
 
 
-def test_a_corrupt_one_is_refused_and_left_as_it_is(kv: EngineClient) -> None:
+def test_a_corrupt_hyperloglog_is_refused_and_unchanged(kv: EngineClient) -> None:
     broken = b"HYLL\x01" + bytes(10) + b"\x80\x5f\xff"
     kv("SET", "h", broken)
     with refused("INVALIDOBJ Corrupted HLL object detected"):

@@ -34,7 +34,7 @@ def test_the_longest_idle_come_first_and_new_entries_last(filled: EngineClient) 
     ]
 
 
-def test_what_is_not_idle_for_long_enough_stays_where_it_is(filled: EngineClient) -> None:
+def test_xreadgroup_claim_skips_entries_below_the_idle_time(filled: EngineClient) -> None:
     assert filled(*READ, "CLAIM", 51, "COUNT", 1, "STREAMS", "x", ">") == [["x", [["2-0", ["f", "2"], 150, 1]]]]
     filled(*READ, "STREAMS", "x", ">")
     assert filled(*READ, "CLAIM", 51, "STREAMS", "x", ">") is None

@@ -35,7 +35,7 @@ def fill(kv: EngineClient, key: str) -> None:
 
 
 @HASH_OBJECTS
-def test_what_is_idle_is_packed_and_keeps_what_it_has(kv: EngineClient) -> None:
+def test_idle_collections_are_packed_and_keep_their_elements(kv: EngineClient) -> None:
     resting = IdlePacking(kv.engine)
     fill(kv, "hash")
     kv("ZADD", "zset", *range(40))
@@ -57,7 +57,7 @@ def test_what_is_idle_is_packed_and_keeps_what_it_has(kv: EngineClient) -> None:
 
 
 @HASH_OBJECTS
-def test_what_is_used_again_rests_again(kv: EngineClient) -> None:
+def test_an_unpacked_collection_is_packed_again_when_idle(kv: EngineClient) -> None:
     resting = IdlePacking(kv.engine)
     fill(kv, "hash")
     kv.wait(IDLE * 1000 + 1000)
@@ -71,7 +71,7 @@ def test_what_is_used_again_rests_again(kv: EngineClient) -> None:
     assert packed(kv, "hash")
 
 
-def test_what_lies_beside_a_busy_key_is_packed_in_the_end(kv: EngineClient) -> None:
+def test_a_key_beside_a_busy_one_is_eventually_packed(kv: EngineClient) -> None:
     resting = IdlePacking(kv.engine)
     resting.step(kv.now, lambda: False)
     fill(kv, "{slot}quiet")
@@ -94,7 +94,7 @@ def test_a_walk_over_many_is_done_in_steps(kv: EngineClient) -> None:
     assert all(packed(kv, key.decode()) for key in kv.db)
 
 
-def test_nothing_is_walked_when_nothing_has_happened(kv: EngineClient) -> None:
+def test_packing_scans_nothing_without_writes(kv: EngineClient) -> None:
     resting = IdlePacking(kv.engine)
     fill(kv, "hash")
     kv.wait(IDLE * 1000 + 1000)
@@ -110,7 +110,7 @@ def test_nothing_is_walked_when_nothing_has_happened(kv: EngineClient) -> None:
 
 
 @HASH_OBJECTS
-def test_what_came_element_by_element_is_packed_a_moment_later(kv: EngineClient) -> None:
+def test_a_collection_built_element_by_element_is_packed_soon(kv: EngineClient) -> None:
     new_collections = NewCollections(kv.engine)
     for field in range(5):
         kv("HSET", "hash", field, "x")

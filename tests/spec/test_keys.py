@@ -212,7 +212,7 @@ def test_wait_waits_for_its_time_and_finds_no_replica(kv: EngineClient) -> None:
         ("SET k v", "OBJECT ENCODING k", "", ""),
     ],
 )
-def test_what_a_change_sends_to_subscribers_and_replicas(
+def test_key_commands_publish_events_and_propagate(
     kv: EngineClient, before: str, request_: str, events: str, sent: str
 ) -> None:
     kv(*before.split())

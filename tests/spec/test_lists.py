@@ -113,7 +113,7 @@ def test_a_blocked_pop_takes_what_is_pushed_next(kv: EngineClient, other: Engine
     assert other("LRANGE", "tasks", 0, -1) == ["b"]
 
 
-def test_who_waited_first_is_served_first(kv: EngineClient) -> None:
+def test_blpop_serves_the_longest_waiting_client_first(kv: EngineClient) -> None:
     first, second = kv.other(), kv.other()
     first.send("BLPOP", "tasks", 0)
     second.send("BLPOP", "tasks", 0)
@@ -238,7 +238,7 @@ def test_a_timeout_is_a_number_of_seconds(kv: EngineClient, word: str, text: str
         ("RPUSH l a", "BRPOPLPUSH l m 0", "new(m) lpush(m) rpop(l) del(l)", "RPOPLPUSH l m"),
     ],
 )
-def test_what_a_change_publishes_and_propagates(
+def test_list_commands_publish_events_and_propagate(
     kv: EngineClient, setup: str, request_line: str, events: str, sent: str
 ) -> None:
     if setup:

@@ -63,7 +63,7 @@ def test_no_key_at_all_is_no_error(kv: EngineClient) -> None:
     assert kv("MIGRATE", *TARGET, "", 0, 500, "KEYS") == "NOKEY"
 
 
-def test_what_the_target_refuses_stays_and_the_rest_goes(kv: EngineClient) -> None:
+def test_migrate_keeps_only_the_keys_that_the_target_refuses(kv: EngineClient) -> None:
     kv("MSET", "a", 1, "b", 2)
     assert kv.raw("MIGRATE", *TARGET, "", 0, 500, "KEYS", "a", "b") == b""
     land(kv, Outcome(errors=("BUSYKEY Target key name already exists.", None)))
@@ -102,7 +102,7 @@ def test_a_transaction_that_would_write_to_such_a_key_waits_as_well(kv: EngineCl
     assert other.taken() == b"*1\r\n:2\r\n"
 
 
-def test_what_was_sent_behind_a_held_write_comes_after_it(kv: EngineClient, other: EngineClient) -> None:
+def test_requests_behind_a_write_that_waits_for_migrate_keep_their_order(kv: EngineClient, other: EngineClient) -> None:
     kv("SET", "a", 1)
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
     assert other.pipeline(("INCRBY", "a", 5), ("GET", "a"), ("INCRBY", "a", 5)) == b""
@@ -123,7 +123,7 @@ def test_what_was_sent_behind_a_held_write_comes_after_it(kv: EngineClient, othe
         ),
     ],
 )
-def test_what_makes_no_sense_is_refused(kv: EngineClient, words: list[str | int], text: str) -> None:
+def test_migrate_refuses_invalid_arguments(kv: EngineClient, words: list[str | int], text: str) -> None:
     kv("SET", "a", 1)
     with refused(text):
         kv("MIGRATE", *TARGET, *words)

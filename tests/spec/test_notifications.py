@@ -31,7 +31,7 @@ def ask_for(kv: EngineClient, classes: str) -> None:
     kv("CONFIG", "SET", "notify-keyspace-events", classes)
 
 
-def test_nothing_is_reported_unless_it_is_asked_for(kv: EngineClient, ear: EngineClient) -> None:
+def test_keyspace_events_are_off_by_default(kv: EngineClient, ear: EngineClient) -> None:
     kv("SET", "name", "ada")
     assert heard(ear) == []
 

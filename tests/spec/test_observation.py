@@ -255,7 +255,7 @@ def test_memory_stats_names_each_database(kv: EngineClient) -> None:
 # ---- MONITOR
 
 
-def test_an_onlooker_sees_each_request_as_it_is_carried_out(kv: EngineClient) -> None:
+def test_monitor_shows_each_request_as_it_runs(kv: EngineClient) -> None:
     looker = kv.other()
     assert looker("MONITOR") == "OK"
     kv("SET", "a", 'say "x"\n\xff')
@@ -270,7 +270,7 @@ def test_an_onlooker_sees_each_request_as_it_is_carried_out(kv: EngineClient) ->
     assert seen == ['"SET" "a" "say \\"x\\"\\n\\xc3\\xbf"', '"MULTI"', '"EXEC"']
 
 
-def test_an_onlooker_leaves_the_keys_alone_until_reset(kv: EngineClient) -> None:
+def test_a_monitor_client_cannot_use_keys_until_reset(kv: EngineClient) -> None:
     kv("MONITOR")
     assert kv.raw("MONITOR") == b""
     assert kv.raw("GET", "a").startswith(b"-ERR Replica can't interact with the keyspace")

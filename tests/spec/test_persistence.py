@@ -31,7 +31,7 @@ def test_save_and_bgsave_ask_the_world(kv: EngineClient) -> None:
         kv("BGSAVE", "SCHEDULE", "SCHEDULE")
 
 
-def test_what_cannot_be_written_is_a_bare_error(kv: EngineClient) -> None:
+def test_a_failed_save_replies_with_a_bare_error(kv: EngineClient) -> None:
     kv.world.disk_full = True
     assert kv.raw("SAVE") == b"-ERR\r\n"
     assert kv.raw("BGSAVE") == b"-ERR\r\n"

@@ -80,7 +80,7 @@ def test_databases_that_change_places_inside_a_transaction_keep_their_words_apar
     assert told == ["- MULTI", "3 SET m 1", "5 SET m 2", "5 SWAPDB 3 5", "5 SET m 3", "- EXEC"]
 
 
-def test_what_waiting_clients_take_follows_what_woke_them(kv: EngineClient) -> None:
+def test_pops_of_blocked_clients_are_propagated_after_the_push(kv: EngineClient) -> None:
     told = _stream(kv)
     kv.other().send("BLPOP", "l", 0)
     kv.other().send("BLMOVE", "l", "m", "LEFT", "RIGHT", 0)

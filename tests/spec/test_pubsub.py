@@ -48,7 +48,7 @@ def test_a_pattern_listens_to_all_channels_that_it_matches(kv: EngineClient, oth
     assert heard(other) == [["pmessage", "n?ws", "news", "rain"], ["pmessage", "*.de", "sport.de", "goal"]]
 
 
-def test_who_listens_by_name_and_by_pattern_hears_twice(kv: EngineClient, other: EngineClient) -> None:
+def test_a_subscriber_by_channel_and_pattern_gets_a_message_twice(kv: EngineClient, other: EngineClient) -> None:
     listen(other, "PSUBSCRIBE", "n*")
     listen(other, "SUBSCRIBE", "news")
     assert kv("PUBLISH", "news", "rain") == 2

@@ -60,7 +60,7 @@ def test_expired_keys_are_not_met_and_go_on_the_way(kv: EngineClient) -> None:
 
 
 @pytest.mark.parametrize("count", [50, 5000])
-def test_what_is_there_throughout_is_met_however_the_rest_changes(kv: EngineClient, count: int) -> None:
+def test_scan_returns_every_key_that_exists_throughout(kv: EngineClient, count: int) -> None:
     """All keys in one slot: past 1024 they are held in buckets, which split under the walk."""
     lasting = {f"{{tag}}{number}" for number in range(count)}
     for name in lasting:

@@ -62,7 +62,7 @@ def test_a_client_that_leaves_lets_its_script_run_to_the_end(kv: EngineClient) -
         (b"*1\r\n$2000000\r\n" + b"x" * 1_100_000, b"max client buffer reached"),
     ],
 )
-def test_what_is_no_command_ends_the_script(kv: EngineClient, data: bytes, error: bytes) -> None:
+def test_invalid_input_to_the_debugger_ends_the_script(kv: EngineClient, data: bytes, error: bytes) -> None:
     _, reply = debug(kv, "return 1", data)
     assert reply.startswith(b"-ERR " + error)
     assert kv.session.close_after_reply

@@ -216,7 +216,7 @@ def test_a_wait_for_a_sorted_set_is_not_ended_by_a_list(kv: EngineClient, other:
         ("ZADD z 1 a", "ZRANGESTORE d z 0 -1", "new(d) zrangestore(d)", "ZRANGESTORE d z 0 -1"),
     ],
 )
-def test_what_a_change_publishes_and_propagates(
+def test_sorted_set_commands_publish_events_and_propagate(
     kv: EngineClient, setup: str, request_line: str, events: str, sent: str
 ) -> None:
     if setup:
@@ -227,7 +227,7 @@ def test_what_a_change_publishes_and_propagates(
     assert b" ".join(word for words in propagated for word in words).decode() == sent
 
 
-def test_who_waits_for_a_key_of_another_type_is_not_woken_when_that_is_stored_over(kv: EngineClient) -> None:
+def test_a_store_over_a_key_of_another_type_does_not_wake_bzpopmin(kv: EngineClient) -> None:
     waiting = kv.other()
     waiting.send("BZPOPMIN", "z", 0)
     kv("SET", "z", "text")

@@ -207,7 +207,7 @@ def test_a_consumer_can_read_again_what_is_pending_for_it(filled: EngineClient) 
     assert filled("XREADGROUP", "GROUP", "g", "bob", "STREAMS", "x", 0) == [["x", []]]
 
 
-def test_what_is_acknowledged_is_no_longer_pending(filled: EngineClient) -> None:
+def test_xack_removes_entries_from_the_pending_list(filled: EngineClient) -> None:
     filled("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "x", ">")
     assert filled("XACK", "x", "g", "1-1", "2-1", "9-9") == 2
     assert len(pending(filled)) == 3

@@ -251,7 +251,7 @@ def test_a_key_of_another_type_is_refused_and_left_alone(kv: EngineClient, reque
     assert kv.db.get(b"k") is held
 
 
-def test_what_overwrites_takes_any_type(kv: EngineClient) -> None:
+def test_set_overwrites_a_key_of_any_type(kv: EngineClient) -> None:
     kv.db.put(b"k", NoString())
     assert kv("MGET", "k") == [None]
     with refused("ERR The specified keys must contain string values"):
@@ -289,7 +289,7 @@ def test_what_overwrites_takes_any_type(kv: EngineClient) -> None:
         ("", "GET k", "keymiss", ""),
     ],
 )
-def test_what_a_write_sends_to_subscribers_and_replicas(
+def test_string_commands_publish_events_and_propagate(
     kv: EngineClient, before: str, request_: str, events: str, sent: str
 ) -> None:
     if before:

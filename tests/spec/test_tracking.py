@@ -93,7 +93,7 @@ def test_with_noloop_ones_own_changes_are_not_reported(kv: EngineClient, cache: 
     assert told(cache) == [["name"]]
 
 
-def test_what_a_transaction_reads_is_remembered(kv: EngineClient, cache: EngineClient) -> None:
+def test_keys_read_in_a_transaction_are_tracked(kv: EngineClient, cache: EngineClient) -> None:
     cache("MULTI")
     cache("GET", "name")
     kv("SET", "name", "ada")
@@ -226,7 +226,7 @@ def test_the_mode_is_changed_only_by_way_of_off(cache: EngineClient) -> None:
         cache("CLIENT", "CACHING", "YES")
 
 
-def test_who_waited_hears_of_its_own_change_after_its_reply(kv: EngineClient) -> None:
+def test_a_blocked_client_gets_its_own_invalidation_after_its_reply(kv: EngineClient) -> None:
     waiting = kv.other(resp3=True)
     waiting("CLIENT", "TRACKING", "ON")
     assert waiting("LLEN", "tasks") == 0
@@ -237,7 +237,7 @@ def test_who_waited_hears_of_its_own_change_after_its_reply(kv: EngineClient) ->
     assert reply == [b"tasks", b"a"]
 
 
-def test_what_a_waiting_client_takes_is_broadcast_as_its_change(kv: EngineClient) -> None:
+def test_bcast_counts_a_blocked_pop_as_that_clients_own_write(kv: EngineClient) -> None:
     pushing = kv.other(resp3=True)
     pushing("CLIENT", "TRACKING", "ON", "BCAST", "NOLOOP")
     waiting = kv.other()
@@ -257,7 +257,7 @@ def test_the_end_of_a_group_is_no_change_to_caches_or_watchers(kv: EngineClient,
     assert cache("EXEC") == []
 
 
-def test_what_a_read_finds_that_had_to_wait_is_remembered(kv: EngineClient, cache: EngineClient) -> None:
+def test_the_keys_of_a_blocked_read_are_tracked(kv: EngineClient, cache: EngineClient) -> None:
     cache.send("XREAD", "BLOCK", 0, "STREAMS", "log", "$")
     kv("XADD", "log", "1-1", "a", 1)
     cache.taken()
@@ -268,7 +268,7 @@ def test_what_a_read_finds_that_had_to_wait_is_remembered(kv: EngineClient, cach
 @pytest.mark.parametrize(
     ("words", "first"), [(("FLUSHALL",), True), (("FLUSHDB", "SYNC"), True), (("FLUSHALL", "ASYNC"), False)]
 )
-def test_who_waits_for_a_flush_hears_of_it_before_the_reply(
+def test_a_client_that_waits_for_a_flush_is_invalidated_before_its_reply(
     cache: EngineClient, words: tuple[str, ...], first: bool
 ) -> None:
     cache("SET", "a", 1)

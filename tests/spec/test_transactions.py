@@ -50,7 +50,7 @@ def test_a_command_that_is_refused_spoils_the_transaction(kv: EngineClient, word
     assert kv("GET", "name") is None
 
 
-def test_what_makes_no_sense_is_refused_and_spoils_nothing(kv: EngineClient) -> None:
+def test_misplaced_transaction_commands_are_refused_without_aborting(kv: EngineClient) -> None:
     with refused("ERR EXEC without MULTI"):
         kv("EXEC")
     with refused("ERR DISCARD without MULTI"):
@@ -97,7 +97,7 @@ def test_a_transaction_that_was_stopped_can_be_tried_again(kv: EngineClient, oth
 
 
 @pytest.mark.parametrize("words", [["FLUSHALL"], ["FLUSHDB"], ["SWAPDB", "0", "1"], ["DEL", "stock"]])
-def test_whatever_takes_the_key_away_breaks_the_watch(kv: EngineClient, other: EngineClient, words: list[str]) -> None:
+def test_any_removal_of_a_watched_key_aborts_exec(kv: EngineClient, other: EngineClient, words: list[str]) -> None:
     kv("SET", "stock", "3")
     kv("WATCH", "stock")
     other(*words)

@@ -37,7 +37,7 @@ def test_addresses_are_read_and_shown_as_they_were(text: str, host: str, port: i
         "tcp://db:7000",
     ],
 )
-def test_what_people_copy_is_the_address_in_it(text: str) -> None:
+def test_an_address_is_found_in_pasted_text(text: str) -> None:
     assert parse_place(text) == Place(Address("db", 7000))
 
 
@@ -82,7 +82,7 @@ def test_a_url_says_more_than_the_address(text: str, place: Place) -> None:
         ("https://db:7000", "not the URL of a Redis server"),
     ],
 )
-def test_what_is_no_address_is_refused_with_the_cause(text: str, cause: str) -> None:
+def test_an_invalid_address_is_refused_with_the_cause(text: str, cause: str) -> None:
     with pytest.raises(ValueError, match=r".") as caught:
         parse_address(text)
     assert cause in str(caught.value)

@@ -55,7 +55,7 @@ def test_more_slots_than_there_are_is_refused(count: int) -> None:
 
 
 @pytest.mark.parametrize(("keys", "steps"), [(0, 1), (10, 1), (20, 2), (500, 11)])
-def test_what_goes_from_one_node_to_another_goes_together(keys: int, steps: int) -> None:
+def test_slots_between_the_same_two_nodes_migrate_together(keys: int, steps: int) -> None:
     """A plan that evens nodes out takes from each in turns; ``keys`` are in each slot."""
     moves = rebalance([*THREE, primary(4)], dict.fromkeys([f"{number}" * 40 for number in (1, 2, 3, 4)], 1.0), ONES, 2)
     together = list(groups(moves, dict.fromkeys(range(16384), keys)))

@@ -70,7 +70,7 @@ def test_a_window_of_80_columns_has_the_busiest_shards_when_asked() -> None:
 
 
 @given(st.integers(20, 200), st.integers(5, 100), st.booleans(), st.sampled_from(["", "a remark " * 20]))
-def test_nothing_is_larger_than_the_window(width: int, height: int, hot: bool, remark: str) -> None:
+def test_top_fits_into_the_window(width: int, height: int, hot: bool, remark: str) -> None:
     seen = overview(sight(10.0, 100), sight(12.0, 300))
     keys = [Found(255, 0, b"key\n" * 50, Address("10.0.0.1", 7000))] if hot else None
     shown = text(seen, width, height, DisplayOptions("s", keys, remark))

@@ -9,7 +9,7 @@ from shardkv_node.process import allocator
 
 
 @pytest.mark.parametrize("size", [400, 4000])
-def test_it_falls_when_scattered_blocks_are_freed(size: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_allocated_memory_falls_when_scattered_blocks_are_freed(size: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(allocator.clock, "stopwatch", count(step=1000).__next__)
     allocations = allocator.Allocations(0)
     blocks = [bytes(size) for _ in range(20_000_000 // size)]

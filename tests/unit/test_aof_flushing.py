@@ -30,7 +30,7 @@ def test_everysec_does_so_aside_once_a_second() -> None:
     assert flushing.sync(EVERYSEC, 10.0 + INTERVAL, paused=False) is Sync.ASIDE
 
 
-def test_what_could_not_be_brought_to_disk_is_tried_again_without_new_writes() -> None:
+def test_a_failed_fsync_is_retried_without_new_writes() -> None:
     flushing = Flushing()
     flushing.size += 5
     flushing.began(10.0)
@@ -46,7 +46,7 @@ def test_no_leaves_it_to_the_kernel() -> None:
 
 
 @pytest.mark.parametrize("policy", [ALWAYS, EVERYSEC])
-def test_nothing_is_brought_to_disk_while_that_is_paused(policy: str) -> None:
+def test_no_fsync_runs_while_fsyncs_are_paused(policy: str) -> None:
     flushing = Flushing()
     flushing.size += 5
     assert flushing.sync(policy, 10.0, paused=True) is Sync.NO

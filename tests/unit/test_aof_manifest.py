@@ -115,7 +115,7 @@ def test_a_log_that_was_rewritten_while_it_was_off_is_understood_before_its_hist
         (f"file {'a' * 1100} seq 1 type b\n", "line 1: The AOF manifest file contains too long line"),
     ],
 )
-def test_what_is_no_manifest_says_where_and_why(text: str, reason: str) -> None:
+def test_an_invalid_manifest_is_refused_with_line_and_cause(text: str, reason: str) -> None:
     with pytest.raises(ManifestFault, match=f"^{reason}"):
         parse(text, NAME)
 

@@ -61,7 +61,7 @@ def test_a_timestamp_precedes_the_commands_of_each_second() -> None:
 
 
 @pytest.mark.parametrize("step", [0, 1, 2, 3, 7, 64])
-def test_however_it_is_cut_the_same_commands_are_read(step: int) -> None:
+def test_aof_commands_do_not_depend_on_how_the_bytes_are_split(step: int) -> None:
     assert _read(LOG, step) == (COMMANDS, len(LOG), True)
 
 

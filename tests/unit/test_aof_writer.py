@@ -9,7 +9,7 @@ from shardkv_node.disk.durable_files import Disk
 from tests.unit.test_aof_crashes import Logged
 
 
-def test_what_waits_for_a_sync_is_counted(tmp_path: Path) -> None:
+def test_a_pending_fsync_is_counted_in_info(tmp_path: Path) -> None:
     logged = Logged(tmp_path, Disk(), policy="everysec")
 
     def buffered() -> str:

@@ -93,7 +93,7 @@ def test_a_field_holds_what_was_written(
 
 
 @given(st.integers(-(2**65), 2**65), st.integers(1, 64), st.booleans())
-def test_what_does_not_fit_wraps_or_stops_or_fails(number: int, width: int, signed: bool) -> None:
+def test_bitfield_overflow_wraps_saturates_or_fails(number: int, width: int, signed: bool) -> None:
     low = -(1 << (width - 1)) if signed else 0
     high = low + (1 << width) - 1
     wrapped = fitted(number, width, Overflow.WRAP, signed=signed)

@@ -20,7 +20,7 @@ def key(number: int) -> bytes:
 
 @settings(max_examples=20)
 @given(start=NUMBERS, changes=st.lists(st.tuples(st.booleans(), NUMBERS), max_size=300))
-def test_it_holds_what_a_dict_holds(start: int, changes: list[tuple[bool, int]]) -> None:
+def test_buckets_hold_what_a_dict_holds(start: int, changes: list[tuple[bool, int]]) -> None:
     model = {key(number): number for number in range(start)}
     buckets = Buckets(model)
     for stores, number in changes:

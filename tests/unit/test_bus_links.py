@@ -455,7 +455,7 @@ def test_commitments_are_announced_only_once_on_disk_while_events_continue() -> 
     assert diary.lines == ["send 1", "connect 2", "follow None"]  # the route of the first is out of date
 
 
-def test_that_a_slot_is_open_binds_the_node_from_the_first_key_on() -> None:
+def test_a_migrating_slot_is_on_disk_before_its_first_key_moves() -> None:
     """Until then the write is not awaited, and a crash may undo the migrating state."""
     diary = Diary(at_once=False)
     driver = diary.driver(Script(lambda event: [Persist(VIEW, awaited=False, opens=True)]))

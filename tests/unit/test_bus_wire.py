@@ -98,7 +98,7 @@ def test_a_field_of_another_type_is_refused(fields: tuple[Any, ...]) -> None:
         plain("x" * 5000),
     ],
 )
-def test_what_is_no_payload_is_refused(payload: bytes) -> None:
+def test_an_invalid_bus_payload_is_refused(payload: bytes) -> None:
     with pytest.raises(Malformed):
         Codec({1: Old}).unpack(payload)
 
@@ -246,7 +246,7 @@ def test_versions_agree_on_the_newest_that_both_speak() -> None:
     assert "are incompatible" in (late.fault or "")
 
 
-def test_what_follows_the_set_up_belongs_to_the_link() -> None:
+def test_bytes_after_the_handshake_belong_to_the_link() -> None:
     dialer, acceptor = pair()
     acceptor.feed(dialer.start() + frame(b"first") + b"\x00\x00")
     assert acceptor.agreed is not None

@@ -94,7 +94,7 @@ def test_a_transaction_that_grows_too_large_ends_the_client(kv: EngineClient) ->
     assert "client_query_buffer_limit_disconnections:1\r\n" in kv.other()("INFO", "stats")
 
 
-def test_what_comes_behind_a_wait_is_bounded_by_its_memory(kv: EngineClient) -> None:
+def test_requests_behind_a_blocked_one_count_towards_the_query_buffer_limit(kv: EngineClient) -> None:
     limits_of(kv, client_query_buffer_limit="1mb")
     kv.send("BLPOP", "none", 0)
     for _ in range(100):

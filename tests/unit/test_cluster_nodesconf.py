@@ -42,7 +42,7 @@ def test_strays_are_remembered_in_a_var_of_our_own() -> None:
         load(text.replace("0-0", "5-99999"))
 
 
-def test_what_was_taken_by_order_is_remembered_as_well() -> None:
+def test_nodes_conf_keeps_the_taken_slots() -> None:
     """Only for slots that this node owns, taken from known nodes."""
     view = replace(a_view(), taken={B: bitmap_of_range(7, 9) | 1 << 5000, C: 1 << 20})
     text = dump(view)

@@ -89,7 +89,7 @@ def answer(machine: ClusterMachine, order: Order) -> Any:
         ),
     ],
 )
-def test_what_cannot_be_done_is_refused_in_redis_words_and_changes_nothing(order: Order, text: str) -> None:
+def test_an_invalid_cluster_command_gets_the_error_of_redis_and_changes_nothing(order: Order, text: str) -> None:
     machine = a_machine()
     machine.handle(Ordered(SaveConfig(), 1), 101.0)
     before = machine.view
@@ -97,7 +97,7 @@ def test_what_cannot_be_done_is_refused_in_redis_words_and_changes_nothing(order
     assert machine.view is before
 
 
-def test_what_is_done_is_on_disk_before_it_is_answered() -> None:
+def test_a_cluster_command_is_persisted_before_its_reply() -> None:
     machine = a_machine()
     machine.handle(Ordered(SaveConfig(), 1), 101.0)
     effects = machine.handle(Ordered(AddSlots(((20, 29),)), 2), 101.0)

@@ -85,7 +85,7 @@ def test_the_table_of_importing_slots_agrees_with_the_routing_rules() -> None:
     assert imported_slots(views[1]) == {MINE, THEIRS, COMING}
 
 
-def test_what_is_exported_is_served_to_migrate() -> None:
+def test_migrate_is_not_redirected_for_a_migrating_slot() -> None:
     """Two keys that are not there: any other command would be redirected."""
     view = a_view()
     for seen in (view, replace(view, state="fail"), view.follow(A, B), replace(view.follow(A, B), migrating={12: B})):

@@ -61,7 +61,7 @@ def pong(sender: str) -> Pong:
     )
 
 
-def test_it_asks_for_the_seeds_and_for_the_names_of_those_it_misses_less_and_less_often() -> None:
+def test_discovery_resolves_seeds_and_missing_hostnames_with_backoff() -> None:
     node = Lone()
     node.live(10)
     assert {frozenset(hosts) for hosts in node.asked} == {frozenset({("kv", 17000), ("b.kv", 17000)})}

@@ -57,7 +57,7 @@ def test_words_are_quoted_as_in_redis(line: str, expected: list[str] | None) -> 
 
 
 @given(st.lists(st.binary(), max_size=5))
-def test_what_is_quoted_comes_back(values: list[bytes]) -> None:
+def test_a_quoted_value_is_read_back(values: list[bytes]) -> None:
     texts = [to_text(value) for value in values]
     assert split_words(" ".join(map(quote, texts))) == texts
 

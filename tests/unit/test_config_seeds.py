@@ -25,7 +25,7 @@ def test_seeds_are_names_and_addresses_with_ports() -> None:
     ]
 
 
-def test_they_are_shown_and_written_as_they_were_given() -> None:
+def test_cluster_seeds_are_shown_and_rewritten_as_given() -> None:
     text = "kv:7000 10.0.0.7:7000@7100 [2001:db8::1]:7000"
     config = given(text)
     assert config.get([b"cluster-seeds"]) == {"cluster-seeds": text}
@@ -54,7 +54,7 @@ def test_they_are_shown_and_written_as_they_were_given() -> None:
         ("kv\r\n:1", "'kv??:1' has no valid host"),
     ],
 )
-def test_what_is_none_is_refused_with_the_reason_and_changes_nothing(text: str, reason: str) -> None:
+def test_an_invalid_seed_is_refused_with_the_reason_and_changes_nothing(text: str, reason: str) -> None:
     config = given("kv:7000")
     with pytest.raises(ReplyError) as refused:
         config.set([(b"cluster-seeds", f"other:7000 {text}".encode())])

@@ -33,7 +33,7 @@ def test_a_text_is_the_same_however_it_was_saved(mark: bytes, encoding: str, end
 
 
 @given(st.binary(max_size=20).filter(lambda data: b"\r" not in data))
-def test_what_is_no_utf8_keeps_its_bytes(data: bytes) -> None:
+def test_a_config_file_that_is_not_utf8_keeps_its_bytes(data: bytes) -> None:
     """As a password in a code page: it is what a client of that system sends."""
     line = b"requirepass " + data
     text = read_text(line)

@@ -60,7 +60,7 @@ def chosen(eviction: Eviction, databases: list[Database], count: int, samples: i
     ("name", "order", "volatile"),
     [("noeviction", "", False), ("allkeys-lru", "lru", False), ("volatile-ttl", "ttl", True)],
 )
-def test_a_name_says_how_and_among_which(name: str, order: str, volatile: bool) -> None:
+def test_a_policy_name_gives_the_eviction_order_and_the_candidates(name: str, order: str, volatile: bool) -> None:
     assert Policy.named(name) == Policy(order, volatile)
 
 

@@ -46,7 +46,7 @@ def test_a_process_that_grows_by_more_than_is_known_wastes_memory(limited: Engin
     assert looked(limited, 100 * MB, 200) < MOST_WASTE * 1.1
 
 
-def test_it_is_unlearnt_little_by_little_when_it_grows_no_more(limited: EngineClient) -> None:
+def test_the_learned_memory_overhead_decays_once_it_stops_growing(limited: EngineClient) -> None:
     high = looked(limited, 14 * MB, 30)
     for _ in range(100):
         limited.engine.keys.memory.learn()

@@ -68,7 +68,7 @@ def test_dense_registers_are_packed_and_unpacked(some: list[int]) -> None:
 
 
 @given(st.lists(st.binary(max_size=20), max_size=50), st.integers(16, 200))
-def test_both_shapes_see_the_same(elements: list[bytes], sparse_max: int) -> None:
+def test_sparse_and_dense_have_the_same_registers(elements: list[bytes], sparse_max: int) -> None:
     sparse, dense = new_sketch(), new_sketch()
     become_dense(dense)
     assert bool(add(sparse, elements, sparse_max)) == bool(add(dense, elements, 0))
@@ -114,7 +114,7 @@ def test_corrupt_opcodes_are_refused(body: bytes) -> None:
         registers_of(data)
 
 
-def test_a_corrupt_one_is_not_changed_by_half() -> None:
+def test_a_corrupt_hyperloglog_is_not_partly_changed() -> None:
     data = bytearray(new_sketch()[:16] + b"\x5f\xff")
     before = bytes(data)
     with pytest.raises(CorruptSketch):

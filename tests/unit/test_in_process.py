@@ -28,7 +28,7 @@ def client() -> Any:
     return shardkv.client(decode_responses=True)
 
 
-def test_time_is_the_tests() -> None:
+def test_the_test_controls_the_clock_of_the_engine() -> None:
     client = shardkv.client()
     client.set("greeting", "hello", ex=60)
     client.clock.advance(minutes=2)

@@ -91,7 +91,7 @@ def test_every_cluster_settles_and_stays_so(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_it_settles_while_nodes_fail_and_come_back(seed: int) -> None:
+def test_the_keeper_settles_while_nodes_fail_and_come_back(seed: int) -> None:
     """A failed primary is replaced by its replica, and the last copy is never dropped."""
     rng = Random(seed)
     picture, wants = cluster(rng), wants_of(rng)
@@ -146,7 +146,7 @@ def test_nothing_is_done_to_a_cluster_that_is_well_or_in_doubt() -> None:
     assert words(A, B, C, node("s", 4), doubts=("two nodes disagree",)) == ["two nodes disagree"]
 
 
-def test_what_is_gone_is_replaced_and_then_forgotten() -> None:
+def test_a_lost_node_is_replaced_and_then_forgotten() -> None:
     lost = replace(THREE[3], gone=True)
     assert words(A, B, C, lost, *THREE[4:], node("s", 1), node("t", 2)) == [
         "attach 10.0.0.2:7116 becomes a replica of 10.0.0.1:7097",

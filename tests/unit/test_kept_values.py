@@ -61,7 +61,7 @@ def held(kv: EngineClient) -> list[Any]:
     return [kv.db.get(name) for name in BODIES]
 
 
-def test_they_are_kept_and_saved_as_they_are(kv: EngineClient) -> None:
+def test_loaded_listpacks_are_kept_and_saved_unchanged(kv: EngineClient) -> None:
     for value in held(kv):
         assert value.listpack == BLOB
         value.check()
@@ -116,7 +116,7 @@ def test_every_command_finds_what_is_in_them(kv: EngineClient, words: tuple[Any,
         value.check()
 
 
-def test_they_have_the_digest_that_they_have_when_unpacked(kv: EngineClient) -> None:
+def test_a_kept_listpack_has_the_digest_of_its_unpacked_value(kv: EngineClient) -> None:
     other = EngineClient()
     config = Config()
     config.assign(Config.rdbchecksum, False)
@@ -188,7 +188,7 @@ def test_a_pipeline_of_equal_requests_that_meets_a_damaged_one_answers_for_each(
     "blob",
     [b"", BLOB[:-1], BLOB[:-1] + b"\0", b"\x08" + BLOB[1:], listpack.encode([]), listpack.encode([b"x"] * 5000)],
 )
-def test_what_is_none_by_its_header_or_too_large_is_not_kept(blob: bytes) -> None:
+def test_a_listpack_with_a_bad_header_or_too_large_is_not_kept(blob: bytes) -> None:
     config = Config()
     assert HashValue.kept(blob, config) is None
     assert ZSetValue.kept(blob, config) is None

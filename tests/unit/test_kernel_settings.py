@@ -17,7 +17,7 @@ def test_a_list_names_processors(text: str, meant: set[int]) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "x", "3-1", "-1", "1-", "0-4:0", "1,,2"])
-def test_what_is_no_list_is_refused(text: str) -> None:
+def test_an_invalid_cpu_list_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match=r".+"):
         processors(text)
 

@@ -28,7 +28,7 @@ def read(value: int | None, began: float, ended: float) -> Operation:
         [write(1, 0), read(None, 1, 2)],
     ],
 )
-def test_it_accepts_what_can_be(history: list[Operation]) -> None:
+def test_the_checker_accepts_linearizable_histories(history: list[Operation]) -> None:
     assert not contradiction(history)
 
 
@@ -42,5 +42,5 @@ def test_it_accepts_what_can_be(history: list[Operation]) -> None:
         [read(1, 0, 1)],  # never written
     ],
 )
-def test_it_refuses_what_cannot(history: list[Operation]) -> None:
+def test_the_checker_refuses_other_histories(history: list[Operation]) -> None:
     assert contradiction(history)

@@ -47,7 +47,7 @@ def test_a_transaction_is_one_change_in_as_many_parts_as_there_are_ways() -> Non
     ]
 
 
-def test_what_treats_its_keys_one_by_one_becomes_as_many_changes() -> None:
+def test_a_multi_key_command_becomes_one_change_per_key() -> None:
     assert told(Cutter(0).feed(stream("MSET a 1 b 2", "DEL a b"))) == [
         (["SET a 1"], [(0, "a")], Way.AS_IT_IS),
         (["SET b 2"], [(0, "b")], Way.AS_IT_IS),
@@ -68,7 +68,7 @@ def test_the_place_is_never_inside_a_transaction() -> None:
 
 
 @given(st.lists(st.integers(1, 60)))
-def test_however_the_bytes_are_cut_the_changes_are_the_same(sizes: list[int]) -> None:
+def test_imported_changes_do_not_depend_on_how_the_bytes_are_split(sizes: list[int]) -> None:
     data = stream(
         "SELECT 1", "SET a 1", "MULTI", "INCR a", "EXEC", "PING", "DEL a b", "REPLCONF GETACK *", "APPEND c x"
     )

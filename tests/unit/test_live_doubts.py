@@ -10,7 +10,9 @@ KEYS = st.integers(0, 5).map(lambda number: (0, b"%d" % number))
 
 
 @given(st.lists(st.tuples(KEYS, st.integers(0, 20) | st.none())))
-def test_since_when_there_are_doubts(steps: list[tuple[tuple[int, bytes], int | None]]) -> None:
+def test_uncertain_keys_keep_the_offset_of_their_first_change(
+    steps: list[tuple[tuple[int, bytes], int | None]],
+) -> None:
     """None: the key is settled."""
     doubts = Doubts()
     model: dict[tuple[int, bytes], tuple[int, int]] = {}

@@ -13,7 +13,7 @@ from shardkv_cli.live.position import Part, Position, read_position, usual_path,
 NEW = Address("new", 7000)
 
 
-def test_what_was_written_is_read_and_anything_else_is_refused(tmp_path: Path) -> None:
+def test_a_position_file_is_read_back_and_any_other_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "position"
     position = Position("old:6379", str(NEW), True, False, (Part(((0, 99), (200, 300)), "1" * 40, 7, 0),))
     write_position(path, position)

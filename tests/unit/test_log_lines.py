@@ -44,7 +44,7 @@ def test_logfmt_is_as_valkey_writes_it() -> None:
 
 
 @pytest.mark.parametrize("text", TEXTS)
-def test_whatever_a_text_holds_is_read_back_from_one_line(text: str) -> None:
+def test_any_log_message_is_read_back_from_one_line(text: str) -> None:
     meant = text.replace("\udcff", "\\udcff")
     for line in (logfmt(record(text)), as_json(record(text))):
         assert line.count("\n") == 1
@@ -67,7 +67,7 @@ def test_json_is_as_valkey_writes_it() -> None:
     assert as_json(Record(7, "primary", "1795651145159", "warning", 'DEBUG LOG: a"b\nd')) == line
 
 
-def test_what_is_starting_is_no_child_for_programs() -> None:
+def test_structured_logs_show_a_starting_node_as_a_primary() -> None:
     assert legacy(record("a", role="starting")).startswith("7:C ")
     assert parsed(logfmt(record("a", role="starting")))["role"] == "primary"
     assert parsed(logfmt(record("a", role="child")))["role"] == "RDB/AOF"

@@ -41,7 +41,7 @@ def run(runtime: Any, code: bytes) -> Any:
     return runtime.execute(code, name=b"@user_script")
 
 
-def test_it_is_a_function_and_returns_what_python_returned(runtime: Any, crossing: Crossing) -> None:
+def test_a_python_function_is_a_lua_function_with_its_result(runtime: Any, crossing: Crossing) -> None:
     assert run(runtime, b"return type(lib.work), lib.work(1, 'a', nil, true)") == (b"function", 1, b"a", None, True)
 
 
@@ -67,7 +67,9 @@ def test_it_is_a_function_and_returns_what_python_returned(runtime: Any, crossin
         (b"local ok, e = pcall(lib.work, 'table') return type(e) .. e.err", b"tableCODE x"),
     ],
 )
-def test_its_errors_are_those_of_a_c_function(runtime: Any, crossing: Crossing, code: bytes, error: bytes) -> None:
+def test_a_python_function_raises_the_errors_of_a_c_function(
+    runtime: Any, crossing: Crossing, code: bytes, error: bytes
+) -> None:
     assert run(runtime, code) == error
     assert run(runtime, b"return (debug.gethook())") is None
 
@@ -143,7 +145,7 @@ def test_without_room_the_error_cannot_be_caught_for_good(runtime: Any, crossing
     runtime.execute(b"debug.sethook()")
 
 
-def test_what_is_large_must_be_announced(runtime: Any, crossing: Crossing) -> None:
+def test_a_large_result_is_checked_against_the_lua_memory_limit(runtime: Any, crossing: Crossing) -> None:
     lib = runtime.table()
 
     def large(size: int) -> bytes:

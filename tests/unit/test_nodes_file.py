@@ -81,7 +81,7 @@ async def until(condition: Callable[[], bool]) -> None:
         await trio.sleep(0.001)
 
 
-def test_what_is_waited_for_goes_at_once_and_what_comes_meanwhile_goes_in_one(tmp_path: Path) -> None:
+def test_an_awaited_nodes_conf_is_written_at_once_and_later_changes_together(tmp_path: Path) -> None:
     path = tmp_path / "nodes.conf"
 
     async def story(file: NodesFile, told: list[int]) -> None:
@@ -117,7 +117,9 @@ def test_a_change_that_is_not_urgent_is_written_soon(tmp_path: Path) -> None:
     scenario(path, story)
 
 
-def test_whose_time_comes_while_the_thread_is_busy_goes_next(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_nodes_conf_that_falls_due_during_a_write_is_written_next(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     path, slow = tmp_path / "nodes.conf", Event()
 
     def write_slowly(path: Path, data: bytes) -> None:

@@ -47,7 +47,7 @@ def door() -> Iterator[Door]:
 
 
 @pytest.mark.parametrize("host", LOCAL)
-def test_this_machine_is_let_in(door: Door, host: str) -> None:
+def test_protected_mode_admits_local_clients(door: Door, host: str) -> None:
     assert door.answer(host) == b""
 
 

@@ -120,7 +120,7 @@ def test_counts_are_added_and_any_error_becomes_the_reply() -> None:
     assert carry_out(divided(division, repeatable=False), answers(b":1\r\n", b"-ERR no\r\n"))[0] == b"-ERR no\r\n"
 
 
-def test_what_has_only_one_meaning_is_not_divided() -> None:
+def test_msetnx_and_sinter_are_not_split_by_slot() -> None:
     assert divide("msetnx", [b"MSETNX", b"a", b"1", b"b", b"2"]) is None
     assert divide("sinter", [b"SINTER", b"a", b"b"]) is None
 

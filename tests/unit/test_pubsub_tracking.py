@@ -134,7 +134,7 @@ def test_the_mode_says_whether_keys_are_remembered(tracking: Tracking, remembers
     assert tracking.remembers is remembers
 
 
-def test_a_refused_wish_changes_nothing() -> None:
+def test_a_refused_client_tracking_changes_nothing() -> None:
     table = InvalidationTable()
     table.turn_on(1, Tracking(broadcast=True), [b"ab"])
     with pytest.raises(ReplyError, match="'a' overlaps with an existing prefix 'ab'"):

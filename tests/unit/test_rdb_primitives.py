@@ -81,7 +81,7 @@ def test_a_repetitive_string_is_compressed() -> None:
 
 
 @given(st.binary(max_size=400), st.integers(1, 40))
-def test_what_was_compressed_comes_back(piece: bytes, times: int) -> None:
+def test_lzf_compressed_strings_are_read_back(piece: bytes, times: int) -> None:
     text = piece * times
     small = lzf.compress(text, max(1, len(text) - 4))
     if small is not None:
@@ -89,7 +89,7 @@ def test_what_was_compressed_comes_back(piece: bytes, times: int) -> None:
         assert lzf.decompress(small, len(text)) == text
 
 
-def test_what_does_not_fit_is_not_compressed() -> None:
+def test_incompressible_strings_are_stored_plain() -> None:
     assert lzf.compress(bytes(range(256)), 250) is None
 
 

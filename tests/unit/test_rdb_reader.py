@@ -82,7 +82,7 @@ def test_a_file_reads_the_same_in_chunks_of_any_size(step: int) -> None:
     assert ended == Ended(checked=True)
 
 
-def test_what_comes_behind_the_end_is_kept() -> None:
+def test_bytes_after_the_end_of_a_snapshot_are_kept() -> None:
     reader = RdbReader(Config())
     list(reader.feed(make_file(b"") + b"*1\r\n"))
     list(reader.feed(b"$4"))

@@ -46,7 +46,7 @@ def test_reads_need_no_gates(replica: EngineClient, monkeypatch: pytest.MonkeyPa
     assert decode_all(replica.pipeline(*[("GET", "text")] * 5)) == [b"words"] * 5
 
 
-def test_what_has_expired_is_missing_and_stays(replica: EngineClient) -> None:
+def test_an_expired_key_on_a_replica_reads_as_missing_but_is_not_deleted(replica: EngineClient) -> None:
     replica.wait(10)
     assert decode_all(replica.pipeline(("GET", "gone"))) == [None]
     assert replica("DBSIZE") == 4

@@ -42,7 +42,7 @@ def test_the_same_replies_however_the_bytes_are_cut(replies: list[bytes], data: 
 
 
 @pytest.mark.parametrize("text", [b"HTTP/1.1 200 OK\r\n", b"$x\r\n", b"*\r\n", b"\r\n\r\n"])
-def test_what_is_no_reply_is_refused(text: bytes) -> None:
+def test_an_invalid_reply_is_refused(text: bytes) -> None:
     with pytest.raises(NotAReply):
         ReplyCutter().feed(text)
 

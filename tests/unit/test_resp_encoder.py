@@ -81,7 +81,7 @@ def test_subclasses_are_encoded_as_their_base() -> None:
     assert encode([Name(b"a"), Ordered({b"b": 1})], True) == b"*2\r\n$1\r\na\r\n%1\r\n$1\r\nb\r\n:1\r\n"
 
 
-def test_what_is_no_reply_is_refused() -> None:
+def test_a_value_without_a_resp_type_is_refused() -> None:
     with pytest.raises(TypeError, match="no reply: str"):
         encode(["text"], False)
 

@@ -26,7 +26,7 @@ def test_integers_are_read_as_redis_reads_them(value: int) -> None:
         *[b"-9223372036854775809", b"1" * 5000, "٣".encode()],
     ],
 )
-def test_what_is_no_integer(word: bytes) -> None:
+def test_invalid_integers_are_refused(word: bytes) -> None:
     with pytest.raises(NotAnInteger):
         parse_int(word)
 
@@ -83,7 +83,7 @@ def test_floats_are_read_as_redis_reads_them(word: bytes, value: float) -> None:
         *[b"0x1p-1075", "٣".encode()],
     ],
 )
-def test_what_is_no_float(word: bytes) -> None:
+def test_invalid_floats_are_refused(word: bytes) -> None:
     with pytest.raises(NotAFloat):
         parse_float(word)
 
@@ -186,7 +186,7 @@ def test_sums_of_long_doubles(old: bytes, by: bytes, result: bytes) -> None:
         (b"1e99999999999", b"1"),
     ],
 )
-def test_what_is_no_long_double(old: bytes, by: bytes) -> None:
+def test_invalid_long_doubles_are_refused(old: bytes, by: bytes) -> None:
     with pytest.raises(NotAFloat):
         incr_by_float(old, by)
 

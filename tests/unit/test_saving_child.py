@@ -64,7 +64,7 @@ def test_work_that_returns_is_done() -> None:
     assert outcome.copied > 0 or not os.path.exists("/proc/self/smaps_rollup")
 
 
-def test_what_the_work_raises_is_the_reason() -> None:
+def test_an_exception_in_the_child_is_the_reason_of_its_failure() -> None:
     def full(report: Report) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 

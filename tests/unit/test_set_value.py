@@ -146,7 +146,7 @@ def test_a_tiny_set_is_born_packed_and_answers_without_unpacking() -> None:
 @pytest.mark.parametrize(
     "word", [b"", b"01", b"+1", b"-0", b" 1", b"1 ", b"1_0", b"9223372036854775808", b"\xb2", b"1.0", b"-"]
 )
-def test_what_is_no_canonical_integer_is_none(word: bytes) -> None:
+def test_an_intset_takes_only_canonical_integers(word: bytes) -> None:
     assert integer_of(word) is None
 
 

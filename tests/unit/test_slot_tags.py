@@ -12,5 +12,5 @@ def test_every_slot_has_a_tag_that_leads_to_it() -> None:
     assert all(1 <= len(tag) <= 3 and tag.isalnum() for tag in tags)
 
 
-def test_it_is_the_first_of_the_shortest() -> None:
+def test_a_slots_tag_is_the_first_of_the_shortest() -> None:
     assert [tag_of_slot(slot) for slot in (0, 1, 5, 80, 15495)] == [b"06S", b"Qi", b"460", b"avs", b"a"]

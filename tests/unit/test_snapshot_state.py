@@ -48,7 +48,7 @@ def test_after_a_failure_the_next_try_waits_a_little_and_writes_are_refused() ->
     assert state.settled == 110
 
 
-def test_to_be_aborted_is_no_failure() -> None:
+def test_an_aborted_save_is_no_failure() -> None:
     state = SnapshotState(last_save=1000)
     state.began(1100, changes=100)
     state.ended(1101, 1.0, 0, ok=False, aborted=True)
@@ -56,7 +56,7 @@ def test_to_be_aborted_is_no_failure() -> None:
     assert state.settled == 0
 
 
-def test_a_scheduled_one_is_due_until_one_begins() -> None:
+def test_a_scheduled_save_is_due_until_one_begins() -> None:
     state = SnapshotState(last_save=1000)
     assert not state.due(1001)
     state.scheduled = True

@@ -53,7 +53,7 @@ def test_a_backup_replaces_the_one_before_it_and_nothing_else(cluster: Node, tmp
     assert "does not belong to a backup" in admin("backup", place(cluster), tmp_path, "--yes").output
 
 
-def test_what_has_no_room_or_is_damaged_is_refused_before_anything_is_written(cluster: Node, tmp_path: Path) -> None:
+def test_restore_refuses_a_damaged_or_unfitting_backup_before_it_writes(cluster: Node, tmp_path: Path) -> None:
     with cluster.client() as client:
         client.must("SELECT", DATABASES - 1)
         client.must("SET", "k", "v")

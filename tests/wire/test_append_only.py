@@ -76,7 +76,7 @@ def fill(client: Client) -> None:
 
 
 @pytest.mark.parametrize("preamble", ["yes", "no"])
-def test_what_was_written_is_there_after_a_crash(start_node: StartNode, preamble: str) -> None:
+def test_the_aof_restores_all_writes_after_a_crash(start_node: StartNode, preamble: str) -> None:
     node = start_node(**LOGGED, aof_use_rdb_preamble=preamble)
     with node.client() as client:
         fill(client)

@@ -132,7 +132,7 @@ def test_a_forgotten_node_may_come_back_when_the_option_says(pair: list[Node]) -
         wait_for(lambda: client("CLUSTER", "MEET", two.host, two.port) == "OK" and _known(one) == 2, 30)
 
 
-def test_what_waits_for_a_silent_peer_has_a_limit_that_can_be_set(pair: list[Node]) -> None:
+def test_the_send_buffer_for_a_silent_peer_has_a_configurable_limit(pair: list[Node]) -> None:
     one, two = pair
     configure(one, cluster_link_sendbuf_limit="1mb")
     two.signal(signal.SIGSTOP)

@@ -237,7 +237,7 @@ def refused(*words: object) -> str:
     return done.stderr
 
 
-def test_what_cannot_be_is_said_in_one_line(tmp_path: Path) -> None:
+def test_up_reports_a_taken_port_or_a_bad_seed_in_one_line(tmp_path: Path) -> None:
     folder = tmp_path / "new"
     base = free_run_of_ports(6)
     with socket.create_server(("127.0.0.1", base + 2)):

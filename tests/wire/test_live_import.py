@@ -105,7 +105,7 @@ def cluster(kind: type[Server], count: int, replicas: int = 0) -> Iterator[list[
 
 
 @pytest.mark.parametrize(("old_kind", "new_kind"), [(RedisOfWheel, Node), (Node, RedisOfWheel)])
-def test_nothing_is_missing_of_a_server_that_is_written_to(
+def test_an_import_under_writes_misses_nothing(
     old_kind: type[Server], new_kind: type[Server], tmp_path: Path, seed: int
 ) -> None:
     with lone(old_kind) as old, lone(new_kind) as new, Writers([old, old], seed) as writers:
@@ -150,7 +150,7 @@ def test_a_cluster_goes_into_one_with_other_slots_and_fails_over_meanwhile(tmp_p
         assert_same([node for node in old if is_primary(node)], new)
 
 
-def test_what_was_killed_at_any_moment_goes_on(tmp_path: Path, seed: int) -> None:
+def test_an_import_that_is_killed_at_any_moment_resumes(tmp_path: Path, seed: int) -> None:
     """Counters and lists would show what is done twice."""
     dice = Random(seed)
     with lone(RedisOfWheel) as old, lone(Node) as new, Writers([old], seed):

@@ -68,7 +68,7 @@ def run(words: list[str], code: str, folder: Path) -> str:
 
 
 @pytest.mark.parametrize("page", SHELL_PAGES)
-def test_what_a_page_says_to_type_works(page: str, tmp_path: Path) -> None:
+def test_the_shell_commands_of_a_page_work(page: str, tmp_path: Path) -> None:
     # What runs in the background must not hold the output open.
     script = "\n".join(blocks(page, "sh"))
     run(

@@ -90,7 +90,7 @@ def test_a_connection_is_kept_and_its_answers_may_come_in_pieces(node: Client, t
     assert node("KEYS", "*") == [b"key3"]
 
 
-def test_what_a_kept_connection_does_not_answer_goes_by_a_new_one(node: Client, target: Target) -> None:
+def test_migrate_reconnects_if_its_cached_connection_is_dead(node: Client, target: Target) -> None:
     send_off(node, target, "first")
     target.accept()
     carry_out(node, target, "first")

@@ -37,7 +37,7 @@ def stat_of(client: Client, name: str) -> int:
     return int(match[1])
 
 
-def test_all_doors_are_open(start_node: Start, tmp_path: Path) -> None:
+def test_a_node_listens_on_every_bind_address_and_its_unix_socket(start_node: Start, tmp_path: Path) -> None:
     path = tmp_path / "socket"
     group = grp.getgrgid(os.getgroups()[-1] if os.getuid() else 1)  # one that this user may give a file to
     node = start_node(

@@ -79,7 +79,7 @@ def test_a_replica_dials_from_the_address_that_is_asked_for(start_node: Start) -
         assert b" addr=127.0.0.2:" in replicas
 
 
-def test_so_does_a_node_of_a_cluster(cluster_nodes: Cluster) -> None:
+def test_the_cluster_bus_connects_from_bind_source_addr(cluster_nodes: Cluster) -> None:
     first, second = cluster_nodes(2)
     with first.client() as client, second.client() as other:
         client.must("CONFIG", "SET", "bind-source-addr", "127.0.0.3")
@@ -205,7 +205,7 @@ def test_a_crash_leaves_the_stacks_in_the_log(start_node: Start, tmp_path: Path,
     assert "shardkv_node/app.py" in log
 
 
-def test_a_crash_says_nothing_if_that_is_wished(start_node: Start) -> None:
+def test_crash_log_enabled_no_suppresses_the_crash_report(start_node: Start) -> None:
     node = start_node()
     with node.client() as client:
         client.must("CONFIG", "SET", "crash-log-enabled", "no")

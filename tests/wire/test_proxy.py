@@ -271,7 +271,7 @@ def test_a_pipeline_is_answered_in_its_order(client: Client) -> None:
     assert client.pipeline(commands) == [number // 3 + 1 for number in range(90)] + [b"30", b"30", b"30", None]
 
 
-def test_what_has_no_one_place_is_refused_as_ever(client: Client) -> None:
+def test_commands_that_cannot_be_split_get_crossslot(client: Client) -> None:
     for words in (
         ("RENAME", A, B),
         ("MSETNX", A, 1, B, 2),

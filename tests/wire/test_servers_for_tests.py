@@ -139,7 +139,7 @@ with shardkv.Cluster(shards=1, replicas=1) as cluster, shardkv.Server() as serve
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
-def test_nothing_is_left_of_a_killed_session(number: signal.Signals) -> None:
+def test_nodes_exit_when_their_test_process_is_killed(number: signal.Signals) -> None:
     session = subprocess.Popen([sys.executable, "-c", SESSION], stdout=subprocess.PIPE, env=os.environ)
     assert session.stdout is not None
     nodes = [identify(int(word)) for word in session.stdout.readline().split()]

@@ -81,7 +81,7 @@ def digest(client: Client) -> object:
 
 
 @pytest.mark.parametrize("way", ["SAVE", "BGSAVE", "SHUTDOWN", "SIGTERM"])
-def test_what_was_saved_is_there_after_a_restart(start: Start, way: str) -> None:
+def test_a_restart_loads_the_last_snapshot(start: Start, way: str) -> None:
     node = start(save="3600 100000")
     with node.client() as client:
         fill(client)

@@ -120,7 +120,7 @@ def test_requests_cut_anywhere_are_understood(secure: Secure) -> None:
         assert client.reply() == "OK"
 
 
-def test_messages_and_waits_arrive(secure: Secure) -> None:
+def test_pubsub_and_blpop_work_over_tls(secure: Secure) -> None:
     with secure.client() as client, secure.client() as other:
         client.must("SUBSCRIBE", "news")
         assert other("PUBLISH", "news", "hello") == 1

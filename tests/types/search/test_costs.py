@@ -82,7 +82,7 @@ def test_a_single_old_version_is_freed_after_a_while(client):
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_what_would_hold_the_node_is_refused(client, words, error):
+def test_requests_beyond_the_search_limits_are_refused(client, words, error):
     with pytest.raises(ReplyError, match=error):
         client(*words)
 

@@ -105,7 +105,7 @@ def test_every_shard_answers_like_a_single_node(cluster: shardkv.Cluster, resp3:
                 assert client.raw(*query.split()) == single.raw(*query.split()), query
 
 
-def test_rights_apply_to_the_series_of_other_shards(cluster: shardkv.Cluster) -> None:
+def test_acl_key_patterns_apply_to_the_series_of_other_shards(cluster: shardkv.Cluster) -> None:
     with connect(cluster.nodes[0]) as client:
         own = [b"~" + key for key in client("KEYS", "sensor:*")]
         client.must("ACL", "SETUSER", "some", "on", "nopass", "+ts.mget", *own)
