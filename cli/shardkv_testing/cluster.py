@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Self
 
 from shardkv_cli.cluster.newborn import Place, newborn_files
+from shardkv_cli.cluster.single_endpoint import SINGLE_ENDPOINT
 
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import SLOT_COUNT
@@ -84,12 +85,14 @@ class ClusterServer(Server):
 
 class Cluster(Started):
     """``shards`` primaries with ``replicas`` each, on this machine. Options are those of every node:
-    ``Cluster(shards=3, replicas=1, maxmemory="10mb")``."""
+    ``Cluster(shards=3, replicas=1, maxmemory="10mb")``. With ``single_endpoint`` every node behaves like one server
+    for clients without cluster support, which connect to ``url``."""
 
-    def __init__(self, shards: int = 3, replicas: int = 1, **options: object) -> None:
+    def __init__(self, shards: int = 3, replicas: int = 1, *, single_endpoint: bool = False, **options: object) -> None:
         if not 1 <= shards <= SLOT_COUNT or replicas < 0:
             raise ValueError(f"no cluster has {shards} shards of 1 + {replicas} nodes")
         self.options: dict[str, Any] = {"cluster-enabled": True, "cluster-node-timeout": NODE_TIMEOUT}
+        self.options |= SINGLE_ENDPOINT if single_endpoint else {}
         self.options |= {name.replace("_", "-"): value for name, value in options.items()}
         self.nodes = [
             ClusterServer(secrets.token_hex(20), number % shards, self.options)

@@ -18,7 +18,7 @@ from ..module.isolation import propagate_outcome
 from ..persist.loading import LoadProgress
 from ..resp.encoder import respond
 from ..resp.replies import NO_REPLY
-from ..state.ports import ClusterPort, DataPlane, ForwarderPort
+from ..state.ports import ClusterPort, DataPlane, ForwarderPort, Peers
 from ..state.session import Session
 from ..state.world import World
 from .assembly import assemble
@@ -63,13 +63,16 @@ class Engine:
         """The compiled data plane, if one is attached."""
         return self.readiness.lane
 
-    def join_cluster(self, cluster: ClusterPort, forwarder: ForwarderPort | None = None) -> None:
+    def join_cluster(
+        self, cluster: ClusterPort, forwarder: ForwarderPort | None = None, peers: Peers | None = None
+    ) -> None:
         """Route requests by this cluster's slots from now on."""
         self.sharding.cluster, self.sharding.forwarder = cluster, forwarder
-        if forwarder is not None:
+        if forwarder is not None and peers is not None:
             from .cluster.proxying import Proxying  # a standalone node never loads it
 
-            self.proxy = Proxying(self.context, forwarder)
+            self.proxy = Proxying(self.context, forwarder, peers)
+            self.sharding.transactions = self.proxy.transactions
             self.commands.route = self.proxy.admit
         apply_config(self.context)
 
@@ -187,6 +190,8 @@ class Engine:
             if at is not None
         ]
         times += self.sharding.migrating_keys.pauses.values()
+        if self.proxy is not None and (at := self.proxy.transactions.deadline) is not None:
+            times.append(at)
         return min(times) if times else None
 
     def tick(self, now: int) -> None:
@@ -196,6 +201,8 @@ class Engine:
         self.observers.waiting.time_out(now)
         self.observers.observed.tick()
         self.sharding.migrating_keys.time_out(now)
+        if self.proxy is not None:
+            self.proxy.transactions.tick(now)
         self.keys.memory.tick()
         self.keys.services.tick()
 

@@ -36,6 +36,7 @@ LARGE: Final = 64 * 1024
 """Longer strings are sent without copying; a copy of 512 MB takes a quarter of a second."""
 
 CRLF: Final = b"\r\n"
+OK_BYTES: Final = b"+OK\r\n"
 QUEUED_BYTES: Final = b"+QUEUED\r\n"
 NULL2: Final = b"$-1\r\n"
 NULL3: Final = b"_\r\n"

@@ -60,10 +60,10 @@ class Names:
             return command.subcommands.get(words[1].lower())
         return command
 
-    def unknown(self, words: list[bytes]) -> ReplyError:
-        """The error for an unknown command or subcommand."""
+    def unknown(self, words: list[bytes], *, known: bool = True) -> ReplyError:
+        """The error for an unknown command or subcommand. Without ``known``, the name counts as unknown anyway."""
         container = self.commands.get(words[0].lower())
-        if container is not None:
+        if container is not None and known:
             return ReplyError(f"ERR unknown subcommand '{_shown(words[1])}'. Try {container.name.upper()} HELP.")
         if len(words) == 1:
             return ReplyError(f"ERR unknown command '{_shown(words[0])}'")

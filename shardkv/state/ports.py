@@ -92,7 +92,8 @@ class ClusterPort(Protocol):
 class ForwarderPort(Protocol):
     """Sends requests to other nodes."""
 
-    watching: dict[Session, dict[NodeId, None]]  #: the nodes on which each client has watches
+    #: the nodes on which each client has watches, with the database and the name of each key
+    watching: dict[Session, dict[NodeId, list[tuple[int, bytes]]]]
 
     def carry(self, session: Session, plan: Plan, done: Callable[[bytes | None], None]) -> None:
         """Run a plan for a client. ``done`` gets the reply, or None if the outcome is unknown."""
@@ -100,14 +101,63 @@ class ForwarderPort(Protocol):
     def leave(self, session: Session) -> None:
         """Drop a disconnected client."""
 
-    def remembers(self, session: Session, node: NodeId) -> bool:
-        """Whether a client's watches on a node are still in place."""
+    def remembers(self, session: Session, node: NodeId) -> int:
+        """The ID of the connection that has a client's watches on a node; 0 if they are gone."""
 
     def forget(self, session: Session, node: NodeId) -> None:
         """Remove a client's watches on a node."""
 
     def unblock(self, session: Session, *, error: bool) -> bool:
         """Unblock a client that is blocked on another node. Returns False if it is not."""
+
+
+class TransactionsPort(Protocol):
+    """The machine for transactions across shards."""
+
+    def receive(self, session: Session, packed: Sequence[bytes]) -> Any:
+        """Serve another node's messages. Returns the reply. Raises ReplyError."""
+
+    def cancel(self, session: Session, *, error: bool) -> bool:
+        """Unblock a client that blocks in a transaction. Returns False if it does not."""
+
+    def leave(self, session: Session) -> None:
+        """Drop a disconnected client or node."""
+
+    def statistics(self) -> Iterable[tuple[str, int]]:
+        """Fields for INFO."""
+
+
+class Fiber(Protocol):
+    """A stack on which a function can be suspended. It never runs at the same time as its caller."""
+
+    done: bool  #: the function has ended, and another may start
+    value: Any  #: what it has passed to ``suspend``, or has returned
+
+    def start(self, body: Callable[[], Any]) -> None:
+        """Run a function until it suspends itself or ends. Raises what it raises."""
+
+    def resume(self, value: Any) -> None:
+        """Continue in the same way, with the result of ``suspend``."""
+
+    def suspend(self, value: Any) -> Any:
+        """From inside the function: return to the caller."""
+
+    def close(self) -> None:
+        """Free the stack."""
+
+
+class Peers(Protocol):
+    """What the machine for transactions needs from its node."""
+
+    def send(self, node: NodeId, on: str, words: list[bytes], returned: Callable[[bytes | None], None]) -> None:
+        """Send a request on the RESP3 connection of that name. ``returned`` gets its reply, an error if it was not
+        sent, or None if the connection was lost."""
+
+    def end_round_soon(self) -> None:
+        """Have the machine's ``send`` and ``after_round`` called."""
+
+    def fiber(self) -> Fiber:
+        """A new stack. Raises ReplyError."""
 
 
 class ModulesPort(Protocol):

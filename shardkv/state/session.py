@@ -78,7 +78,9 @@ class Session:
     # ---- cluster
     asking: bool = False
     readonly: bool = False
-    wrote_elsewhere: bool = False  #: ``cluster-proxy`` has forwarded one of its writes
+    forwarded: bool = False  #: ``cluster-proxy`` has had to forward one of its requests for keys
+    #: the nodes to which that has sent its writes, each with one of their slots
+    written_to: dict[str | None, int] = field(default_factory=dict)
     key_scope: Selector | None = None  #: the key patterns of the client for which another node is asking
     # ---- switches
     reply_off: bool = False

@@ -8,8 +8,8 @@ from random import Random
 import pytest
 
 from shardkv.cluster.nodes import Node, bitmap_of_range
-from shardkv.cluster.proxy.cross_slot import Move, move, split_transaction
 from shardkv.cluster.proxy.division import Division, divide, divided
+from shardkv.cluster.proxy.earlier_releases import Move, move, split_transaction
 from shardkv.cluster.proxy.pipelines import Piped, pipeline
 from shardkv.cluster.proxy.plans import by_body, count_all, keys, random_key
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, judge, node_named
@@ -243,7 +243,9 @@ def test_the_first_key_that_has_something_is_taken_from() -> None:
 
 def test_a_watch_that_is_refused_is_tried_again() -> None:
     watched: list[str] = []
-    reply, steps = carry_out(watch([b"a", b"b"], view, watched.append), answers(MOVED, b"+OK\r\n", b"+OK\r\n"))
+    reply, steps = carry_out(
+        watch([b"a", b"b"], view, lambda node, key: watched.append(node)), answers(MOVED, b"+OK\r\n", b"+OK\r\n")
+    )
     assert (reply, watched) == (b"+OK\r\n", ["low", "high"])
     assert steps == [["high: WATCH a", "low: WATCH b"], ["pause 0.02"], ["high: WATCH a"]]
 

@@ -18,6 +18,9 @@ from .definitions import Comparison, compare
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
 
+#: A lock of this age, in milliseconds, is reported.
+STUCK_MS = 3000
+
 
 @dataclass(frozen=True, slots=True)
 class Finding:
@@ -38,6 +41,7 @@ def examine(seen: Survey) -> list[Finding]:
         *open_slots(seen),
         *unlinked(seen),
         *without_quorum(seen),
+        *stuck_transactions(seen),
         *missing_modules(seen),
         *shards_without_replicas(seen),
     ]
@@ -122,6 +126,17 @@ def without_quorum(seen: Survey) -> Iterator[Finding]:
         if node.durability == "refusing":
             text = f"{node.address} refuses reads and writes: durability quorum cannot be met now"
             yield Finding("durability", text, (str(node.address),))
+
+
+def stuck_transactions(seen: Survey) -> Iterator[Finding]:
+    """Primaries with keys that a transaction across shards has kept locked for seconds."""
+    for node in seen.nodes:
+        if node.line.is_primary and node.oldest_lock_ms >= STUCK_MS:
+            text = f"{node.address} has keys that a transaction has locked for {node.oldest_lock_ms // 1000} s"
+            for owner in seen.nodes:
+                if any(first <= node.awaited_slot <= last for first, last in owner.line.slots):
+                    text += f"; it waits for {owner.address}, which has slot {node.awaited_slot}"
+            yield Finding("transaction", text, (str(node.address),))
 
 
 def missing_modules(seen: Survey) -> Iterator[Finding]:

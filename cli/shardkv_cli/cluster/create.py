@@ -21,6 +21,7 @@ from ..exits import Failure, run
 from ..numbers import FloatRange
 from ..render import Progress, emit, errors_as_json, plan_document, plan_table, plan_warnings, show
 from .plan import Member, Plan, PlanError, Step, plan
+from .single_endpoint import make_single_endpoint, single_endpoint_option
 from .survey import read_view
 from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
 
@@ -261,6 +262,7 @@ def document(design: Plan, result: str) -> dict[str, object]:
     callback=lambda context, parameter, words: tuple(chain.from_iterable(words)),
 )
 @click.option("--replicas", type=click.IntRange(min=0), default=0, show_default=True, help="Replicas of each primary.")
+@single_endpoint_option
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--dry-run", is_flag=True, help="Verify the nodes and show the plan, change nothing.")
 @access_options
@@ -276,6 +278,7 @@ def document(design: Plan, result: str) -> dict[str, object]:
 def create_cluster(
     addresses: tuple[Address, ...],
     replicas: int,
+    single_endpoint: bool,
     yes: bool,
     dry_run: bool,
     access: Access,
@@ -291,7 +294,7 @@ def create_cluster(
     with errors_as_json(as_json, command="create-cluster", result="failed"):
         members = run(lambda: examine(addresses, access))
         design = design_for(members, replicas)
-        if replicas:
+        if replicas or single_endpoint:
             run(lambda: refuse_without_login(members, access))
         # With --json stdout is reserved, but the plan must still be shown before the prompt.
         if not as_json or not (yes or dry_run):
@@ -301,6 +304,9 @@ def create_cluster(
             return
         if not yes:
             click.confirm("Create this cluster?", abort=True, err=True)
+        if single_endpoint:
+            for warning in run(lambda: make_single_endpoint([member.address for member in members], access)):
+                show(warning, err=True)
         with Progress(quiet=as_json) as progress:
             run(lambda: examine_and_apply(design, access, wait, progress))
     report(design, "created", as_json, f"The cluster is ready: all {len(design.members)} nodes agree.")

@@ -37,6 +37,8 @@ class NodeReport:
     data_plane: str | None = None
     durability: str | None = None
     in_sync: tuple[str, ...] = ()
+    oldest_lock_ms: int = 0  #: of a transaction across shards
+    awaited_slot: int = -1  #: whose owner its oldest such transaction waits for
     modules: frozenset[str] = frozenset()
     version: str | None = None  #: shardkv's, or else the server's name and version
 
@@ -97,6 +99,8 @@ async def survey(address: Address, access: Access) -> Survey:
                     data_plane=facts.get("shardkv_data_plane"),
                     durability=facts.get("durability_state"),
                     in_sync=tuple(awaited_in(facts)),
+                    oldest_lock_ms=int(facts.get("cross_shard_oldest_lock_ms", "0")),
+                    awaited_slot=int(facts.get("cross_shard_awaited_slot", "-1")),
                     modules=frozenset(re.findall(r"^module:name=([^,]+)", text, re.MULTILINE)),
                     version=version_in(facts),
                 )

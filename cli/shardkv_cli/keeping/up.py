@@ -14,6 +14,7 @@ import click
 from ..access import Access, access_options, json_option
 from ..address import HIGHEST_PORT, Address, address_word
 from ..cluster.plan import FEWEST_PRIMARIES
+from ..cluster.single_endpoint import single_endpoint_option, with_single_endpoint
 from ..exits import run
 from ..launcher import background
 from ..launcher.launch import NODE_COMMAND, LaunchPlan, require_idle, runs, start
@@ -82,6 +83,7 @@ from .keeping_options import Keeping, keeping_options
     show_default=True,
     help="Holds a folder for each node, and the cluster secret that they share.",
 )
+@single_endpoint_option
 @keeping_options
 @click.option("-d", "--detach", is_flag=True, help="Run in the background, and return once the cluster is healthy.")
 @click.option("--dry-run", is_flag=True, help="Show what would be done; start and change nothing.")
@@ -99,6 +101,7 @@ def up(
     wait: float,
     port: int,
     folder: Path,
+    single_endpoint: bool,
     keeping: Keeping,
     detach: bool,
     dry_run: bool,
@@ -120,6 +123,8 @@ def up(
         raise click.UsageError("--hosts is for the first host; the others join it by --seed")
     if seed is not None and detach and not spares:
         raise click.UsageError("--detach needs nodes to run: with --seed, give --spares")
+    if single_endpoint:
+        options = with_single_endpoint(options)
     shape = Shape(shards or FEWEST_PRIMARIES, 1 if replicas is None else replicas, spares, hosts)
     command = tuple(shlex.split(node_command)) if node_command else NODE_COMMAND
     with errors_as_json(as_json, command="up", result="failed"):

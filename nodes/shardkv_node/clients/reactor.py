@@ -20,6 +20,7 @@ import trio
 from shardkv.engine.lane import make_lane
 from shardkv.errors import FAULTS
 from shardkv.extensions import is_compiled
+from shardkv.state.session import Session
 
 from ..process.clock import stopwatch, unix_ms
 from ..process.faults import Faults
@@ -32,8 +33,8 @@ from .reading import Reader
 from .sending import Sender
 
 if TYPE_CHECKING:
+    from shardkv.engine.cluster.transactions.machine import Machine
     from shardkv.engine.engine import Engine
-    from shardkv.state.session import Session
 
     from .connection import Connection
     from .rounds import Rounds
@@ -64,6 +65,8 @@ class Reactor:
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.send_forwarded: Callable[[], None] | None = None  #: sends the requests that are forwarded to other nodes
         self.has_forwarded = False  #: there are such requests
+        self.transactions: Machine | None = None  #: is told of the ends of rounds
+        self._nobody = Session(id=0, db=engine.context.db, created=0)  #: is woken to have a round ended
         self.after_rounds: Callable[[], None] | None = None  #: called before other tasks get their turn
         self._serving = False  #: a client's command may be running, so other clients must not be resumed
         self._wait = WAIT_SECONDS
@@ -227,6 +230,13 @@ class Reactor:
         wake a client process on another core. Replicas come first, so that an acknowledged write has been sent to them
         if this process is killed.
         """
+        self._end_round()
+        while self.transactions is not None and self._engine.scripts.running is None:
+            if not (self.transactions.after_round() or self._nobody in self._woken):
+                break
+            self._end_round()
+
+    def _end_round(self) -> None:
         if self._woken:
             self._reader.serve_woken()
         replicated = bool(self._stream)
@@ -236,6 +246,8 @@ class Reactor:
         if self.has_forwarded and self.send_forwarded is not None:
             self.has_forwarded = False
             self.send_forwarded()
+            if self.transactions is not None:
+                self.transactions.send()
         self._sender.end_round(replicated)
 
     # ---- other tasks
@@ -340,6 +352,11 @@ class Reactor:
         """A client's request is forwarded to another node. All such requests are sent at the end of the round."""
         self.has_forwarded = True
         self._woken[session] = None  # makes the compiled rounds call end_round
+
+    def request_end_of_round(self) -> None:
+        """``note_forwarded`` without a client."""
+        self.has_forwarded = True
+        self._woken[self._nobody] = None
 
     def connection_of(self, session: Session) -> Connection:
         """The connection of the current client, for direct use of its socket."""

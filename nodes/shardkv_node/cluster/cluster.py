@@ -46,6 +46,7 @@ from .slot_deletion import SlotDeleter
 from .slot_imports import SlotImports
 from .slot_migration import SlotJob, SlotJobs
 from .startup import first_view, lock_nodes_file
+from .transaction_links import TransactionLinks
 
 if TYPE_CHECKING:
     from shardkv.config import Config
@@ -143,8 +144,12 @@ class ClusterNode:
         self._definitions = DefinitionSync(
             self._engine, self._forwarder, lambda: self.view, self.flush_woken, newborn=view.newborn
         )
-        self._engine.join_cluster(self, self._forwarder)
-        self._engine.sharding.proxying = self._config.cluster_proxy
+        links = TransactionLinks(self._reactor, self._forwarder.pool, lambda: self.view)
+        self._engine.join_cluster(self, self._forwarder, links)
+        assert self._engine.proxy is not None
+        self._proxy = self._engine.proxy
+        self._proxy.configure()
+        links.serve(self._proxy.transactions)
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
         self._engine.world.on_options_changed.append(self._options_changed)  # type: ignore[attr-defined]  # a node's world, which has more than engines need
 
@@ -194,6 +199,7 @@ class ClusterNode:
         self.driver.submit(self._progress())
         self._renew_lease_while_ok()
         self._jobs.look()
+        self._proxy.announce()
         self._forget_empty_strays()
         still_idle()
         self._reactor.flush_woken()
@@ -273,6 +279,7 @@ class ClusterNode:
         shard = view.my_shard_primary.id
         self._engine.end_shard_channels(lambda slot: view.owners[slot] == shard or slot in view.importing)
         self._definitions.view_changed(view)
+        self._proxy.view_changed()
 
     def _begin_demotion(self) -> None:
         """Stop the writes that routing does not redirect. ``Follow`` waits for nodes.conf, and would discard them."""
@@ -284,6 +291,7 @@ class ClusterNode:
     def _follow(self, primary: NodeId | None) -> None:
         """Replicate this node at its current address, or stop replicating."""
         replication = self._engine.replication
+        self._proxy.view_changed()
         if primary is None:
             replication.lead()
             return
@@ -396,7 +404,7 @@ class ClusterNode:
     # ---- options
 
     def _options_changed(self, names: frozenset[str]) -> None:
-        self._engine.sharding.proxying = self._config.cluster_proxy
+        self._proxy.configure()
         if names & {"port", "tls-port", "availability-zone", "durability"} or any(
             name.startswith("cluster-") for name in names
         ):

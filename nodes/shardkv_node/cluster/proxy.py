@@ -66,6 +66,7 @@ class _PendingRequest(Delivery):
     job: _Job
     place: int  #: the index of its reply in the step
     redirected: int = 0
+    private: bool = False  #: its keys are locked, so it waits on the client's own connection
     until: float | None = None  #: the deadline for retries
     refusal: bytes = _DOWN
 
@@ -81,12 +82,12 @@ class RequestForwarder:
         tls: Callable[[], Tls | None],
         log: Callable[[str, str], None],
     ) -> None:
-        self.watching: dict[Session, dict[NodeId, None]] = {}  #: clients with watches on other nodes
+        self.watching: dict[Session, dict[NodeId, list[tuple[int, bytes]]]] = {}  #: see ``ForwarderPort``
         self._reactor = reactor
         reactor.send_forwarded = self._flush
         self._config = config
         self._views = views
-        self._pool = Pool(reactor, config, views, tls, self.watching)
+        self.pool = Pool(reactor, config, views, tls, self.watching)
         self._log = log
         self._jobs: dict[Session, _Job] = {}
         self._later: list[tuple[float, Callable[[], None]]] = []
@@ -107,18 +108,19 @@ class RequestForwarder:
         if job is not None:
             job.alone = True
         self.watching.pop(session, None)
-        self._pool.leave(session)
+        self.pool.leave(session)
 
     def forget(self, session: Session, node: NodeId) -> None:
         """Clear a client's WATCH state on a node."""
-        link = self._pool.kept(session, node)
+        link = self.pool.kept(session, node)
         if link is not None:
             link.give(Delivery(RemoteRequest(((b"UNWATCH",),), repeatable=True), _ignore))
             link.flush()
 
-    def remembers(self, session: Session, node: NodeId) -> bool:
-        """Whether a client's dedicated connection to a node is still open."""
-        return self._pool.kept(session, node) is not None
+    def remembers(self, session: Session, node: NodeId) -> int:
+        """The ID of a client's dedicated connection to a node, or 0 if it is closed."""
+        link = self.pool.kept(session, node)
+        return 0 if link is None else int(link.client_id or 0)
 
     def unblock(self, session: Session, *, error: bool) -> bool:
         """Unblock a client on the node where it is blocked. False if it is not blocked."""
@@ -134,7 +136,7 @@ class RequestForwarder:
         if its_own is None or not its_own.client_id:
             return False
         words = (b"CLIENT", b"UNBLOCK", its_own.client_id, b"ERROR" if error else b"TIMEOUT")
-        link = self._pool.shared(its_own.node, its_own.protocol)
+        link = self.pool.shared(its_own.node, its_own.protocol)
         link.give(Delivery(RemoteRequest((words,), repeatable=True), _ignore))
         link.flush()
         return True
@@ -207,11 +209,13 @@ class RequestForwarder:
             self._refused(remote)
             return
         job = remote.job
-        if asked.private:
-            link = job.waits_at = self._pool.private(job.session, node, job.protocol)
+        if not asked.repeatable:
+            job.session.written_to[node.id] = asked.slot if asked.slot >= 0 else node.slots.bit_length() - 1
+        if asked.private or remote.private:
+            link = job.waits_at = self.pool.private(job.session, node, job.protocol)
             job.nothing = b""
         else:
-            link = self._pool.shared(node, job.protocol)
+            link = self.pool.shared(node, job.protocol)
         if link.backlog > BACKLOG_MAX:
             self._refused(remote)
             return
@@ -229,7 +233,7 @@ class RequestForwarder:
         asked, delivery.to, delivery.asking = delivery.to, "", False
         if replies is None:
             if delivery.refused_for:
-                self._end(job, _connection_refused(delivery.refused_for))
+                self._end(job, connection_refused(delivery.refused_for))
             elif delivery.left and not remote.repeatable:
                 self._end(job, None)
             else:
@@ -240,6 +244,11 @@ class RequestForwarder:
             self._answered(delivery, reply)
             return
         delivery.refusal = reply
+        if verdict is Verdict.ALONE:
+            delivery.private = True
+            self._send(delivery)
+            self._flush()
+            return
         if verdict is not Verdict.LATER and delivery.redirected < AT_ONCE:
             node = node_named(self._views(), reply, asked)
             if node is not None:
@@ -300,7 +309,7 @@ class RequestForwarder:
     async def run(self) -> None:
         """Retry waiting requests until cancelled."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._pool.run)
+            nursery.start_soon(self.pool.run)
             while True:
                 if not self._later:
                     self._wake = trio.Event()
@@ -318,7 +327,7 @@ class RequestForwarder:
         self._flush()
 
 
-def _connection_refused(reply: bytes) -> bytes:
+def connection_refused(reply: bytes) -> bytes:
     """The client's error when another node has refused this node's connection."""
     if reply.startswith(b"-ERR max number of clients"):
         return b"-ERR cluster-proxy: another node accepts no more connections: " + reply[1:]

@@ -60,12 +60,16 @@ class LinkProtocol:
 
     resp3: bool
     database: int
+    purpose: str = ""  #: names a connection of the transaction machine, which stays open while it is idle
 
 
 class Link:
     """A connection to another node, or to this one. Requests can be queued before it is established."""
 
-    def __init__(self, node: Node, protocol: LinkProtocol, reactor: Reactor) -> None:
+    def __init__(self, node: Node, protocol: LinkProtocol, reactor: Reactor, *, shared: bool = False) -> None:
+        self.pushed: Callable[[bytes], None] = lambda push: None
+        self.ended: Callable[[], None] = lambda: None  #: called when it closes
+        self._shared = shared
         self.node = node
         self.protocol = protocol
         self.closed = False
@@ -149,7 +153,9 @@ class Link:
             self.close()
             return
         for reply in replies:
-            if reply[0] != _PUSH:
+            if reply[0] == _PUSH:
+                self.pushed(reply)
+            else:
                 self._take(reply)
 
     def _take(self, reply: bytes) -> None:
@@ -218,7 +224,7 @@ class Link:
         # This keeps the peer from proxying our requests in turn.
         return [
             *words,
-            [b"CLIENT", b"CAPA", b"cluster"],
+            [b"CLIENT", b"CAPA", b"cluster", *[b"shared-link"] * self._shared],
             [b"CLIENT", b"SETNAME", b"cluster-proxy"],
             [b"CLIENT", b"ID"],
         ]
@@ -233,6 +239,7 @@ class Link:
             self._sock.close()
         awaited = list(self._awaited)
         self._awaited.clear()
+        self.ended()
         for delivery in awaited:
             delivery.left = delivery.start < self._sent
             delivery.refused_for = self.refusal

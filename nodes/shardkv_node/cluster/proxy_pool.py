@@ -55,7 +55,7 @@ class Pool:
         """The shared connection to a node."""
         link = self._shared.get((node.id, protocol))
         if link is None or link.closed:
-            link = self._shared[node.id, protocol] = self._new(node, protocol)
+            link = self._shared[node.id, protocol] = self._new(node, protocol, shared=True)
         return link
 
     def private(self, session: Session, node: Node, protocol: LinkProtocol) -> Link:
@@ -64,7 +64,7 @@ class Pool:
         if link is not None and link.protocol != protocol:
             link.close()
         if link is None or link.closed:
-            link = self._private.setdefault(session, {})[node.id] = self._new(node, protocol)
+            link = self._private.setdefault(session, {})[node.id] = self._new(node, protocol, shared=False)
         return link
 
     def kept(self, session: Session, node: NodeId) -> Link | None:
@@ -89,8 +89,8 @@ class Pool:
                 for link in fresh:
                     nursery.start_soon(self._open, link)
 
-    def _new(self, node: Node, protocol: LinkProtocol) -> Link:
-        link = Link(node, protocol, self._reactor)
+    def _new(self, node: Node, protocol: LinkProtocol, *, shared: bool) -> Link:
+        link = Link(node, protocol, self._reactor, shared=shared)
         self._fresh.append(link)
         self._reactor.keep_yielding("proxy", True)
         self._wake.set()
@@ -122,7 +122,7 @@ class Pool:
                 link.used = now
             # Without a majority a frozen node is never marked FAIL, and reads would wait for it without a time limit.
             silent = node is not None and node.flags & PFAIL and link.may_be_abandoned
-            if gone or silent or (link.used < now - IDLE_SECONDS_MAX and not stay):
+            if gone or silent or (link.used < now - IDLE_SECONDS_MAX and not stay and not link.protocol.purpose):
                 link.close()
             if link.closed:
                 links.pop(key, None)

@@ -30,6 +30,7 @@ from shardkv.persist.rdb.faults import SaveError
 from shardkv.persist.rdb.key_batches import dump_keys
 from shardkv.persist.rdb.payload import dump
 from shardkv.state.session import Session
+from shardkv.state.sharding.locks import Claim
 
 from ..process import clock
 
@@ -56,6 +57,7 @@ PAUSE_SECONDS: Final = 5.0
 #: Milliseconds of one WAIT for the target's replicas, after which those that have failed no longer count.
 WAIT_MS: Final = 200
 _POLL_SECONDS: Final = 0.01
+_ACK_POLL_SECONDS: Final = 0.001
 
 _LOAD: Final = (b"CLUSTER", b"SYNCSLOTS", b"LOAD")
 _EMPTIED: Final = frozenset({b"FLUSHALL", b"FLUSHDB"})
@@ -402,17 +404,39 @@ class SlotJobs:
         if view.me.is_replica or job.slots & ~view.me.slots:
             raise JobFault("The slots are no longer this node's")
 
+    async def _await_calm(self, job: SlotJob) -> None:
+        """Wait until the slots have no locks, while new ones wait, and until no replica may be taking them over."""
+        readiness, locks, claim = self._engine.readiness, self._engine.sharding.locks, Claim((), job.slots)
+        until = trio.current_time() + ANSWER_SECONDS
+        locks.enqueue(claim)
+        try:
+            while (locked := locks.obstacles(claim)) or readiness.pausing.until is not None:
+                if locked and trio.current_time() > until:
+                    raise JobFault("A transaction across shards keeps keys of these slots locked")
+                await trio.sleep(_POLL_SECONDS)
+        finally:
+            locks.withdraw(claim)
+
+    async def _await_own_replicas(self) -> None:
+        """Under ``durability quorum``, wait until a failover here cannot undo the end of a transaction whose keys are
+        about to leave."""
+        replication = self._engine.replication
+        replication.flush()
+        written = replication.answers.written
+        while replication.answers.safe < written:  # noqa: ASYNC110  # no event reports an acknowledgement
+            await trio.sleep(_ACK_POLL_SECONDS)
+
     async def _hand_over(self, job: SlotJob, target: _Peer) -> None:
         """Pause writes, send the last changes and transfer ownership."""
         engine, slots = self._engine, slots_of(job.slots)
-        while engine.readiness.pausing.until is not None:  # noqa: ASYNC110  # a replica may be taking these slots over
-            await trio.sleep(_POLL_SECONDS)
+        await self._await_calm(job)
         self._still_mine(job)
         began = trio.current_time()
         job.enter("failover-paused")
         engine.sharding.migrating_keys.shut(slots)
         try:
             with trio.fail_after(engine.config.cluster_slot_migration_write_pause_timeout / 1000):
+                await self._await_own_replicas()
                 # The target must confirm all data before it is asked to take the slots.
                 while True:
                     await self._send_changes(job, target)

@@ -37,7 +37,7 @@ def divide(name: str, words: Words) -> Division | None:
     keys = words[1:]
     places = _by_slot(keys)
     parts = [(slot, (words[0], *(keys[at] for at in found))) for slot, found in places]
-    return Division(parts, partial(_in_place, [found for _, found in places]) if name == "mget" else join_counts)
+    return Division(parts, partial(in_place, [found for _, found in places]) if name == "mget" else join_counts)
 
 
 def divided(division: Division, *, repeatable: bool) -> Plan:
@@ -54,7 +54,7 @@ def _by_slot(keys: Sequence[bytes]) -> Sequence[tuple[int, list[int]]]:
     return list(places.items())
 
 
-def _in_place(places: Sequence[Sequence[int]], replies: Sequence[bytes]) -> bytes:
+def in_place(places: Sequence[Sequence[int]], replies: Sequence[bytes]) -> bytes:
     """Values in the order of their keys."""
     error = first_error(replies)
     if error:

@@ -7,10 +7,10 @@ this module.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from ...resp.reply_cutter import elements, text_of
+from ...resp.reply_cutter import ReplyCutter, elements, text_of
 from ..nodes import UNKNOWN_YET
 from ..view import ClusterView
 from .division import Words, first_error, join_array, join_counts
@@ -22,8 +22,12 @@ if TYPE_CHECKING:
 #: Returns the current view of the cluster.
 Views: TypeAlias = Callable[[], ClusterView]
 
-#: Keyless commands that apply to all shards.
-OF_ALL_SHARDS: Final = frozenset(
+#: Keyless commands that apply to all shards with ``cluster-proxy-cross-slot``, and otherwise to one node.
+ONLY_CROSS_SLOT: Final = frozenset(
+    {"client|tracking", "function|kill", "psubscribe", "script|kill", "subscribe", "swapdb"}
+)
+#: Keyless commands that may apply to all shards.
+OF_ALL_SHARDS: Final = ONLY_CROSS_SLOT | frozenset(
     {
         "dbsize",
         "flushall",
@@ -112,6 +116,25 @@ def random_key(words: Words, views: Views, dice: Random) -> Plan:
         if reply[0] == _ERROR or text_of(reply) is not None or not any(sizes):
             return reply
         sizes[at] = 0  # all of its keys have expired
+
+
+def least_acknowledged(requests: Sequence[Words], slots: Iterable[int], refusal: bytes) -> Plan:
+    """WAIT or WAITAOF on several shards, after a request that sets its offset: the lowest of each count. ``refusal``
+    is the reply if a shard does not know that request."""
+    remotes = [RemoteRequest(requests, slot, repeatable=True, private=True, all_replies=True) for slot in slots]
+    pairs = [ReplyCutter().feed(replies) for replies in (yield remotes)]
+    if any(len(pair) == 2 and pair[0][0] == _ERROR for pair in pairs):
+        return refusal
+    replies = [pair[-1] for pair in pairs]
+    if error := first_error(replies):
+        return error
+    if replies[0].startswith(b":"):
+        return min(replies, key=_count)
+    return join_array([min(counts, key=_count) for counts in zip(*map(elements, replies), strict=True)])
+
+
+def _count(reply: bytes) -> int:
+    return int(reply[1:])
 
 
 def known_scripts(words: Words, views: Views) -> Plan:

@@ -64,15 +64,27 @@ def scan(
             count -= len(batch)
             after = text_of(following) or b"0"
             if after == b"0":
-                return _answer(0, [] if nothing else found)
+                return page(0, [] if nothing else found)
             asked, slot, place = slot, key_slot(after), int(after.rpartition(b"-")[2])
             owners = views().owners
             if owners[slot] == owners[asked]:  # not the end of its range: it examined ``count`` keys, matching or not
                 count = 0
         if slot == SLOT_COUNT:
-            return _answer(0, [] if nothing else found)
+            return page(0, [] if nothing else found)
         if count <= 0:
-            return _answer(place << 14 | slot, [] if nothing else found)
+            return page(place << 14 | slot, [] if nothing else found)
+
+
+def own_keys(words: Words, views: Views, cursor: int, mark: int) -> Plan:
+    """One SCAN step over this node's keys only. ``mark`` is added to a cursor that goes on."""
+    request = (words[0], b"%d" % cursor, *words[2:])
+    while is_refusal(reply := (yield (RemoteRequest((request,), node=views().myself, repeatable=True),))[0]):
+        yield Pause(_AGAIN_SECONDS)
+    if reply[0] == _ERROR:
+        return reply
+    following, names = elements(reply)
+    cursor = int(text_of(following) or b"0")
+    return page(cursor and cursor | mark, elements(names))
 
 
 def _of_both_sides(
@@ -102,6 +114,7 @@ def _of_both_sides(
     return shown
 
 
-def _answer(cursor: int, names: list[bytes]) -> bytes:
+def page(cursor: int, names: list[bytes]) -> bytes:
+    """SCAN's reply with these encoded keys."""
     text = b"%d" % cursor
     return b"*2\r\n$%d\r\n%b\r\n*%d\r\n%b" % (len(text), text, len(names), b"".join(names))

@@ -30,8 +30,8 @@ def transaction(requests: Sequence[Words], slot: int) -> Plan:
     return reply
 
 
-def watch(keys: Sequence[bytes], views: Views, watched: Callable[[NodeId], None]) -> Plan:
-    """Watch each key on its owner, and call ``watched`` with that node."""
+def watch(keys: Sequence[bytes], views: Views, watched: Callable[[NodeId, bytes], None]) -> Plan:
+    """Watch each key on its owner, and call ``watched`` with that node and the key."""
     left = list(keys)
     while left:
         view = views()
@@ -45,7 +45,7 @@ def watch(keys: Sequence[bytes], views: Views, watched: Callable[[NodeId], None]
                 continue
             if reply != _OK:
                 return reply
-            watched(owner)
+            watched(owner, key)
             left.remove(key)
         if left:
             yield Pause(_AGAIN_SECONDS)

@@ -72,6 +72,7 @@ def cluster_info(ctx: Context) -> Reply:
 )
 def cluster_nodes(ctx: Context) -> Reply:
     """Returns the cluster configuration as this node sees it."""
+    ctx.sharding.gave_map(ctx.session)
     machine = cluster_port(ctx).machine
     return Verbatim(describe.nodes_text(machine.view, machine.liveness(), ctx.session.secure).encode())
 
@@ -90,6 +91,7 @@ def cluster_nodes(ctx: Context) -> Reply:
 )
 def cluster_slots(ctx: Context) -> Reply:
     """Returns the mapping of slots to nodes."""
+    ctx.sharding.gave_map(ctx.session)
     machine = cluster_port(ctx).machine
     return describe.slots_reply(machine.view, machine.liveness(), machine.settings, ctx.session.secure)
 
@@ -104,6 +106,7 @@ def cluster_slots(ctx: Context) -> Reply:
 )
 def cluster_shards(ctx: Context) -> Reply:
     """Returns the mapping of slots to shards with the details of their nodes."""
+    ctx.sharding.gave_map(ctx.session)
     machine = cluster_port(ctx).machine
     return describe.shards_reply(machine.view, machine.liveness(), machine.settings)
 

@@ -84,8 +84,10 @@ def _options(ctx: Context, words: list[bytes], *, may_store: bool) -> _Options:
 
 
 def _refuse_other_slots(ctx: Context, option: str, template: bytes) -> None:
-    """In cluster mode, every key that a pattern can form must be in the sorted key's slot."""
-    if ctx.sharding.cluster is not None and pattern_slot(template) != key_slot(ctx.words[1]):
+    """In cluster mode, every key that a pattern can form must be in the sorted key's slot, unless a transaction
+    across shards has brought them here."""
+    in_one_slot = ctx.sharding.cluster is not None and not ctx.sharding.locks.stepping
+    if in_one_slot and pattern_slot(template) != key_slot(ctx.words[1]):
         raise ReplyError(
             f"ERR {option} option of SORT denied in Cluster mode "
             "when keys formed by the pattern may be in different slots."
@@ -127,6 +129,20 @@ def _lookup(ctx: Context, template: bytes) -> Lookup:
     if not wanted:
         return lambda element: _string_at(ctx, before + element + behind + arrow)
     return lambda element: _field_at(ctx, before + element + behind, wanted)
+
+
+def pattern_keys(words: list[bytes], elements: Sequence[bytes]) -> list[bytes]:
+    """The keys that the patterns of a request form for these elements."""
+    names: list[bytes] = []
+    at = 2
+    while at < len(words) - 1:
+        word = words[at].upper()
+        if word in (b"BY", b"GET") and b"*" in words[at + 1]:
+            before, _, behind = words[at + 1].partition(b"*")
+            name, _, wanted = behind.partition(b"->")
+            names += [before + element + (name if wanted else behind) for element in elements]
+        at += 1 + _SKIPPED.get(word, word == b"STORE")
+    return names
 
 
 def _string_at(ctx: Context, name: bytes) -> bytes | None:

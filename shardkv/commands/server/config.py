@@ -11,6 +11,7 @@ from ...resp.replies import OK, Simple
 from ...state.context import Context
 from .protection import is_local
 
+_DATABASES_MAX = 65536
 _FLAGS = Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 
 container("CONFIG", group="server", since="2.0.0", doc="A container for configuration commands.")
@@ -50,6 +51,7 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
     before = config.snapshot()
     changed = config.set(list(zip(words[::2], words[1::2], strict=True)), local=is_local(ctx.session))
     try:
+        _refuse_fewer_databases(ctx)
         ctx.world.options_changed(changed)
     except Exception as fault:
         config.restore(before)
@@ -58,6 +60,9 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
         raise ReplyError(f"ERR CONFIG SET failed - {fault.strerror or fault}") from None
     finally:
         apply_config(ctx)
+    if "cluster-databases" in changed and config.cluster_enabled:
+        ctx.keys.databases += [None] * (config.cluster_databases - len(ctx.keys.databases))
+        config.assign(type(config).databases, config.cluster_databases)
     if "maxmemory-clients" in changed:
         ctx.clients.limits.evict()
     if "tracking-table-max-keys" in changed:
@@ -65,6 +70,15 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
     if "requirepass" in changed:
         ctx.clients.access.set_default_password(config.requirepass)
     return OK
+
+
+def _refuse_fewer_databases(ctx: Context) -> None:
+    count = len(ctx.keys.databases)
+    if ctx.config.cluster_enabled and not count <= ctx.config.cluster_databases <= max(count, _DATABASES_MAX):
+        raise ReplyError(
+            "ERR CONFIG SET failed (possibly related to argument 'cluster-databases') - "
+            f"a running node can only raise it, from {count} up to {_DATABASES_MAX}"
+        )
 
 
 def apply_config(ctx: Context) -> None:

@@ -109,7 +109,12 @@ class Clients(Table, title="clients"):
     cluster_proxy_cross_slot = Option(
         Flag(),
         False,
-        "Whether proxied transactions and LMOVE may span slots. They then run slot by slot and are not atomic.",
+        "Whether proxied commands, transactions and scripts may span slots, with the atomicity of one server.",
+    )
+    cluster_proxy_sentinel_names = Option(
+        Text(),
+        "mymaster",
+        "The service names, separated by spaces, for which a node with `cluster-proxy` answers Sentinel clients.",
     )
     maxclients = Option(Integer(1, UINT_MAX), 10_000, "How many clients may be connected at once.")
     requirepass = Option(Secret(), b"", "The password of the default user. Empty: no password.", sensitive=True)

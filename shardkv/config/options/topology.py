@@ -262,8 +262,7 @@ class Cluster(Table, title="cluster"):
     cluster_databases = Option(
         Integer(1, INT_MAX),
         1,
-        "Number of databases in cluster mode, numbered from 0. Each spans all slots.",
-        mutable=IMMUTABLE,
+        "Number of databases in cluster mode, numbered from 0. Each spans all slots. A running node can only raise it.",
     )
     cluster_slot_migration_write_pause_timeout = Option(
         Integer(0, LONG_MAX),

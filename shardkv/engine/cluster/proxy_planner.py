@@ -7,8 +7,8 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from ...cluster.proxy import plans
-from ...cluster.proxy.cross_slot import Move, move, split_transaction
 from ...cluster.proxy.division import Division, divide, divided
+from ...cluster.proxy.earlier_releases import Move, move, split_transaction
 from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...cluster.proxy.remote_requests import Plan
 from ...cluster.proxy.scan import scan
@@ -19,7 +19,7 @@ from ...commands.keys.blocking import deadline_of
 from ...commands.keys.scan import options_of, parse_cursor
 from ...declaration.flags import Flags
 from ...declaration.spec import Command
-from ...errors import SyntaxFault
+from ...errors import ReplyError, SyntaxFault
 from ...keyspace.slots import key_slot
 from ...resp.encoder import NULL2, NULL3, NULL_ARRAY2
 from ...state.context import Context
@@ -53,13 +53,13 @@ class Planner:
     # ---- a request
 
     def request(
-        self, session: Session, command: Command, words: list[bytes], watched: Callable[[NodeId], None]
+        self, session: Session, command: Command, words: list[bytes], watched: Callable[[NodeId, bytes], None]
     ) -> Plan | None:
-        """The plan for a request, or None if it cannot be forwarded. ``watched`` is called with each node that watches
-        keys for it. Raises ReplyError."""
+        """The plan for a request, or None if it cannot be forwarded. ``watched`` is called with each key that a node
+        watches for it. Raises ReplyError."""
         name = command.name
         if name in OF_ALL_SHARDS:
-            return self._of_all_shards(command, words) if self.view().size else None
+            return self.of_all_shards(command, words) if self.view().size else None
         if name in STAYS:
             return None
         keys = [words[position] for position in command.key_positions(words)]
@@ -92,8 +92,11 @@ class Planner:
         limited = session.user is not None and not session.user.unrestricted  # the primary cannot check its keys
         return plans.one_slot(words, slots.bit_length() - 1, private=True) if slots and not limited else None
 
-    def _of_all_shards(self, command: Command, words: list[bytes]) -> Plan:
+    def of_all_shards(self, command: Command, words: list[bytes]) -> Plan:
+        """The plan for a command without keys that applies to all shards. Raises ReplyError."""
         name, views = command.name, self.view
+        if name == "swapdb":
+            raise ReplyError("ERR SWAPDB is not allowed in cluster mode")
         if name == "scan":
             cursor = parse_cursor(words[1])
             pattern, count, kind = options_of(words)
@@ -122,7 +125,7 @@ class Planner:
         command: Command,
         words: list[bytes],
         keys: list[bytes],
-        watched: Callable[[NodeId], None],
+        watched: Callable[[NodeId, bytes], None],
     ) -> Plan | None:
         """The plan for keys in several slots, if the command can be split."""
         name = command.name
@@ -142,7 +145,7 @@ class Planner:
         return self._move(session, command, words)
 
     def _move(self, session: Session, command: Command, words: list[bytes]) -> Plan | None:
-        """The plan for LMOVE and its variants across slots."""
+        """The plan for LMOVE and its variants across slots, if a shard runs an earlier release."""
         name = command.name
         if name not in _MOVES:
             return None
@@ -165,9 +168,9 @@ class Planner:
         self, session: Session, queue: list[tuple[Command, list[bytes]]], watched: list[NodeId]
     ) -> Plan | None:
         """The plan for EXEC. It is forwarded whole if its keys have one slot and only that slot's owner has watches.
-        Otherwise it is split, if ``cluster-proxy-cross-slot`` allows that."""
+        With ``cluster-proxy-cross-slot`` any other gets here only if a shard runs an earlier release, and is split."""
         slots = {key_slot(words[position]) for command, words in queue for position in command.key_positions(words)}
-        requests = [words for _, words in queue]
+        requests = [self._self_contained(command, words) for command, words in queue]
         if len(slots) <= 1 and not session.watching:
             if not watched:
                 return transaction(requests, slots.pop())
@@ -185,6 +188,12 @@ class Planner:
             parts.append(division)
             last = division.parts[-1][0]
         return split_transaction(parts, watched, _nothing(session))
+
+    def _self_contained(self, command: Command, words: list[bytes]) -> list[bytes]:
+        """A queued request in a form that does not depend on the owner's script cache."""
+        if command.name in ("evalsha", "evalsha_ro") and self._ctx.scripts.knows(words[1]):
+            return [command.name.replace("sha", "").encode(), self._ctx.scripts.body(words[1]), *words[2:]]
+        return words
 
     @staticmethod
     def _division(command: Command, words: list[bytes], last: int) -> Division | None:

@@ -1,20 +1,22 @@
 """``cluster-proxy``: forwards requests for other nodes' keys, for clients that do not support clusters.
 
-Some clients are redirected as usual. Those that sent READONLY, ASKING or CLIENT CAPA can follow redirections. Those
-with client-side caching need invalidations from the owner of the keys. Scripts and SORT of a restricted user need ACL
-checks that only this node can make.
+Some clients are redirected as usual. Those that sent READONLY, ASKING or CLIENT CAPA can follow redirections. Without
+``cluster-proxy-cross-slot`` (``spanning``), so are those with client-side caching, which need invalidations from the
+owner of the keys, and the scripts and SORT of a restricted user, which need ACL checks that only this node can make.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
 from ...cluster.proxy import plans
-from ...cluster.proxy.division import divide
 from ...cluster.proxy.pipelines import Piped, pipeline
+from ...cluster.proxy.plans import ONLY_CROSS_SLOT
 from ...cluster.proxy.remote_requests import Plan
+from ...cluster.proxy.scan import own_keys, page
+from ...commands.keys.scan import options_of, parse_cursor
 from ...declaration.flags import Flags
 from ...declaration.spec import Command
 from ...errors import ReplyError
@@ -22,12 +24,18 @@ from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded, NullArray
 from ...state.client_pause import POSTPONED
-from ...state.ports import ForwarderPort
+from ...state.ports import ForwarderPort, Peers
 from ...state.session import Blocked, Session
-from ...state.sharding.routing import Elsewhere
-from ...state.sharding.sharding import follows_redirects, may_forward
+from ...state.sharding.routing import WHOLE_KEYSPACE, Elsewhere
+from ...state.sharding.sharding import follows_redirects
 from ..gate_checks import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
 from .proxy_planner import STAYS, Planner
+from .sentinel import Announcer
+from .spanning import Done, Spanning
+from .transactions.host import Waits
+from .transactions.machine import Machine
+from .transactions.requests import Queued, Watch, is_excluded, needs_transaction
+from .transactions.scans import OWN_KEYS, UNDECIDED
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
@@ -44,12 +52,30 @@ _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the sam
 class Proxying:
     """Decides which requests are forwarded, and blocks their clients until the replies arrive."""
 
-    __slots__ = ("_ctx", "_planner", "forwarder")
+    __slots__ = ("_announcer", "_ctx", "_planner", "_spanning", "forwarder", "transactions")
 
-    def __init__(self, ctx: Context, forwarder: ForwarderPort) -> None:
+    def __init__(self, ctx: Context, forwarder: ForwarderPort, peers: Peers) -> None:
         self._ctx = ctx
         self._planner = Planner(ctx)
         self.forwarder = forwarder
+        self.transactions = Machine(ctx, peers)
+        self._spanning = Spanning(ctx, self.transactions, self._block)
+        self._announcer = Announcer(ctx)
+
+    def configure(self) -> None:
+        """Call after the options have changed."""
+        sharding, config = self._ctx.sharding, self._ctx.config
+        sharding.proxying = config.cluster_proxy
+        sharding.spanning = config.cluster_proxy and config.cluster_proxy_cross_slot
+
+    def view_changed(self) -> None:
+        """Call after the node's role or its view of the cluster has changed."""
+        self.transactions.view_changed()
+        self.announce()
+
+    def announce(self) -> None:
+        """Tell Sentinel clients if their node has changed. Call it regularly."""
+        self._announcer.look()
 
     def admit(self, session: Session, command: Command, words: list[bytes]) -> Any:
         """``Routes.admit``, forwarding the requests that would be redirected."""
@@ -81,7 +107,7 @@ class Proxying:
     def take(self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None) -> Any:
         """Forward a request that routing refused, or that concerns all shards. Returns NO_REPLY if it was forwarded,
         QUEUED in a transaction, and otherwise the error."""
-        if not may_forward(session, command):
+        if not self._ctx.sharding.may_forward(session, command):
             return refusal
         for gate in (in_subscriber_mode, not_from_replicas, not_monitoring, not_paused):
             objection = gate(self._ctx, session, command, words)
@@ -91,22 +117,110 @@ class Proxying:
             return self._execute(session, command, words)
         if session.queue is not None:
             return self._queue(session, command, words)
-        if command.name in _WAITS:
-            return ReplyError(_UNTRACKED_WRITES % command.name.upper()) if session.wrote_elsewhere else refusal
         try:
-            plan = self._planner.request(session, command, words, partial(self._watches, session))
+            return self._take_request(session, command, words, refusal)
         except ReplyError as error:
             return error.as_reply()
+
+    def _take_request(self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None) -> Any:
+        """``take`` outside MULTI. Raises ReplyError."""
+        ctx, name = self._ctx, command.name
+        if name in _WAITS:
+            return self._wait(session, command, words)
+        if name == "scan" and self._planner.view().size > 1:
+            return self._scan(session, command, words)
+        if ctx.sharding.spanning:
+            if name in ("script|kill", "function|kill"):
+                return self._spanning.kill_script(session, command, words)
+            if name in ONLY_CROSS_SLOT and name != "swapdb":
+                return self._spanning.listen(session, command, words)
+            if name == "script|exists":
+                return None  # this node looks up the scripts of its clients, wherever they run
+            if name in ("script|load", "script|flush"):
+                self._apply_here(session, command, words)
+            elif self._is_transaction(session, command, words):
+                instead = partial(self._forward_instead, session, command, words, refusal)
+                return self._spanning.transact(session, command, words, [(command, words)], None, instead)
+        plan = self._planner.request(session, command, words, partial(self._watches, session))
         if plan is None:
             return refusal
         self._forward(session, command, words, plan)
         return NO_REPLY
 
+    def _is_transaction(self, session: Session, command: Command, words: list[bytes]) -> bool:
+        if command.name in ("watch", "scan") or is_excluded(command, words):
+            return False
+        has_keys = command.runs_script or bool(command.key_positions(words)) or command.name in WHOLE_KEYSPACE
+        return has_keys and needs_transaction(self._ctx, session, [(command, words)])
+
+    def _apply_here(self, session: Session, command: Command, words: list[bytes]) -> None:
+        """A replica changes its script cache as the primaries are about to. Raises ReplyError."""
+        if not self._planner.view().me.slots:
+            if command.name == "script|load":
+                self._ctx.scripts.load(words[2])
+            else:
+                self._ctx.scripts.flush_scripts()
+
+    def _forward_instead(
+        self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None, done: Done
+    ) -> None:
+        """A shard runs an earlier release: treat a request as that release does."""
+        limited = session.user is not None and not session.user.unrestricted
+        try:
+            plan = self._planner.request(session, command, words, partial(self._watches, session))
+        except ReplyError as error:
+            plan, refusal = None, error
+        if plan is None or (limited and (command.runs_script or command.name.startswith("sort"))):
+            done(encode(refusal or _CROSS_SLOT, session.resp3))
+        else:
+            self.forwarder.carry(session, plan, done)
+
+    def _wait(self, session: Session, command: Command, words: list[bytes]) -> Any:
+        """WAIT and WAITAOF. None: the client has written only here."""
+        if not session.written_to:
+            return None
+        refusal = ReplyError(_UNTRACKED_WRITES % command.name.upper())
+        if not self._ctx.sharding.spanning:
+            return refusal
+        self._forward(session, command, words, self._spanning.wait_plan(session, words, refusal))
+        return NO_REPLY
+
+    def _scan(self, session: Session, command: Command, words: list[bytes]) -> Any:
+        """SCAN over the whole cluster, or over this node's keys for a cluster client. Raises ReplyError."""
+        cursor, scans, views = parse_cursor(words[1]), self.transactions.scans, self._planner.view
+        options_of(words)
+        marks = cursor & ~(UNDECIDED - 1)
+        done = self._block(session, command, words)
+
+        def go_on(at: int, own: bool) -> None:
+            request = [words[0], b"%d" % at, *words[2:]]
+            plan = own_keys(words, views, at, OWN_KEYS) if own else self._planner.of_all_shards(command, request)
+            if not session.closed:
+                self.forwarder.carry(session, plan, done)
+
+        def begin() -> Waits[None]:
+            if following := (yield from scans.begin(session, words)):
+                done(page(following, []))
+            else:
+                go_on(0, False)
+
+        def decide() -> Waits[None]:
+            go_on(0, (yield from scans.decide(cursor)))
+
+        if marks == UNDECIDED:
+            self.transactions.start(decide())
+        elif not cursor and not session.forwarded and views().me.slots:
+            self.transactions.start(begin())
+        else:
+            go_on(cursor - OWN_KEYS if marks == OWN_KEYS else cursor, marks == OWN_KEYS)
+        return NO_REPLY
+
     def _queue(self, session: Session, command: Command, words: list[bytes]) -> Any:
-        """Queue a command for a forwarded transaction. Its keys must have one slot, unless it can be split."""
-        slots = {key_slot(words[position]) for position in command.key_positions(words)}
-        splits = self._ctx.config.cluster_proxy_cross_slot and divide(command.name, words) is not None
-        if command.name in STAYS or (len(slots) != 1 and not splits):
+        """Queue a command for a forwarded transaction. Its keys must have one slot, unless it may span slots."""
+        if self._ctx.sharding.spanning:
+            if is_excluded(command, words):
+                return _CROSS_SLOT
+        elif command.name in STAYS or len({key_slot(words[at]) for at in command.key_positions(words)}) != 1:
             return _CROSS_SLOT
         if command.name == "himport|set":
             return ReplyError("ERR cluster-proxy cannot forward HIMPORT SET inside MULTI")
@@ -186,7 +300,7 @@ class Proxying:
         if queue is None or session.queue_broken or ctx.clients.transactions.is_watch_broken(session):
             return None
         for request, its_words in queue:
-            error = None if may_forward(session, request) else _CROSS_SLOT
+            error = None if ctx.sharding.may_forward(session, request) else _CROSS_SLOT
             error = error or ctx.clients.access.refuse_queued(session, request, its_words)
             if error is not None:
                 return error
@@ -194,17 +308,48 @@ class Proxying:
         if not all(self.forwarder.remembers(session, node) for node in watched):
             ctx.clients.transactions.end(session)
             return NullArray
-        self.forwarder.watching.pop(session, None)  # the remote EXEC removes the watches
+        if ctx.sharding.spanning and (watched or session.watching or needs_transaction(ctx, session, queue)):
+            return self._transact(session, command, words, queue)
+        plan = self._plan_of_exec(session, queue)
+        if plan is None:
+            return _CROSS_SLOT
+        self._forward(session, command, words, plan, queue)
+        return NO_REPLY
+
+    def _plan_of_exec(self, session: Session, queue: list[Queued]) -> Plan | None:
+        """End MULTI, and return the plan that forwards it, if there is one."""
+        watched = list(self.forwarder.watching.pop(session, ()))  # the remote EXEC removes the watches
         plan = self._planner.transaction(session, queue, watched)
         if plan is None:
             self._forget(session, watched)
-            return _CROSS_SLOT
-        ctx.clients.transactions.end(session)
-        self._forward(session, command, words, plan)
-        return NO_REPLY
+        self._ctx.clients.transactions.end(session)
+        return plan
 
-    def _watches(self, session: Session, node: NodeId) -> None:
-        self.forwarder.watching.setdefault(session, {})[node] = None
+    def _transact(self, session: Session, command: Command, words: list[bytes], queue: list[Queued]) -> Any:
+        """Run EXEC across shards. The watches stay until the keys are locked."""
+        for each, its_words in queue:
+            if is_excluded(each, its_words):
+                return ReplyError(f"ERR '{each.word}' cannot be part of a transaction across shards")
+        myself = self._planner.view().myself
+        watches: list[Watch] = [(key, db, myself, session.id) for db, key in session.watching]
+        for node, places in self.forwarder.watching.get(session, {}).items():
+            watches += [(key, db, node, self.forwarder.remembers(session, node)) for db, key in places]
+
+        def instead(done: Done) -> None:
+            plan = self._plan_of_exec(session, queue)
+            if plan is None:
+                done(encode(_CROSS_SLOT, session.resp3))
+            else:
+                self.forwarder.carry(session, plan, done)
+
+        try:
+            session.queue = None
+            return self._spanning.transact(session, command, words, queue, watches, instead)
+        except ReplyError as error:
+            return error.as_reply()
+
+    def _watches(self, session: Session, node: NodeId, key: bytes) -> None:
+        self.forwarder.watching.setdefault(session, {}).setdefault(node, []).append((session.db.index, key))
 
     def _forget(self, session: Session, nodes: Iterable[NodeId]) -> None:
         for node in nodes:
@@ -212,15 +357,26 @@ class Proxying:
 
     # ---- waiting for the reply
 
-    def _forward(self, session: Session, command: Command, words: list[bytes], plan: Plan) -> None:
+    def _forward(
+        self, session: Session, command: Command, words: list[bytes], plan: Plan, queue: Sequence[Queued] = ()
+    ) -> None:
+        done = self._block(session, command, words)
+        if session.tracking is None:
+            self.forwarder.carry(session, plan, done)
+        else:
+            carry = partial(self.forwarder.carry, session, plan, done)
+            self._spanning.when_tracked(session, queue or [(command, words)], carry)
+
+    def _block(self, session: Session, command: Command, words: list[bytes]) -> Done:
+        """Block a client. Returns the function that gives it its reply, or with None disconnects it."""
         ctx = self._ctx
         session.commands += 1
-        if command.is_write or command.runs_script or command.name == "exec":
-            session.wrote_elsewhere = True
+        if command.keys or command.name == "exec":
+            session.forwarded = True
         silent = session.reply_off or bool(session.reply_skip)
         blocked = Blocked((), None, _wait_on, None, session.db, command, words, ctx.now, elsewhere=True)
         ctx.observers.waiting.add(session, blocked)
-        self.forwarder.carry(session, plan, partial(self._done, session, blocked, silent))
+        return partial(self._done, session, blocked, silent)
 
     def _done(self, session: Session, blocked: Blocked, silent: bool, reply: bytes | None) -> None:
         if session.blocked is not blocked:
@@ -228,6 +384,8 @@ class Proxying:
         if reply is None:
             session.close_after_reply = True
         self._ctx.observers.waiting.end(session, NO_REPLY if silent or reply is None else Encoded(reply))
+        if self._ctx.observers.messages.held is session:
+            self._ctx.observers.messages.replied()
 
 
 @cache

@@ -23,7 +23,7 @@ from ..readiness import Readiness
 from ..replication.propagation import Propagation
 from ..replication.redirection import belongs_to_primary
 from ..session import Blocked, Session
-from ..sharding.sharding import Sharding, may_forward
+from ..sharding.sharding import Sharding
 from ..statistics.statistics import Statistics
 from ..world import World
 from .observed_keys import ObservedKeys
@@ -303,7 +303,7 @@ class Waiting:
     def requeue_for_proxy(self, session: Session, blocked: Blocked) -> bool:
         """With ``cluster-proxy``, requeue the request with its remaining timeout, so that it is forwarded."""
         movable = blocked.keys or blocked.restartable
-        if not self._sharding.proxying or not movable or not may_forward(session, blocked.command):
+        if not self._sharding.proxying or not movable or not self._sharding.may_forward(session, blocked.command):
             return False
         timeout = Timeout(blocked.command.name, blocked.words, self._time.stopwatch)
         if blocked.deadline is not None:
@@ -319,6 +319,8 @@ class Waiting:
         if blocked is None:
             return False
         if blocked.elsewhere:
+            if self._sharding.transactions is not None and self._sharding.transactions.cancel(session, error=error):
+                return True
             return self._sharding.forwarder is not None and self._sharding.forwarder.unblock(session, error=error)
         reply = ReplyError("UNBLOCKED client unblocked via CLIENT UNBLOCK") if error else blocked.on_timeout
         self.end(session, reply)

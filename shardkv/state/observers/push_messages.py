@@ -167,6 +167,10 @@ class Messages:
         for client in self.tracking.flushed():
             self._invalidate(client, None)
 
+    def invalidate_all(self, session: Session) -> None:
+        """Make one tracking client drop its cache."""
+        self._invalidate(session.id, None)
+
     def replied_in_slices(self, session: Session, reading: dict[bytes | None, bool]) -> None:
         """Send the invalidations that have waited for a reply, which may show the keys as they were before."""
         if session.tracking is None:

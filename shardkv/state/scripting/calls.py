@@ -12,6 +12,7 @@ from ..batch_time import BatchTime
 from ..call import Call
 from ..clients.access_control import Access
 from ..dispatch import Commands
+from ..session import Session
 from ..statistics.stats import Stats
 from .checks import ScriptChecks
 from .running import Running
@@ -118,14 +119,30 @@ class ScriptCalls:
         self.mind_the_time()
         return reply
 
+    def vet(self, run: Running, words: list[bytes]) -> Command | ReplyError:
+        """The command that a script calls, or why it may not, by the checks that hold on every shard."""
+        command, checks = self._commands.look_up(words), self._checks
+        if command is None:
+            return self._refused(None, _UNKNOWN)
+        if not command.fewest <= len(words) <= command.most:
+            return self._refused(command, _MISCOUNTED)
+        for check in (checks.allowed_here, checks.permitted, checks.read_only):
+            if (refusal := check(run, command, words)) is not None:
+                return self._refused(command, refusal)
+        return command
+
     def may_call(self, words: list[bytes]) -> bool:
         """Whether the caller may run a command. Raises ReplyError for an unknown one."""
         run = self.running
         assert run is not None
+        return self.permits(run.session, words)
+
+    def permits(self, session: Session, words: list[bytes]) -> bool:
+        """``may_call`` for any client."""
         command = self._commands.look_up(words)
         if command is None:
             raise ReplyError("ERR Invalid command passed to redis.acl_check_cmd()")
-        user = run.session.user
+        user = session.user
         return user is None or self._access.refusal(user, command, words) is None
 
     def _refused(self, command: Command | None, refusal: ReplyError) -> ReplyError:

@@ -94,6 +94,8 @@ class Scripts:
         self.mind_the_time = calls.mind_the_time
         self.speak = calls.speak
         self.may_call = calls.may_call
+        self.permits = calls.permits
+        self.vet = calls.vet
         self.look = self.overtime.look
         self.debugging = ScriptDebugging(config, world, time.stopwatch, self, calls, self.run_alone)
         self.cache = store.cache
@@ -224,6 +226,24 @@ class Scripts:
         if self._for_eval is not None:
             self._for_eval.collect()
 
+    def source_of(self, command: Command, words: list[bytes]) -> tuple[str, bytes, int]:
+        """The name, the code and the flags of what EVAL, EVALSHA or FCALL would run; for a function, the code of its
+        library. Raises ReplyError as these commands do."""
+        if command.name.startswith("fcall"):
+            function, _ = self._function_of(words)
+            libraries = self.store.registry.libraries.values()
+            code = next(library.code for library in libraries if words[1].lower() in library.functions)
+            return function.name.decode("utf-8", "surrogateescape"), code, int(function.flags)
+        by_sha = command.name.startswith("evalsha")
+        if by_sha and len(words[1]) != _SHA_LENGTH:
+            raise _NO_SCRIPT
+        _key_count(words)
+        script = self.cache.by_sha(words[1]) if by_sha else self.cache.by_body(words[1])
+        if script is None and by_sha:
+            raise _NO_SCRIPT
+        script = script or self._add(words[1], kept=False)
+        return script.name, script.body, int(script.flags)
+
     # ---- running
 
     def _run(self, ctx: Call, run: Running, sandbox: Sandbox, function: Any, keys: int) -> Any:
@@ -296,6 +316,14 @@ class Scripts:
 
     def call_function(self, ctx: Call, words: list[bytes], *, read_only: bool) -> Any:
         """FCALL and FCALL_RO."""
+        function, keys = self._function_of(words)
+        name = function.name.decode("utf-8", "surrogateescape")
+        run = RunningFunction(name, words, ctx.session, self._time.stopwatch(), function.flags, read_only)
+        self._prepare(run)
+        return self._run(ctx, run, self._functional, function.callback, keys)
+
+    def _function_of(self, words: list[bytes]) -> tuple[Function, int]:
+        """The function of a request, and its number of keys. Raises ReplyError."""
         function = self.store.registry.functions.get(words[1].lower())
         if function is None:
             raise ReplyError("ERR Function not found")
@@ -304,10 +332,7 @@ class Scripts:
         except NotAnInteger:
             raise ReplyError("ERR Bad number of keys provided") from None
         _check_keys(keys, words)
-        name = function.name.decode("utf-8", "surrogateescape")
-        run = RunningFunction(name, words, ctx.session, self._time.stopwatch(), function.flags, read_only)
-        self._prepare(run)
-        return self._run(ctx, run, self._functional, function.callback, keys)
+        return function, keys
 
     def load_library(
         self, code: bytes, *, replace: bool, registry: Registry | None = None, patient: bool = False

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import Any, Final
 
-from ...cluster.proxy.plans import OF_ALL_SHARDS
+from ...cluster.proxy.plans import OF_ALL_SHARDS, ONLY_CROSS_SLOT
 from ...cluster.routing import RequestTraits, refuse_waiting, route
 from ...declaration.spec import Command
 from ...errors import ReplyError
@@ -13,6 +13,7 @@ from ...keyspace.slots import key_slot
 from ..call import Call
 from ..client_pause import POSTPONED
 from ..ports import ModulesPort
+from ..scripting.confinement import is_confined
 from ..scripting.store import ScriptStore
 from ..session import Blocked, Session
 from .locks import EVERYTHING, Claim
@@ -20,6 +21,8 @@ from .sharding import Sharding
 
 #: Core commands that may update the keys which a module's value refers to.
 _RENAMES: Final = frozenset({"rename", "renamenx"})
+#: Commands without keys that work on all of them.
+WHOLE_KEYSPACE: Final = frozenset({"dbsize", "flushall", "flushdb", "keys", "randomkey", "scan", "swapdb"})
 #: Commands that give a slot away or open it, which waits until the slot has no locks.
 MOVES_SLOTS: Final = frozenset({"cluster|setslot"})
 
@@ -52,10 +55,13 @@ class Routes:
         """None if the request is served here; otherwise a redirection, POSTPONED for a write to migrating keys, or
         ``Elsewhere.TOO`` if the proxy sends it to all shards. EXEC is routed by its queued commands.
         ``admitted``: the slot of the running request, for which its ASKING still holds."""
+        if self._sharding.spanning and self._spans(session, command, words):
+            return Elsewhere.TOO
         keys = _keys_of(session, command, words)
         if not keys:
             spread = self._sharding.proxying and (
-                command.name in OF_ALL_SHARDS or self._is_for_primaries(session, command)
+                (command.name in OF_ALL_SHARDS and command.name not in ONLY_CROSS_SLOT)
+                or self._is_for_primaries(session, command)
             )
             return Elsewhere.TOO if spread else None
         slot = key_slot(keys[0])
@@ -84,6 +90,23 @@ class Routes:
         ):
             return refusal
         return POSTPONED if self.writes_migrating(session, command, words) else None
+
+    def _spans(self, session: Session, command: Command, words: list[bytes]) -> bool:
+        """Whether a request goes to the proxy even if its declared keys are here."""
+        name = command.name
+        if name == "exec":
+            further = any(self.reaches_further(*queued) for queued in session.queue or ())
+        else:
+            further = name in ONLY_CROSS_SLOT or self.reaches_further(command, words)
+        return further and not self._call.in_script and self._sharding.may_forward(session, command)
+
+    def reaches_further(self, command: Command, words: list[bytes]) -> bool:
+        """Whether a request may use keys that it does not name. A script that is not cached here counts as one."""
+        if not command.runs_script:
+            return command.name in WHOLE_KEYSPACE or uses_patterns(command, words)
+        name, cache = command.name, self._store.cache
+        script = cache.by_sha(words[1]) if "sha" in name else None if name[0] == "f" else cache.by_body(words[1])
+        return script is None or not is_confined(script.body)
 
     def writes_migrating(self, session: Session, command: Command, words: list[bytes]) -> bool:
         """Whether a request may write a migrating key that it names. In a cluster a script names its whole slot."""
@@ -167,6 +190,11 @@ class Routes:
             late=self._sharding.replica_reads.late,
         )
         return route(cluster.view, cluster.machine.settings, slots, keys, asker, missing)
+
+
+def uses_patterns(command: Command, words: list[bytes]) -> bool:
+    """Whether this is a SORT that may read other keys."""
+    return command.name in ("sort", "sort_ro") and any(b"*" in word for word in words[2:])
 
 
 def _names_shard_channels(session: Session, command: Command) -> bool:

@@ -8,7 +8,7 @@ from ...config import Config
 from ...declaration.spec import Command
 from ...keyspace.slots import SLOT_COUNT
 from ..batch_time import BatchTime
-from ..ports import ClusterPort, ForwarderPort
+from ..ports import ClusterPort, ForwarderPort, TransactionsPort
 from ..readiness import Objection, Readiness
 from ..session import Session
 from ..world import World
@@ -22,6 +22,10 @@ from .revisions import Revisions
 _CHECKS_PERMISSIONS: Final = frozenset({"sort", "sort_ro"})
 
 
+#: How many clients that have fetched the slot map are remembered.
+_MAP_READERS_MAX: Final = 4096
+
+
 class Sharding:
     """The slots that this node serves, and its connections to the cluster."""
 
@@ -30,7 +34,11 @@ class Sharding:
         self._time = time
         self.cluster: ClusterPort | None = None
         self.forwarder: ForwarderPort | None = None
+        self.transactions: TransactionsPort | None = None
         self.proxying = False  #: requests for other nodes are forwarded (``cluster-proxy``)
+        self.spanning = False  #: and may span slots (``cluster-proxy-cross-slot``)
+        #: the clients that have fetched the slot map from this node, as far as ``identity_of`` tells them apart
+        self.map_readers: dict[bytes, None] = {}
         self.routing = False  #: requests may have to be redirected or postponed
         self.served = bytearray(b"\x01" * SLOT_COUNT)  #: 1 for each slot that needs no routing check
         self.exported: frozenset[int] = frozenset()  #: slots in the MIGRATING state
@@ -84,20 +92,31 @@ class Sharding:
         self.locks.forget(session)
         if self.forwarder is not None:
             self.forwarder.leave(session)
+        if self.transactions is not None:
+            self.transactions.leave(session)
+
+    def may_forward(self, session: Session, command: Command) -> bool:
+        """Whether ``cluster-proxy`` may forward this client's command."""
+        if session.redirects or session.knows_cluster or session.readonly or session.asking or session.imports:
+            return False
+        if self.spanning:
+            return True
+        limited = session.user is not None and not session.user.unrestricted
+        checks = command.runs_script or command.name in _CHECKS_PERMISSIONS
+        return session.tracking is None and not (limited and checks)
+
+    def gave_map(self, session: Session) -> None:
+        """A client has fetched the slot map, so it probably routes its own requests."""
+        if self.proxying and not session.knows_cluster:
+            self.map_readers[identity_of(session)] = None
+            if len(self.map_readers) > _MAP_READERS_MAX:
+                del self.map_readers[next(iter(self.map_readers))]
 
 
-def may_forward(session: Session, command: Command) -> bool:
-    """Whether ``cluster-proxy`` may forward this client's command."""
-    if (
-        follows_redirects(session)
-        or session.readonly
-        or session.asking
-        or session.tracking is not None
-        or session.imports
-    ):
-        return False
-    limited = session.user is not None and not session.user.unrestricted
-    return not (limited and (command.runs_script or command.name in _CHECKS_PERMISSIONS))
+def identity_of(session: Session) -> bytes:
+    """What all connections of one client have in common: its host, library and user."""
+    host, user = session.address.rpartition(":")[0].encode(), b"" if session.user is None else session.user.name
+    return b" ".join((host, session.library_name, session.library_version, user))
 
 
 def follows_redirects(session: Session) -> bool:

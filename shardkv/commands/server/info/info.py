@@ -212,6 +212,9 @@ def _errorstats(ctx: Context, facts: Facts) -> Fields:
 
 def _cluster(ctx: Context, facts: Facts) -> Fields:
     yield "cluster_enabled", int(ctx.sharding.cluster is not None)
+    transactions = ctx.sharding.transactions
+    if transactions is not None and (ctx.sharding.spanning or ctx.sharding.ledger):
+        yield from transactions.statistics()
 
 
 def _keyspace(ctx: Context, facts: Facts) -> Fields:

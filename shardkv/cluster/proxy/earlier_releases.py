@@ -1,4 +1,4 @@
-"""Non-atomic cross-slot transactions and list moves, enabled by ``cluster-proxy-cross-slot``.
+"""Cross-slot transactions and list moves during a rolling upgrade, when one of their shards cannot lock keys yet.
 
 Each slot's part of a transaction is atomic. A moved element is added to the target before it is removed from the
 source, so a crash can duplicate it but not lose it.

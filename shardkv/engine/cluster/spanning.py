@@ -1,0 +1,157 @@
+"""``cluster-proxy-cross-slot``: the requests that need more than forwarding for a node to behave like one server."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+import msgpack
+
+from ...cluster.proxy import plans
+from ...cluster.proxy.division import join_array
+from ...declaration.flags import Flags
+from ...errors import ReplyError
+from ...resp.encoder import OK_BYTES, encode, encode_error
+from ...resp.replies import NO_REPLY
+from ...state.client_pause import POSTPONED
+from .transactions.host import Waits
+from .transactions.jobs import Outcome
+from .transactions.machine import Machine
+from .transactions.messages import DONE, KILL, MARK, OUTDATED, Words
+from .transactions.relay import interests_of
+from .transactions.requests import Layout, Queued, Watch, keys_of, request_of
+
+if TYPE_CHECKING:
+    from ...cluster.proxy.remote_requests import Plan
+    from ...declaration.spec import Command
+    from ...state.context import Context
+    from ...state.session import Session
+
+Done = Callable[[bytes | None], None]
+_NOT_BUSY: Final = encode_error("NOTBUSY No scripts in execution right now.")
+_MARK: Final = (b"_TXN", msgpack.packb((MARK,)))
+
+
+class Spanning:
+    """Starts transactions and relays for clients. ``block`` blocks a client, and returns what gives it its reply."""
+
+    def __init__(self, ctx: Context, machine: Machine, block: Callable[[Session, Command, Words], Done]) -> None:
+        self._ctx = ctx
+        self._machine = machine
+        self._block = block
+
+    # ---- transactions
+
+    def transact(
+        self,
+        session: Session,
+        command: Command,
+        words: Words,
+        queue: Sequence[Queued],
+        watches: list[Watch] | None,
+        instead: Callable[[Done], None],
+    ) -> Any:
+        """Run one command, or with ``watches`` an EXEC, as a transaction. ``instead`` takes over if a shard runs a
+        release without them. Raises ReplyError."""
+        request, layout = request_of(self._ctx, session, queue, watches)
+        done = self._block(session, command, words)
+
+        def finish(outcome: Outcome) -> None:
+            if outcome.kind == OUTDATED:
+                instead(done)
+                return
+            if watches is not None and not session.closed:
+                self._ctx.clients.transactions.end(session)
+            owners = self._machine.host.view.owners
+            for slot in outcome.written:
+                session.written_to[owners[slot]] = slot
+            if outcome.kind != DONE or outcome.replies is None:
+                done(outcome.reply if outcome.kind == DONE else None)
+            elif len(outcome.replies) == len(layout):
+                done(outcome.replies[0] if watches is None else join_array(outcome.replies))
+            else:
+                replies = self._complete(session, layout, outcome.replies)
+                done(replies[0] if watches is None else join_array(replies))
+
+        if request.commands or request.watches:
+            self.when_tracked(session, queue, lambda: self._machine.begin(session, request, finish))
+        else:
+            self._machine.work(lambda: finish(Outcome(DONE, [])))
+        return NO_REPLY
+
+    def _complete(self, session: Session, layout: Layout, answered: list[bytes]) -> list[bytes]:
+        """Run the commands that concern this node or this connection. Returns all replies in order."""
+        ctx, rest, replies = self._ctx, iter(answered), []
+        for part in layout:
+            if isinstance(part, tuple):
+                ctx.session, ctx.db, ctx.client, ctx.inside, ctx.dirty = session, session.db, session, 0, 0
+                part = b"" if session.closed else encode(ctx.commands.call_inside(*part), session.resp3)
+            replies.append(next(rest) if part is None else part)
+        return replies
+
+    # ---- client-side caching and keyspace events
+
+    def when_tracked(self, session: Session, queue: Sequence[Queued], then: Callable[[], None]) -> None:
+        """Have the owners track the keys that a blocked client is about to read, if it caches them."""
+        tracking, blocked = session.tracking, session.blocked
+        if tracking is None or blocked is None:
+            then()
+            return
+        reads = [(command, words) for command, words in queue if Flags.READONLY in command.flags or command.runs_script]
+        keys = [key for command, words in reads for key in keys_of(command, words)]
+        # An invalidation comes by another connection than the reply, and must not overtake it.
+        reading = blocked.reading = dict.fromkeys((None, *keys), False)
+        if not keys or not tracking.remembers:
+            then()
+            return
+        self._ctx.observers.messages.remember(session, keys)
+
+        def track() -> Waits[None]:
+            reading.update(dict.fromkeys((yield from self._machine.relay.track_for(keys)), True))
+            if not session.closed:
+                then()
+
+        self._machine.start(track())
+
+    def listen(self, session: Session, command: Command, words: Words) -> Any:
+        """Postpone a subscription until the other shards send what it needs. None: it may run."""
+        interests, relay = interests_of(command.name, words), self._machine.relay
+        if interests <= relay.covered:
+            return None
+        session.waiting.appendleft(words)
+        session.postponed = True
+        session.refresh()
+
+        def extend() -> Waits[None]:
+            yield from relay.extend(interests)
+            session.postponed = False
+            session.refresh()
+            self._ctx.world.wake(session)
+
+        self._machine.host.start(extend())
+        self._machine.host.peers.end_round_soon()
+        return POSTPONED
+
+    # ---- commands for several shards
+
+    def kill_script(self, session: Session, command: Command, words: Words) -> Any:
+        """SCRIPT KILL and FUNCTION KILL. None: the script is an ordinary one of this node."""
+        if self._ctx.scripts.running is not None:
+            return None
+        host, done = self._machine.host, self._block(session, command, words)
+
+        def kill() -> Waits[None]:
+            answers = yield from host.ask([(node.id, (KILL,)) for node in host.view.nodes.values() if node.slots])
+            done(OK_BYTES if any(answer[0] == DONE and answer[1] for answer in answers) else _NOT_BUSY)
+
+        self._machine.start(kill())
+        return NO_REPLY
+
+    def wait_plan(self, session: Session, words: Words, refusal: ReplyError) -> Plan:
+        """WAIT and WAITAOF on the shards that a client has written to. ``refusal`` is for an earlier release."""
+        assert self._ctx.sharding.cluster is not None
+        view = self._ctx.sharding.cluster.view
+        slots = {view.owners[slot]: slot for slot in session.written_to.values()}
+        if session.written and view.me.slots:
+            slots[view.myself] = view.me.slots.bit_length() - 1
+        return plans.least_acknowledged((_MARK, words), slots.values(), encode_error(refusal.text))

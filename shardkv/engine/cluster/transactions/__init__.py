@@ -1,0 +1,30 @@
+"""Transactions across shards: with ``cluster-proxy-cross-slot``, any node has the atomicity of one server.
+
+A multi-key command, an EXEC and a script are the same thing here: a deterministic *plan* (``plans``, ``scripts``) that
+yields *steps*, each for one shard. Redis never rolls back, so a transaction that has begun to write is rolled forward,
+by its *coordinator* or by the node that replaces it. That is the owner of the transaction's *home* slot.
+
+1. **Lock** the declared keys (``coordinator``, ``participant``). Each shard answers with a fresh *grant*. All shards
+   are asked at once; after a conflict the transaction gives everything back and waits for them in slot order, which
+   cannot deadlock. Nothing is written yet, so it may fail or start again.
+2. **Log the record** at home, before the first write: the request, its time and its grants.
+3. **Run the steps** (``steps``). A shard runs a step only under the grant that it holds, and logs the reply with the
+   effects. A repeated step gets the logged reply.
+4. **Log the end** at home, then release the locks.
+
+"Logged" means what it means for a client's write: in the AOF, sent to the replicas and, under ``durability quorum``,
+acknowledged by them, before any message that relies on it leaves. Answers to other nodes are ordinary replies and wait
+like those; the coordinator waits in ``Host.logged``.
+
+A primary that finds a record without a coordinator runs the plan again from its start. A shard with an old lock asks
+the owner of its home, and releases it only if that does not know the transaction. A slot does not move while it has
+locks, so a slot of each shard, its *anchor*, finds that shard for as long as the transaction runs.
+
+A key that a script has not declared is locked on demand, out of order, and a new grant is logged before it is used.
+Whoever holds that key is told: it gives way if it has not written. Scripts that may do this lock a token first, so
+that only one of them runs at a time. If two that have written still wait for each other, one fails.
+
+A transaction that stays on one node and never waits leaves no trace in the ledger (``state/sharding/ledger.py``).
+
+Nothing here does I/O. ``machine`` takes requests, messages and the time, and sends through ``host.Peers``.
+"""

@@ -1,0 +1,394 @@
+"""One transaction at its home: its locks, its record and the delivery of its steps. See the package for the rules."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Any, Final
+
+from ....cluster.nodes import unpack_bitmap
+from ....keyspace.slots import key_slot
+from ....resp.encoder import encode_error
+from .host import RETRY_MS, Deposed, Host, Waits
+from .messages import (
+    ASK,
+    BUSY,
+    CHANGED,
+    DONE,
+    KEYS_MAX,
+    LOCK,
+    LOST,
+    OUTDATED,
+    QUEUED,
+    REFUSED,
+    RELEASE,
+    RUN,
+    WOUND,
+    Answer,
+    Grant,
+    Message,
+    Request,
+    Step,
+)
+
+if TYPE_CHECKING:
+    from ....cluster.nodes import NodeId
+    from ....state.sharding.ledger import Record
+
+#: How long a transaction stays in a queue before it starts again, or, on demand, repeats its request; in milliseconds.
+_QUEUE_MS: Final = 2000
+_DEMAND_MS: Final = 50
+
+DOWN: Final = encode_error("CLUSTERDOWN A shard of this transaction is not available; nothing was changed")
+LOCKED: Final = encode_error("TRYAGAIN The keys of this transaction stay locked by another; nothing was changed")
+TOO_MANY_KEYS: Final = encode_error(f"ERR a transaction across shards cannot use more than {KEYS_MAX} keys")
+_LOST: Final = encode_error("ERR a failover has lost a part of this transaction; other shards may have applied theirs")
+_DEADLOCK: Final = encode_error(
+    "ERR deadlock: the script waits for an undeclared key of another script that waits for it. Its earlier writes "
+    "remain. Declare its keys in KEYS"
+)
+
+
+class Restart(Exception):
+    """Nothing was written, and another attempt may succeed. ``reply``: the error if time runs out."""
+
+    def __init__(self, reply: bytes, *, at_once: bool = False) -> None:
+        self.reply = reply
+        self.at_once = at_once
+
+
+class Failed(Exception):
+    """The transaction ends here, with this reply."""
+
+    def __init__(self, reply: bytes) -> None:
+        self.reply = reply
+
+
+class WatchBroken(Exception):
+    """A watched key has changed."""
+
+
+class Outdated(Exception):
+    """A shard runs a release without transactions."""
+
+
+class Transaction:
+    """One attempt. Its methods that wait may raise the exceptions above, and ``Deposed``."""
+
+    def __init__(self, host: Host, request: Request, id: bytes, home: int) -> None:
+        self.host = host
+        self.request = request
+        self.id = id
+        self.home = home
+        self.term = host.term
+        self.task = host.task
+        self.grants: dict[int, int] = {}  #: by anchor
+        self.places: dict[bytes, int] = {}  #: the anchor of each locked key
+        self.shards: list[int] = []  #: the anchors of all shards, if all keys are locked
+        self.now = 0  #: the time of all steps
+        self.refusal = b""  #: a shard's error for writes
+        self.starved = False  #: a shard is out of memory
+        self.absent: list[bytes] = []  #: see ``Grant``
+        self.reserved: list[bytes] = []
+        self.recorded = False
+        self.written: dict[int, None] = {}  #: the anchors of the shards that it may have written to
+        self.lost = False  #: a failover has lost a part of it
+        self.roamed = False  #: it has locked a key on demand, outside its home slot
+        self.killed = False  #: by SCRIPT KILL
+        self.script_since: int | None = None  #: when its running script began
+        self.waits_for = -1  #: the slot whose owner it is waiting for
+        self._steps = 0
+        self._unlogged = False  #: it has changed this node's ledger since it last waited for the log
+        self._asked: dict[NodeId | None, None] = {}  #: the nodes that may hold or queue its locks
+        self._ticket = 0
+        self._granted: Answer | None = None  #: the notice for that ticket
+        self._wounds: set[bytes] = set()  #: itself, and the greater of the transactions that wait for it on demand
+        self._deadlocked = False
+
+    # ---- the record
+
+    def _commit(self) -> None:
+        """Log the record. It precedes the first write."""
+        if not self.host.writable:
+            raise Restart(DOWN)
+        rest = (self.request, self.home, self.now, self.places, self.shards, self.refusal, self.starved)
+        self.host.ledger.record(self.id, (self.grants, (*rest, self.absent, self.reserved)))
+        self.recorded = self._unlogged = True
+
+    @classmethod
+    def recovered(cls, host: Host, id: bytes, record: Record) -> Transaction:
+        """The transaction of a record that has lost its coordinator."""
+        grants, (request, home, *rest) = record
+        made = cls(host, Request._make(request), id, home)
+        made.now, made.places, made.shards, made.refusal, made.starved, made.absent, made.reserved = rest
+        made.grants, made.recorded, made._unlogged = grants, True, True
+        return made
+
+    def end(self) -> Waits[None]:
+        """Log the end, and release this shard's locks with it."""
+        host = self.host
+        if self.recorded:
+            while not host.writable:
+                yield from self._sleep()
+            host.ledger.end(self.id)
+        if host.term == self.term:
+            host.serve(None, (RELEASE, self.id))
+
+    def release(self) -> Waits[None]:
+        """Release the locks on other shards, once no successor could run the transaction again."""
+        host = self.host
+        nodes = self._asked | dict.fromkeys(host.view.owners[anchor] for anchor in self.grants)
+        nodes.pop(host.view.myself, None)
+        if nodes and self.recorded:
+            try:
+                yield from host.logged(self.term)
+            except Deposed:
+                return
+        for node in nodes:
+            host.tell(node, (RELEASE, self.id))
+
+    def _check_term(self) -> None:
+        if self.host.term != self.term:
+            raise Deposed
+
+    def _sleep(self) -> Waits[None]:
+        yield from self.host.sleep(RETRY_MS)
+        self._check_term()
+
+    # ---- declared keys
+
+    def acquire(
+        self, keys: Sequence[bytes], detours: dict[bytes, NodeId], waiter: bytes, *, in_order: bool
+    ) -> Waits[None]:
+        """Lock the declared keys. ``detours`` has those that live at the target of a migration; it may be extended."""
+        host, request = self.host, self.request
+        view, layout = host.view, host.layout
+        groups = self._by_node(keys, detours, request.whole)
+        groups.setdefault(view.myself, [])
+
+        def wish(node: NodeId | None, ticket: int) -> Message:
+            own = groups[node]
+            watches = [watch for watch in request.watches if watch[0] in own] if request.watches else ()
+            anchor, asking = self.home if node == view.myself else -1, bool(detours)
+            self._asked[node] = None
+            what = (self.id, self.home, own, request.whole, request.writes)
+            return LOCK, *what, anchor, ticket, False, asking, watches, waiter
+
+        slots = 0
+        if in_order or len(groups) == 1:
+            for node in self._ordered(groups):
+                answer = yield from self._queue(node, wish(node, self._ticket + 1), _QUEUE_MS)
+                slots |= self._accept(answer, groups[node], detours)
+        else:
+            slots = self._accept(host.serve(None, wish(view.myself, 0)), groups[view.myself], detours)
+            others = [node for node in groups if node != view.myself]
+            answers = yield from host.ask([(node, wish(node, 0)) for node in others])
+            self._check_term()
+            for node, answer in zip(others, answers, strict=True):
+                slots |= self._accept(answer, groups[node], detours)
+        if host.layout != layout or (request.whole and slots != view.assigned):
+            raise Restart(DOWN)  # its home may have been elsewhere in between, or a shard may have been missed
+        if request.whole:
+            self.shards = sorted(self.grants, key=lambda anchor: self._rank(view.owners[anchor]))
+        self.now = host.ctx.time.now
+
+    def _by_node(
+        self, keys: Iterable[bytes], detours: dict[bytes, NodeId], whole: bool
+    ) -> dict[NodeId | None, list[bytes]]:
+        view = self.host.view
+        owners = view.owners
+        groups: dict[NodeId | None, list[bytes]] = {}
+        if whole:
+            groups = {node.id: [] for node in view.nodes.values() if node.slots}
+        for key in keys:
+            groups.setdefault((detours and detours.get(key)) or owners[key_slot(key)], []).append(key)
+        return groups
+
+    def _ordered(self, groups: dict[NodeId | None, list[bytes]]) -> Iterable[NodeId | None]:
+        return groups if len(groups) == 1 else sorted(groups, key=self._rank)
+
+    def _rank(self, node: NodeId | None) -> int:
+        """Shards are locked in the order of their first slots."""
+        known = self.host.view.nodes.get(node or "")
+        return 0 if known is None else (known.slots & -known.slots).bit_length()
+
+    def _accept(self, answer: Answer, keys: list[bytes], detours: dict[bytes, NodeId]) -> int:
+        """Take note of a grant, or raise what another answer means. Returns the slots of a shard that is locked."""
+        kind = answer[0]
+        if kind == DONE:
+            anchor, grant, refusal, starved, absent, reserved, slots = answer[1]
+            self.grants[anchor] = grant
+            for key in keys:
+                self.places[key] = anchor
+            if refusal or starved or absent or reserved:
+                self.refusal, self.starved = self.refusal or refusal, self.starved or starved
+                self.absent += absent
+                self.reserved += reserved
+            return unpack_bitmap(slots) if slots else 0
+        if kind == CHANGED:
+            raise WatchBroken
+        if kind == OUTDATED:
+            raise Outdated
+        if kind == REFUSED:
+            raise Failed(answer[1])
+        if kind == ASK:
+            detours.update(answer[1])
+            raise Restart(DOWN, at_once=True)
+        if kind in (BUSY, QUEUED):
+            raise Restart(LOCKED, at_once=True)
+        detours.clear()
+        raise Restart(DOWN)
+
+    def _queue(self, node: NodeId | None, wish: Message, milliseconds: int) -> Waits[Answer]:
+        """Ask for locks with the next ticket, and wait in the queue. The answer stays QUEUED if that takes too long."""
+        host = self.host
+        self._ticket += 1
+        self._granted = None
+        (answer,) = yield from host.ask([(node, wish)])
+        self._check_term()
+        if answer[0] == QUEUED:
+            until, layout, on_demand = host.alarm(milliseconds), host.layout, bool(self.now)
+            if on_demand:
+                for id, home in answer[1]:
+                    host.tell(host.view.owners[home], (WOUND, id, sorted({self.id, *self._wounds})))
+            while self._granted is None and host.ctx.time.now < until and host.layout == layout:
+                if self._wounds and not self.recorded:
+                    raise Restart(LOCKED)
+                if self._deadlocked:
+                    raise Failed(_DEADLOCK)
+                yield
+                self._check_term()
+        return self._granted or answer
+
+    def granted(self, ticket: int, answer: Answer) -> None:
+        """The notice for a queued lock."""
+        if ticket == self._ticket:
+            self._granted = answer
+            self.host.wake(self.task)
+
+    def wound(self, waiting: Sequence[bytes]) -> None:
+        """These transactions wait for this one, directly or not. Each passes on only greater IDs than its own, so just
+        the greatest in a cycle finds itself."""
+        self._deadlocked |= self.id in waiting
+        self._wounds.update([self.id], (id for id in waiting if id > self.id))
+        self.host.wake(self.task)
+
+    # ---- keys on demand
+
+    def demand(self, keys: Sequence[bytes], *, whole: bool = False) -> Waits[None]:
+        """Lock keys, or all shards, while the transaction is running."""
+        host, detours = self.host, dict[bytes, "NodeId"]()
+        keys = list(dict.fromkeys(key for key in keys if key not in self.places))
+        if len(self.places) + len(keys) > KEYS_MAX:
+            raise Failed(TOO_MANY_KEYS)
+        self.roamed |= whole or any(key_slot(key) != self.home for key in keys)
+        while keys or (whole and not self.shards):
+            view, slots, anchors = host.view, 0, []
+            groups = self._by_node(keys, detours, whole)
+            for node in self._ordered(groups):
+                grant = yield from self._demand_at(node, groups[node], whole, detours)
+                if grant is None:
+                    break
+                slots |= unpack_bitmap(grant.slots) if whole else 0
+                anchors.append(grant.anchor)
+            else:
+                if whole and slots != view.assigned:
+                    yield from self._sleep()
+                elif whole:
+                    self.shards += anchors
+            keys = [key for key in keys if key not in self.places]
+
+    def _demand_at(
+        self, node: NodeId | None, keys: list[bytes], whole: bool, detours: dict[bytes, NodeId]
+    ) -> Waits[Grant | None]:
+        """None if the request has to be repeated."""
+        host = self.host
+        self._asked[node] = None
+        self.waits_for = key_slot(keys[0]) if keys else self._rank(node) - 1
+        wish = (LOCK, self.id, self.home, keys, whole, True, -1, self._ticket + 1, True, bool(detours), (), b"")
+        answer = yield from self._queue(node, wish, _DEMAND_MS)
+        kind = answer[0]
+        if kind == DONE:
+            grant = Grant._make(answer[1])
+            if self.grants.get(grant.anchor, grant.grant) == grant.grant:
+                yield from self._add(grant, keys)
+                return grant
+        if kind in (DONE, LOST) or (kind == OUTDATED and self.recorded):
+            raise self._loss()
+        if kind == ASK:
+            detours.update(answer[1])
+        elif not self.recorded and (kind != QUEUED or host.ctx.time.now - self.now > _QUEUE_MS):
+            self._accept(answer, keys, detours)
+        elif kind != QUEUED:
+            detours.clear()
+            yield from self._sleep()
+        return None
+
+    def _add(self, grant: Grant, keys: list[bytes]) -> Waits[None]:
+        """Take note of a grant on demand. A new one is logged before it is used."""
+        if not self.recorded:
+            self._accept((DONE, grant), keys, {})
+            return
+        if grant.anchor not in self.grants:
+            while not self.host.writable:
+                yield from self._sleep()
+            self.host.ledger.grant(self.id, grant.anchor, grant.grant)
+            self._unlogged = True
+        self.places.update(dict.fromkeys(keys, grant.anchor))
+
+    # ---- steps
+
+    def run(self, steps: Sequence[tuple[int, Step]], *, writes: bool) -> Waits[list[bytes]]:
+        """Run steps at their anchors, each shard's in order. Returns their replies."""
+        host = self.host
+        if writes and not self.recorded:
+            self._commit()
+        first, self._steps = self._steps, self._steps + len(steps)
+        groups: dict[int, list[tuple[int, Step]]] = {}
+        for number, (anchor, step) in enumerate(steps, first):
+            groups.setdefault(anchor, []).append((number, step))
+        if writes:
+            self.written.update(dict.fromkeys(groups))
+        replies: list[Any] = [None] * len(steps)
+        while self.home in groups:
+            if not self._take(self.home, host.serve(None, self._message(self.home, groups)), groups, replies, first):
+                yield from self._sleep()
+            self._unlogged = self.recorded
+        while groups:
+            if self._unlogged:
+                yield from host.logged(self.term)
+                self._unlogged = False
+            owners, anchors = host.view.owners, list(groups)
+            self.waits_for = anchors[0]
+            answers = yield from host.ask([(owners[anchor], self._message(anchor, groups)) for anchor in anchors])
+            self._check_term()
+            for anchor, answer in zip(anchors, answers, strict=True):
+                self._take(anchor, answer, groups, replies, first)
+            if groups:
+                yield from self._sleep()
+        if self.lost:
+            raise self._loss()
+        return replies
+
+    def _message(self, anchor: int, groups: dict[int, list[tuple[int, Step]]]) -> Message:
+        return RUN, self.id, anchor, self.grants[anchor], self.now, self.request.user, groups[anchor]
+
+    def _take(
+        self, anchor: int, answer: Answer, groups: dict[int, list[tuple[int, Step]]], replies: list[Any], first: int
+    ) -> bool:
+        """Take a shard's replies, and remove its steps. False if they have to be sent again."""
+        kind = answer[0]
+        if kind == DONE:
+            for (number, _), reply in zip(groups.pop(anchor), answer[1], strict=True):
+                replies[number - first] = reply
+            return True
+        if not self.recorded:
+            raise Restart(DOWN)
+        if kind in (LOST, OUTDATED):
+            self.lost = True  # the other shards still get their steps of this round
+            del groups[anchor]
+            return True
+        return False
+
+    def _loss(self) -> Exception:
+        self.lost = self.recorded
+        return Failed(_LOST) if self.recorded else Restart(DOWN)

@@ -1,0 +1,270 @@
+"""What the parts of the transaction machine share: the engine, the other nodes, and the tasks with their timers.
+
+A task is a generator. It yields when it has to wait, and checks its condition again whenever it is resumed.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Generator, Sequence
+from functools import partial
+from heapq import heappop, heappush
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+
+import msgpack
+
+from ....errors import FAULTS
+from ....state.faults import log_fault
+from ....state.ports import Peers
+from ....state.sharding.ledger import unpack
+from ....values.corruption import Malformed
+from .messages import LATER, OUTDATED, REFUSED, UNKNOWN, Answer, Message
+
+if TYPE_CHECKING:
+    from ....cluster.nodes import NodeId
+    from ....cluster.view import ClusterView
+    from ....state.context import Context
+    from ....state.session import Session
+
+T = TypeVar("T")
+Waits: TypeAlias = Generator[None, None, T]
+Answered: TypeAlias = Callable[[Answer], None]
+
+#: The connection for transactions. Its peer sends notices on it.
+CHANNEL: Final = "transactions"
+#: Milliseconds before a node that was not ready is asked again.
+RETRY_MS: Final = 20
+#: Milliseconds allowed for elections, however short the node timeout is.
+_ELECTIONS_MS: Final = 10_000
+#: Errors of a node that will not let this one in, however long it waits.
+_FINAL_ERRORS: Final = (b"-NOPERM", b"-NOAUTH", b"-ERR cluster-proxy")
+
+
+class Deposed(Exception):
+    """This node has become a replica, or other data have replaced its own. Its transactions are not its any more."""
+
+
+class Task:
+    """A generator that the host resumes."""
+
+    __slots__ = ("steps", "woken")
+
+    def __init__(self, steps: Waits[None]) -> None:
+        self.steps: Waits[None] | None = steps
+        self.woken = False
+
+
+class Host:
+    """Runs tasks, and carries their messages. ``serve`` and ``hear`` take this node's own messages and notices."""
+
+    def __init__(
+        self,
+        ctx: Context,
+        peers: Peers,
+        serve: Callable[[Session | None, Message], Answer],
+        hear: Callable[[Message], None],
+    ) -> None:
+        self.ctx = ctx
+        self.peers = peers
+        self.serve = serve
+        self._hear = hear
+        self.locks = ctx.sharding.locks
+        self.ledger = ctx.sharding.ledger
+        self.view: ClusterView
+        self.leading = False  #: this node may lock and read keys
+        self.writable = False  #: and log
+        self.term = 0  #: see ``Deposed``
+        self.layout = 0  #: how often the owners of slots have changed, or a connection was lost
+        self.task: Task  #: the one that is running
+        self.ready: deque[Task] = deque()
+        self.timers: list[tuple[int, int, Task]] = []
+        self.messages = 0  #: sent to other nodes
+        self._serial = 0
+        self._prefix = ctx.rng.randbytes(10)
+        self._outbox: dict[tuple[NodeId, str], tuple[list[bytes], list[Answered | None]]] = {}
+        self._unlogged: list[tuple[list[int], Task]] = []
+        self._pack = msgpack.Packer().pack
+
+    def look(self) -> None:
+        """Read the node's role, which only changes between the machine's events."""
+        ctx = self.ctx
+        assert ctx.sharding.cluster is not None
+        self.view = view = ctx.sharding.cluster.view
+        readiness = ctx.readiness
+        self.leading = (
+            view.state == "ok"
+            and view.me.is_primary
+            and not (readiness.following or readiness.loading or ctx.replication.answers.order.refusal)
+            and ctx.replication.restored
+        )
+        self.writable = self.leading and readiness.pausing.until is None
+
+    def token(self) -> bytes:
+        """A name that is unique in the cluster."""
+        self._serial += 1
+        return self._prefix + self._serial.to_bytes(6)
+
+    @property
+    def patience(self) -> int:
+        """For how many milliseconds a request is retried: as long as ``cluster-proxy`` retries any other."""
+        return 2 * self.ctx.config.cluster_node_timeout + _ELECTIONS_MS
+
+    # ---- tasks
+
+    def start(self, steps: Waits[None]) -> Task:
+        """Add a task."""
+        task = Task(steps)
+        self.wake(task)
+        return task
+
+    def wake(self, task: Task) -> None:
+        """Have a task check its condition."""
+        if not task.woken:
+            task.woken = True
+            self.ready.append(task)
+
+    def run(self) -> None:
+        """Resume the woken tasks, until all of them wait."""
+        ready = self.ready
+        while ready:
+            self.task = task = ready.popleft()
+            task.woken = False
+            if task.steps is not None:
+                try:
+                    next(task.steps)
+                except StopIteration:
+                    task.steps = None
+                except FAULTS as error:
+                    task.steps = None
+                    log_fault(self.ctx.world.log, "A transaction across shards", error)
+
+    def alarm(self, milliseconds: int) -> int:
+        """Wake the running task after this long. Returns that time."""
+        self._serial += 1
+        at = self.ctx.time.now + milliseconds
+        heappush(self.timers, (at, self._serial, self.task))
+        return at
+
+    def ring(self, now: int) -> None:
+        """Wake the tasks whose alarms are due."""
+        timers = self.timers
+        while timers and (timers[0][0] <= now or timers[0][2].steps is None):
+            self.wake(heappop(timers)[2])
+
+    def sleep(self, milliseconds: int) -> Waits[None]:
+        """Let other tasks and clients run for this long."""
+        at = self.alarm(milliseconds)
+        yield
+        while self.ctx.time.now < at:
+            yield
+
+    # ---- the log
+
+    def logged(self, term: int) -> Waits[None]:
+        """Wait until all that this node has written so far is as safe as an acknowledged write. Raises Deposed."""
+        replication = self.ctx.replication
+        if not (replication.propagation.sinks or replication.answers.waits):
+            return
+        offset = [-1]  # known at the end of the round; removed once it is safe
+        self._unlogged.append((offset, self.task))
+        self.peers.end_round_soon()
+        while offset:
+            yield
+            if self.term != term:
+                offset.clear()
+                raise Deposed
+
+    @property
+    def awaits_log(self) -> bool:
+        """Whether a task is in ``logged``."""
+        return bool(self._unlogged)
+
+    def check_log(self) -> None:
+        """A round has ended, so the AOF is written and the stream is sent: wake the tasks that this satisfies."""
+        answers, now = self.ctx.replication.answers, self.ctx.time.stopwatch()
+        waiting, self._unlogged = self._unlogged, []
+        for offset, task in waiting:
+            if offset:
+                if offset[0] < 0:
+                    offset[0] = answers.written
+                if self.leading and answers.release(offset[0], now):
+                    offset.clear()
+                    self.wake(task)
+                else:
+                    self._unlogged.append((offset, task))
+
+    # ---- messages
+
+    def tell(self, node: NodeId | None, message: Message, answered: Answered | None = None, on: str = CHANNEL) -> None:
+        """Send a message on a connection, with the others of this round. This node's own are served at once."""
+        if node is None or node == self.view.myself:
+            answer = (LATER,) if node is None else self.serve(None, message)
+            if answered is not None:
+                answered(answer)
+            return
+        batch = self._outbox.get((node, on))
+        if batch is None:
+            batch = self._outbox[node, on] = ([b"_TXN"], [])
+            self.peers.end_round_soon()
+        self.messages += 1
+        batch[0].append(self._pack(message))
+        batch[1].append(answered)
+
+    def ask(self, messages: Sequence[tuple[NodeId | None, Message]], on: str = CHANNEL) -> Waits[list[Answer]]:
+        """Send messages and wait for all answers."""
+        answers: list[Any] = [None] * len(messages)
+        for place, (node, message) in enumerate(messages):
+            self.tell(node, message, partial(self._store, answers, place, self.task), on)
+        while None in answers:
+            yield
+        return answers
+
+    def _store(self, answers: list[Any], place: int, task: Task, answer: Answer) -> None:
+        answers[place] = answer
+        if task is not self.task or not getattr(task.steps, "gi_running", False):
+            self.wake(task)
+
+    def notify(self, session: Session | None, notice: Message) -> None:
+        """Send a notice to the node behind a connection; None: to this one."""
+        if session is None:
+            self._hear(notice)
+        elif not session.closed:
+            data = self._pack(notice)
+            session.out.append(b">2\r\n$3\r\ntxn\r\n$%d\r\n%b\r\n" % (len(data), data))
+            self.ctx.world.wake(session)
+
+    def send(self, then: Callable[[], None]) -> None:
+        """Hand the messages of this round to the network. ``then`` is called after each batch of answers."""
+        outbox, self._outbox = self._outbox, {}
+        for (node, on), (words, callbacks) in outbox.items():
+            self.peers.send(node, on, words, partial(self._returned, callbacks, then))
+
+    @staticmethod
+    def _returned(callbacks: list[Answered | None], then: Callable[[], None], reply: bytes | None) -> None:
+        answers = _answers_in(reply, len(callbacks))
+        if any(callbacks):
+            for answered, answer in zip(callbacks, answers, strict=True):
+                if answered is not None:
+                    answered(answer)
+            then()
+
+
+def _answers_in(reply: bytes | None, count: int) -> Sequence[Answer]:
+    """The answers in a reply to ``_TXN``. None: it may have arrived, but the connection is lost."""
+    answer: Answer = (UNKNOWN,)
+    if reply is None:
+        pass
+    elif reply.startswith(b"$"):
+        try:
+            answers: list[Answer] = unpack(reply[reply.index(b"\n") + 1 : -2])
+        except Malformed:
+            answers = []
+        if len(answers) == count:
+            return answers
+    elif reply.startswith(b"-ERR unknown command"):
+        answer = (OUTDATED,)
+    elif reply.startswith(_FINAL_ERRORS):
+        answer = (REFUSED, reply)
+    else:
+        answer = (LATER,)
+    return [answer] * count

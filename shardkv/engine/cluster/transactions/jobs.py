@@ -1,0 +1,277 @@
+"""A request at its coordinator, from its first attempt to its reply: conflicts, blocking, and recovery."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from ....errors import FAULTS, OutOfMemory
+from ....keyspace.slot_tags import tag_of_slot
+from ....keyspace.slots import key_slot
+from ....resp.encoder import NULL3, NULL_ARRAY2, encode_error
+from ....state.faults import log_fault
+from ....state.sharding.routing import uses_patterns
+from .coordinator import Failed, Outdated, Restart, Transaction, WatchBroken
+from .host import RETRY_MS, Deposed, Host, Task, Waits
+from .messages import DONE, LATER, OUTDATED, UNKNOWN, UNWAIT, WAIT, Answer, Request, Source, Step
+from .plans import MOVES, NULLS, POPS, Call, Round, pin_last_ids, plan_of, round_of
+from .scripts import Scripts
+
+if TYPE_CHECKING:
+    from ....cluster.nodes import NodeId
+    from ....state.sharding.ledger import Record
+
+#: The lock that a script takes before any other if it may lock keys on demand. Its slot is the first in lock order.
+TOKEN: Final = b"{%b} token for scripts" % tag_of_slot(0)
+_UNBLOCKED: Final = encode_error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+
+
+class Outcome(NamedTuple):
+    """How a request has ended. ``kind``: DONE; LATER or OUTDATED if nothing has happened; or UNKNOWN."""
+
+    kind: int
+    replies: list[bytes] | None = None  #: one for each command, or None if ``reply`` is for the request as a whole
+    reply: bytes = b""
+    written: tuple[int, ...] = ()  #: a slot of each shard that it may have written to
+
+
+@dataclass(slots=True)
+class Counts:
+    """For INFO."""
+
+    transactions: int = 0
+    conflicts: int = 0
+    recoveries: int = 0
+    losses: int = 0
+
+
+class Job:
+    """One request. ``running``: the node's transactions by ID, which has this one's from its first lock to its end."""
+
+    def __init__(
+        self, host: Host, scripts: Scripts, running: dict[bytes, Transaction], counts: Counts, request: Request
+    ) -> None:
+        self._host = host
+        self._scripts = scripts
+        self._running = running
+        self._counts = counts
+        self.request = request
+        self.token = host.token()
+        self.task: Task | None = None
+        self.woken = False  #: a key that it waits for has changed
+        self.cancelled: bytes | None = None  #: the reply for a client that has left or was unblocked
+        self._waits_at: dict[NodeId | None, None] = {}
+        self._nothing = NULL3 if request.resp3 else NULL_ARRAY2
+
+    def wake(self) -> None:
+        """Have a blocking command try again."""
+        self.woken = True
+        if self.task is not None:
+            self._host.wake(self.task)
+
+    def cancel(self, *, error: bool) -> None:
+        """End it as if it had timed out, or with an error, unless it has begun to write."""
+        self.cancelled = _UNBLOCKED if error else self._nothing
+        self.wake()
+
+    def run(self) -> Waits[Outcome]:
+        """Try until the request has a reply."""
+        host, timeout = self._host, self.request.timeout
+        self.task = host.task
+        if timeout is None:
+            return (yield from self._attempts())
+        until = host.alarm(timeout) if timeout else None
+        try:
+            while True:
+                self.woken, layout = False, host.layout
+                outcome = yield from self._attempts(until)
+                if outcome.replies is None or outcome.replies[0] not in NULLS:
+                    return outcome
+                while True:
+                    if self.cancelled is not None or (until is not None and host.ctx.time.now >= until):
+                        return Outcome(DONE, reply=self.cancelled or self._nothing)
+                    if self.woken or host.layout != layout:
+                        break
+                    yield
+        finally:
+            for node in self._waits_at:
+                host.tell(node, (UNWAIT, self.token))
+
+    def _attempts(self, timeout_at: int | None = None) -> Waits[Outcome]:
+        """Run the request once, which may take several transactions."""
+        host, request = self._host, self.request
+        keys, detours, until = request.keys, dict[bytes, "NodeId"](), host.ctx.time.now + host.patience
+        in_order = self._needs_token()
+        if in_order:
+            keys = [TOKEN, *keys]
+        while self.cancelled is None:
+            home = self._home()
+            if home < 0:
+                return Outcome(LATER)
+            transaction = Transaction(host, self.request, host.token(), home)
+            try:
+                outcome = yield from self._conduct(transaction, keys, detours, in_order)
+                if outcome.kind != OUTDATED or keys is request.keys:
+                    return outcome
+                keys = request.keys  # perhaps only the token's shard runs an earlier release
+                continue
+            except Restart as restart:
+                reply, at_once, in_order = restart.reply, restart.at_once, True
+            self._counts.conflicts += 1
+            if transaction.roamed and keys is request.keys:
+                keys = [TOKEN, *keys]
+            if timeout_at is not None and host.ctx.time.now >= timeout_at:
+                return Outcome(DONE, reply=self._nothing)
+            if host.ctx.time.now > until:
+                return Outcome(DONE, reply=reply)
+            if not at_once:
+                yield from host.sleep(1 + host.ctx.rng.randrange(RETRY_MS))
+        return Outcome(DONE, reply=self.cancelled)
+
+    def _home(self) -> int:
+        """A slot of this node, if possible that of a key; -1 if it has none."""
+        served = self._host.ctx.sharding.served
+        if not self._host.leading:
+            return -1
+        for key in self.request.keys:
+            if served[slot := key_slot(key)]:
+                return slot
+        return served.find(1)
+
+    def _needs_token(self) -> bool:
+        request, table = self.request, self._host.ctx.commands.names.table
+        for name, _, words, source in request.commands:
+            if source is not None and self._scripts.needs_token(source[0]):
+                return True
+            if request.is_exec and name[0] == "s" and uses_patterns(table[name], words):
+                return True
+        return False
+
+    def recover(self, id: bytes, record: Record) -> Waits[None]:
+        """Complete the transaction of a record."""
+        self._counts.recoveries += 1
+        yield from self._conduct(Transaction.recovered(self._host, id, record), (), {}, False)
+
+    def _conduct(
+        self, transaction: Transaction, keys: Sequence[bytes], detours: dict[bytes, NodeId], in_order: bool
+    ) -> Waits[Outcome]:
+        """Take one transaction to its end. Raises Restart."""
+        host = self._host
+        self._running[transaction.id] = transaction
+        try:
+            try:
+                outcome = yield from self._outcome(transaction, keys, detours, in_order)
+            except Restart:
+                yield from transaction.end()
+                raise
+            yield from transaction.end()
+        except Deposed:
+            return Outcome(UNKNOWN if transaction.recorded else LATER)
+        finally:
+            if self._running.get(transaction.id) is transaction:
+                del self._running[transaction.id]
+            if not transaction.recorded or host.term == transaction.term:
+                host.start(transaction.release())
+        self._counts.transactions += 1
+        if transaction.lost:
+            self._counts.losses += 1
+            host.ctx.world.log("warning", f"A failover has lost a part of the transaction {transaction.id.hex()}")
+        return outcome
+
+    def _outcome(
+        self, transaction: Transaction, keys: Sequence[bytes], detours: dict[bytes, NodeId], in_order: bool
+    ) -> Waits[Outcome]:
+        blocks = self.request.timeout is not None and not transaction.recorded
+        try:
+            if not transaction.recorded:
+                yield from transaction.acquire(keys, detours, self.token if blocks else b"", in_order=in_order)
+                self._admit(transaction)
+            replies = yield from self._execute(transaction)
+            if blocks and replies[0] in NULLS:
+                yield from self._wait_at_owners(transaction)
+            return Outcome(DONE, replies, written=tuple(transaction.written))
+        except Failed as failure:
+            return Outcome(DONE, reply=failure.reply, written=tuple(transaction.written))
+        except WatchBroken:
+            return Outcome(DONE, reply=self._nothing)
+        except Outdated:
+            return Outcome(OUTDATED)
+        except (Restart, Deposed):
+            raise
+        except FAULTS as error:  # it would be raised again by every recovery
+            log_fault(self._host.ctx.world.log, "A transaction across shards", error)
+            return Outcome(DONE, reply=encode_error("ERR internal error"))
+
+    def _admit(self, transaction: Transaction) -> None:
+        """The gates that depend on the state of the shards. A script meets them at its writes."""
+        if self.cancelled is not None:
+            raise Failed(self.cancelled)
+        if transaction.refusal or transaction.starved:
+            table = self._host.ctx.commands.names.table
+            commands = [table[name] for name, *_ in self.request.commands]
+            text = ""
+            if transaction.starved and any(command.denies_oom for command in commands):
+                text = OutOfMemory().text
+            elif any(command.is_write for command in commands):
+                text = transaction.refusal.decode("utf-8", "surrogateescape")
+            if text:
+                prefix = "EXECABORT Transaction discarded because of: " if self.request.is_exec else ""
+                raise Failed(encode_error(prefix + text))
+
+    def _execute(self, transaction: Transaction) -> Waits[list[bytes]]:
+        """Run the commands. Those in a row that need only one round share it."""
+        request, table = transaction.request, self._host.ctx.commands.names.table
+        replies: list[bytes] = []
+        rounds: list[Round] = []
+        writes = False
+        for name, db, words, source in request.commands:
+            if name not in table:
+                raise Failed(encode_error(f"ERR the node that coordinates this transaction has no command '{name}'"))
+            call = Call(table[name], db, request.resp3, words)
+            simple = None if source is not None or request.timeout is not None else round_of(transaction, call)
+            if simple is not None:
+                rounds.append(simple)
+                writes = writes or call.writes
+                continue
+            if rounds:
+                replies += yield from _run_together(transaction, rounds, writes)
+                rounds, writes = [], False
+            if source is None:
+                replies.append((yield from plan_of(transaction, call)))
+            else:
+                replies.append((yield from self._scripts.plan(transaction, call, Source._make(source))))
+        return replies + (yield from _run_together(transaction, rounds, writes)) if rounds else replies
+
+    def _wait_at_owners(self, transaction: Transaction) -> Waits[None]:
+        """A blocking command has found nothing. Its keys are still locked, so it misses no change."""
+        host = self._host
+        name, db, words, _ = self.request.commands[0]
+        call = Call(host.ctx.commands.names.table[name], db, False, words)
+        if name == "xread":
+            pinned = yield from pin_last_ids(transaction, call)
+            self.request = self.request._replace(commands=[(name, db, pinned, None)])
+        groups: dict[NodeId | None, list[bytes]] = {}
+        for key in dict.fromkeys(call.keys[:1] if name in MOVES else call.keys):
+            groups.setdefault(host.view.owners[transaction.places[key]], []).append(key)
+        for node, keys in groups.items():
+            self._waits_at[node] = None
+            missed = any(key in transaction.reserved for key in keys)
+            host.tell(node, (WAIT, self.token, db, keys, name in POPS or name in MOVES, missed), self._waiting)
+
+    def _waiting(self, answer: Answer) -> None:
+        if answer[0] != DONE:
+            self._host.start(self._wake_soon())
+
+    def _wake_soon(self) -> Waits[None]:
+        yield from self._host.sleep(RETRY_MS)
+        self.wake()
+
+
+def _run_together(transaction: Transaction, rounds: list[Round], writes: bool) -> Waits[list[bytes]]:
+    steps: list[tuple[int, Step]] = [step for each in rounds for step in each.steps]
+    answers = yield from transaction.run(steps, writes=writes)
+    replies, at = [], 0
+    for steps_of_one, join in rounds:
+        replies.append(join(answers[at : (at := at + len(steps_of_one))]))
+    return replies

@@ -1,0 +1,449 @@
+"""One node's part in transactions across shards. Its events are requests, messages, the ends of rounds, and time.
+
+Each event runs tasks until all of them wait. Their effects on keys and on the ledger are then propagated as one MULTI.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+import msgpack
+
+from ....errors import ReplyError
+from ....keyspace.slots import key_slot
+from ....resp.replies import Encoded
+from ....state.call import restore_call, save_call
+from ....state.ports import Peers
+from ....state.sharding.ledger import replicated, unpack
+from ....values.corruption import Malformed
+from . import messages
+from .coordinator import DOWN, Transaction
+from .host import CHANNEL, RETRY_MS, Host, Task, Waits
+from .jobs import Counts, Job, Outcome
+from .messages import DONE, FINISHED, GRANTED, LATER, QUEUED, REFUSED, UNKNOWN, WOKEN, Answer, Message, Request
+from .participant import Participant
+from .relay import Relay
+from .scans import Scans
+from .scripts import Scripts
+from .steps import Steps
+from .waiters import Waiters
+
+if TYPE_CHECKING:
+    from ....cluster.nodes import NodeId
+    from ....state.context import Context
+    from ....state.session import Session
+
+#: Milliseconds between two looks at old locks and records.
+SWEEP_MS: Final = 100
+_NOTICE: Final = b">2\r\n$3\r\ntxn\r\n"
+_DONE: Final = (DONE,)
+
+
+@dataclass(slots=True, eq=False)
+class _Client:
+    """The request of one of this node's clients."""
+
+    request: Request
+    task: Task | None = None
+    job: Job | None = None  #: while this node coordinates it
+    node: NodeId | None = None  #: while that node does
+    token: bytes = b""
+    outcome: Outcome | None = None  #: from that node
+    cancelled: bool | None = None  #: whether with an error
+
+
+class Machine:
+    """Implements ``shardkv.state.ports.TransactionsPort``."""
+
+    def __init__(self, ctx: Context, peers: Peers) -> None:
+        self._ctx = ctx
+        self.host = host = Host(ctx, peers, self._serve, self._hear)
+        steps = Steps(ctx)
+        self._participant = participant = Participant(host, steps)
+        self._waiters = Waiters(host)
+        self._scripts = Scripts(host, steps)
+        self.relay = Relay(host)
+        self.scans = Scans(host)
+        self._counts = Counts()
+        self._running: dict[bytes, Transaction] = {}
+        self._jobs: dict[bytes, tuple[Job, Session | None]] = {}  #: by token, each with the node that submitted it
+        self._clients: dict[Session, _Client] = {}
+        self._submitted: dict[bytes, _Client] = {}
+        self._closed: list[Session] = []  #: connections of other nodes
+        self._role: tuple[bool, int] = (True, 0)
+        self._layout: object = None
+        self._view: object = None
+        self._sweep_at = 0
+        self._woke_clients = False
+        self._inside = False
+        self._handlers: dict[int, Callable[..., Answer]] = {
+            messages.LOCK: participant.lock,
+            messages.RUN: participant.run,
+            messages.RELEASE: participant.release,
+            messages.KNOWN: self._known,
+            messages.WOUND: self._wound,
+            messages.WAIT: self._waiters.wait,
+            messages.UNWAIT: self._waiters.unwait,
+            messages.SUBMIT: self._submit,
+            messages.CANCEL: self._cancel,
+            messages.KILL: self._kill,
+            messages.MARK: self._mark,
+            messages.LISTEN: self.relay.listen,
+            messages.TRACK: self.relay.track,
+            messages.SCANS: self.scans.describe,
+        }
+
+    # ---- events
+
+    def work(self, event: Callable[[], Any] | None = None) -> Any:
+        """Handle an event, run the tasks that can go on, and propagate what they have done. Returns the event's result.
+        It must not be called inside a command, other than by ``receive``."""
+        ctx, host = self._ctx, self.host
+        if self._inside or ctx.scripts.running is not None:  # a busy script is serving other clients
+            host.peers.end_round_soon()
+            return None if event is None else event()
+        saved, client, locks, waiting = save_call(ctx), ctx.client, host.locks, ctx.observers.waiting
+        self._inside = True
+        try:
+            host.look()
+            if host.view is not self._view or self._role != (ctx.readiness.following, host.ledger.generation):
+                self._notice_changes()
+            while self._closed:
+                self._waiters.dismiss(self._closed.pop())
+            result = None if event is None else event()
+            while True:
+                host.run()
+                self._propagate()
+                if waiting.ready or (locks.changed and waiting.deferred):
+                    ctx.client = None
+                    waiting.serve_deferred()
+                if locks.changed and locks.advance(ctx.time.now):
+                    self._woke_clients = True
+                    host.peers.end_round_soon()
+                if not (host.ready or host.ledger.entries):
+                    return result
+        finally:
+            self._inside = False
+            locks.publish()
+            restore_call(ctx, saved)
+            ctx.client = client
+
+    def start(self, steps: Waits[None]) -> None:
+        """Run a task."""
+        self.host.start(steps)
+        self.work()
+
+    def _propagate(self) -> None:
+        propagation, ledger = self._ctx.replication.propagation, self.host.ledger
+        entries = ledger.take_entries()
+        if entries and propagation.sinks:
+            index = propagation.pending[-1][0] if propagation.pending else 0
+            propagation.add(self._ctx.keys.databases.open(index), replicated(msgpack.packb(entries)))
+        if propagation.pending:
+            propagation.leave()
+            self.host.peers.end_round_soon()
+
+    def _notice_changes(self) -> None:
+        """Compare the node's role and the owners of slots with those of the last event."""
+        host, view = self.host, self.host.view
+        role = (self._ctx.readiness.following, host.ledger.generation)
+        layout = (view.state, [(node.id, node.slots) for node in view.nodes.values() if node.slots])
+        if role != self._role:
+            host.term += 1
+            self._participant.abandon()
+            for transaction in self._running.values():
+                host.wake(transaction.task)
+            self._running.clear()
+        if role != self._role or layout != self._layout:
+            self._waiters.dismiss()
+            self._try_again()
+            self.relay.start_over()
+        self._view, self._role, self._layout = view, role, layout
+
+    def _try_again(self) -> None:
+        """What other nodes were to send notices for may be forgotten there."""
+        self.host.layout += 1
+        for job, _ in self._jobs.values():
+            job.wake()
+
+    def view_changed(self) -> None:
+        """The node's role or its view of the cluster may have changed."""
+        if self._jobs or self._waiters or self.host.ledger or self.host.locks.queue or self.relay.active:
+            self._sweep_at = 0
+            self.host.peers.end_round_soon()
+
+    @property
+    def deadline(self) -> int | None:
+        """When ``tick`` is next needed, in Unix milliseconds."""
+        host = self.host
+        if host.ready:
+            return 0
+        busy = self._jobs or self._waiters or host.locks.queue or self.relay.active
+        sweeps = busy or ((host.ledger or not self._participant.idle) and not self._ctx.readiness.following)
+        if host.timers:
+            return min(host.timers[0][0], self._sweep_at) if sweeps else host.timers[0][0]
+        return self._sweep_at if sweeps else None
+
+    def tick(self, now: int) -> None:
+        """Handle the timers that are due."""
+        deadline = self.deadline
+        if deadline is not None and (now >= deadline or self._sweep_at > now + SWEEP_MS):
+            self.work(partial(self._tick, now))
+
+    def _tick(self, now: int) -> None:
+        host = self.host
+        host.ring(now)
+        if not now < self._sweep_at <= now + SWEEP_MS:
+            self._sweep_at = now + SWEEP_MS
+            if host.writable:
+                self._recover()
+            self._participant.sweep(now)
+            self._waiters.sweep(now)
+            self.relay.sweep()
+
+    def receive(self, session: Session, packed: Sequence[bytes]) -> Encoded:
+        """See ``TransactionsPort``."""
+        try:
+            answers = self.work(lambda: [self._serve(session, unpack(each)) for each in packed])
+        except (Malformed, TypeError, ValueError, LookupError, AttributeError) as error:
+            raise ReplyError(f"ERR invalid message about a transaction: {error!r:.100}") from None
+        data = msgpack.packb(answers)
+        return Encoded(b"$%d\r\n%b\r\n" % (len(data), data))
+
+    def leave(self, session: Session) -> None:
+        """See ``TransactionsPort``."""
+        self.cancel(session, error=False)
+        if session.knows_cluster and (self._jobs or self._waiters):
+            for job, channel in self._jobs.values():
+                if channel is session:
+                    job.cancel(error=False)
+            self._closed.append(session)
+            self.host.peers.end_round_soon()
+
+    def send(self) -> None:
+        """Hand this round's messages to ``Peers``."""
+        self.host.send(self.work)
+
+    def after_round(self) -> bool:
+        """The AOF is written, and the replies and the stream are sent. Returns whether another round has to end."""
+        host = self.host
+        if self._ctx.scripts.running is not None:
+            return False
+        if host.awaits_log:
+            host.look()
+            host.check_log()
+        if self._woke_clients:
+            self._woke_clients = False
+            host.locks.passed()
+        elif not (host.ready or self._closed or (host.locks.changed and host.locks.queue)):
+            return False
+        self.work()
+        return True
+
+    def pushed(self, node: NodeId, data: bytes) -> None:
+        """A push has arrived on a connection to another node."""
+        if data.startswith(_NOTICE):
+            self.work(partial(self._hear, unpack(data[data.index(b"\n", len(_NOTICE)) + 1 : -2])))
+        else:
+            self.relay.pushed(node, data)
+
+    def lost(self, node: NodeId, on: str) -> None:
+        """A connection to another node has closed. Its unanswered messages have been returned."""
+        if on == CHANNEL:
+            self._try_again()
+            for client in self._submitted.values():
+                if client.node == node and client.outcome is None and client.task is not None:
+                    client.outcome = Outcome(UNKNOWN)
+                    self.host.wake(client.task)
+        else:
+            self.host.look()
+            self.relay.lost(node, on)
+        self.host.peers.end_round_soon()
+
+    # ---- requests of clients
+
+    def begin(self, session: Session, request: Request, done: Callable[[Outcome], None]) -> None:
+        """Run a client's request. ``done`` gets an outcome other than LATER, perhaps at once."""
+        client = self._clients[session] = _Client(request)
+        client.task = self.host.start(self._route(session, client, done))
+        self.work()
+
+    def cancel(self, session: Session, *, error: bool) -> bool:
+        """End a client's request unless it has begun to write. Returns whether it is a blocking command."""
+        client = self._clients.get(session)
+        if client is None or not (session.closed or client.request.timeout is not None):
+            return False
+        client.cancelled = error
+        if client.job is not None:
+            client.job.cancel(error=error)
+        elif client.node is not None:
+            self.host.tell(client.node, (messages.CANCEL, client.token, error))
+        self.host.peers.end_round_soon()
+        return True
+
+    def _route(self, session: Session, client: _Client, done: Callable[[Outcome], None]) -> Waits[None]:
+        host, request = self.host, client.request
+        began = since = self._ctx.time.now
+        outcome = Outcome(UNKNOWN)
+        try:
+            while True:
+                node, tried = self._coordinator(request), self._ctx.time.now
+                if node == host.view.myself or client.cancelled is not None:
+                    client.job = job = self._job(request)
+                    if client.cancelled is not None:
+                        job.cancel(error=client.cancelled)
+                    outcome = yield from self._run(job, job.token, None)
+                else:
+                    outcome = yield from self._delegate(client, node, request)
+                client.job = client.node = None
+                if outcome.kind != LATER and (outcome.kind != UNKNOWN or request.writes):
+                    return
+                now = self._ctx.time.now
+                since = now if request.timeout is not None and now - tried > host.patience // 2 else since
+                if now - since > host.patience:
+                    outcome = Outcome(DONE, reply=DOWN)
+                    return
+                yield from host.sleep(RETRY_MS)
+                if client.request.timeout:
+                    request = request._replace(timeout=max(1, began + client.request.timeout - self._ctx.time.now))
+                    if request.timeout == 1:
+                        client.cancelled = False
+        finally:
+            del self._clients[session]
+            done(outcome)
+
+    def _coordinator(self, request: Request) -> NodeId | None:
+        """This node if it owns one of the keys; otherwise the owner of the first."""
+        view, served = self.host.view, self._ctx.sharding.served
+        for key in request.keys:
+            if served[key_slot(key)]:
+                return view.myself
+        if request.keys and not (request.whole and view.me.slots):
+            return view.owners[key_slot(request.keys[0])]
+        return view.my_shard_primary.id if view.my_shard_primary.slots else view.owners[0]
+
+    def _job(self, request: Request) -> Job:
+        return Job(self.host, self._scripts, self._running, self._counts, request)
+
+    def _run(self, job: Job, token: bytes, channel: Session | None) -> Waits[Outcome]:
+        self._jobs[token] = (job, channel)
+        try:
+            return (yield from job.run())
+        finally:
+            del self._jobs[token]
+
+    def _delegate(self, client: _Client, node: NodeId | None, request: Request) -> Waits[Outcome]:
+        """Have another node coordinate a request."""
+        client.node, client.token, client.outcome = node, self.host.token(), None
+        self._submitted[client.token] = client
+        try:
+            (answer,) = yield from self.host.ask([(node, (messages.SUBMIT, client.token, request))])
+            if answer[0] != QUEUED:
+                return Outcome(DONE, reply=answer[1]) if answer[0] == REFUSED else Outcome(answer[0])
+            while client.outcome is None:
+                yield
+            return client.outcome
+        finally:
+            del self._submitted[client.token]
+
+    # ---- messages
+
+    def _serve(self, session: Session | None, message: Message) -> Answer:
+        return self._handlers[message[0]](session, *message[1:])
+
+    def _hear(self, notice: Message) -> None:
+        kind, token = notice[:2]
+        if kind == GRANTED and token in self._running:
+            self._running[token].granted(*notice[2:])
+        elif kind == WOKEN and token in self._jobs:
+            self._jobs[token][0].wake()
+        elif kind == FINISHED and (client := self._submitted.get(token)) is not None and client.task is not None:
+            client.outcome = Outcome._make(notice[2])
+            self.host.wake(client.task)
+
+    def _submit(self, session: Session | None, token: bytes, fields: Sequence[Any]) -> Answer:
+        """Coordinate the request of another node's client. Its outcome is a notice."""
+        job = self._job(Request._make(fields))
+        job.token = token
+
+        def run() -> Waits[None]:
+            outcome = Outcome(UNKNOWN)
+            try:
+                outcome = yield from self._run(job, token, session)
+            finally:
+                self.host.notify(session, (FINISHED, token, outcome))
+
+        self._jobs[token] = (job, session)
+        self.host.start(run())
+        return (QUEUED,)
+
+    def _cancel(self, session: Session | None, token: bytes, error: bool) -> Answer:
+        """The client of a submitted request has left, or was unblocked."""
+        if token in self._jobs:
+            self._jobs[token][0].cancel(error=error)
+        return _DONE
+
+    def _known(self, session: Session | None, id: bytes, home: int) -> Answer:
+        """Whether a transaction of this home may still need its locks."""
+        host = self.host
+        if not host.leading or host.view.owners[home] != host.view.myself:
+            return (LATER,)
+        return DONE, id in self._running or id in host.ledger.records
+
+    def _wound(self, session: Session | None, id: bytes, waiting: Sequence[bytes]) -> Answer:
+        """See ``Transaction.wound``."""
+        if id in self._running:
+            self._running[id].wound(waiting)
+        return _DONE
+
+    def _kill(self, session: Session | None) -> Answer:
+        """Stop the scripts that have run for longer than ``busy-reply-threshold``. Answers whether there were any."""
+        before = self._ctx.time.now - self._ctx.config.busy_reply_threshold
+        slow = [
+            each for each in self._running.values() if each.script_since is not None and each.script_since <= before
+        ]
+        for transaction in slow:
+            transaction.killed = True
+        return DONE, bool(slow)
+
+    def _mark(self, session: Session | None) -> Answer:
+        """Make the next WAIT on this connection cover all writes so far."""
+        if session is not None:
+            session.written = self._ctx.replication.history.offset
+        return _DONE
+
+    # ---- records without a coordinator
+
+    def _recover(self) -> None:
+        host = self.host
+        for id, record in list(host.ledger.records.items()):
+            if id in self._running:
+                continue
+            if host.view.owners[record[1][1]] not in (host.view.myself, None):  # the data are older than the slot map
+                host.ledger.end(id)
+                self._counts.losses += 1
+            else:
+                host.start(self._job(Request._make(record[1][0])).recover(id, record))
+                host.run()
+
+    # ---- INFO
+
+    def statistics(self) -> Iterator[tuple[str, int]]:
+        """See ``TransactionsPort``."""
+        counts, locks, now = self._counts, self.host.locks, self._ctx.time.now
+        yield "cross_shard_transactions", counts.transactions
+        yield "cross_shard_conflicts", counts.conflicts
+        yield "cross_shard_recoveries", counts.recoveries
+        yield "cross_shard_losses", counts.losses
+        yield "cross_shard_messages", self.host.messages
+        yield "cross_shard_locked_keys", len(locks.keys)
+        yield "cross_shard_oldest_lock_ms", max((now - hold.since for hold in locks.holds.values()), default=0)
+        oldest = min((each for each in self._running.values() if each.recorded), key=_time_of, default=None)
+        yield "cross_shard_awaited_slot", -1 if oldest is None else oldest.waits_for
+
+
+def _time_of(transaction: Transaction) -> int:
+    return transaction.now

@@ -1,0 +1,373 @@
+"""How one command becomes steps.
+
+A command whose keys share a shard is one step. Any other runs beside copies of its foreign keys, which needs no code
+per command. The plans of their own are for commands for which copying would turn a small cost into a large one.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from functools import cache, partial
+from operator import itemgetter
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+
+from ....cluster.proxy.division import first_error, in_place, join_array, join_counts, join_oks
+from ....commands.keys.sort import pattern_keys
+from ....declaration.flags import Flags, KeyUse
+from ....errors import ReplyError, WrongType
+from ....keyspace.database import Database
+from ....resp.encoder import NULL2, NULL3, NULL_ARRAY2, encode, encode_error
+from ....resp.reply_cutter import elements, text_of
+from ....state.session import Session
+from ....state.sharding.ledger import unpack
+from ....state.sharding.routing import WHOLE_KEYSPACE, uses_patterns
+from .coordinator import Transaction
+from .host import Waits
+from .messages import BYTES_MAX, EXPORT, INSTALL, MERGE, Step, Words
+from .steps import TOO_LARGE, Copy
+
+if TYPE_CHECKING:
+    from ....declaration.spec import Command
+
+Plan: TypeAlias = Waits[bytes]
+
+NULLS: Final = (NULL2, NULL3, NULL_ARRAY2)
+#: Commands that take from the first of their keys that has anything: the position of their count of keys, if any.
+POPS: Final = {"blpop": 0, "brpop": 0, "bzpopmin": 0, "bzpopmax": 0, "lmpop": 1, "zmpop": 1, "blmpop": 2, "bzmpop": 2}
+#: Commands that move elements from their first key to their second.
+MOVES: Final = frozenset({"lmove", "blmove", "rpoplpush", "brpoplpush", "lmovem", "blmovem"})
+#: Commands that do the same for each key: the words per key, and the words after the last.
+_EACH: Final = {
+    **dict.fromkeys(("del", "exists", "touch", "unlink", "mget"), (1, 0)),
+    "mset": (2, 0),
+    "json.mget": (1, 1),
+    "ts.madd": (3, 0),
+}
+_ERROR: Final = ord("-")
+_WRONG_TYPE: Final = encode_error(WrongType().text)
+_STREAM_ID: Final = re.compile(rb">|\d{1,18}(-\d{1,18})?")
+#: The words that each option of XREAD and XREADGROUP takes, for those that apply to each stream by itself.
+_STREAM_OPTIONS: Final = {b"GROUP": 3, b"COUNT": 2, b"BLOCK": 2, b"NOACK": 1}
+#: In a transaction, the bits of a SCAN cursor from here on count the shards.
+_SHARD_SHIFT: Final = 46
+
+
+class Call(NamedTuple):
+    """A command with its database, and the protocol of its reply."""
+
+    command: Command
+    db: int
+    resp3: bool
+    words: Words
+
+    @property
+    def keys(self) -> Words:
+        return [self.words[at] for at in self.command.key_positions(self.words)]
+
+    @property
+    def writes(self) -> bool:
+        """Whether it has effects, and so must not run twice."""
+        return has_effects(self.command)
+
+    def step(self, words: Words | None = None) -> Step:
+        return self.command.name, self.db, self.resp3, words or self.words, None
+
+    def other(self, name: str, *arguments: bytes) -> Step:
+        """Another command in the same database, with a reply in RESP2."""
+        return name, self.db, False, [name.upper().encode(), *arguments], None
+
+
+class Round(NamedTuple):
+    """Steps that do not depend on each other's replies, and the function that merges those."""
+
+    steps: Sequence[tuple[int, Step]]
+    join: Callable[[Sequence[bytes]], bytes]
+
+
+@cache
+def has_effects(command: Command) -> bool:
+    """Whether a command may change keys or publish."""
+    return command.is_write or (not command.flags & Flags.READONLY and Flags.MAY_REPLICATE in command.flags)
+
+
+def round_of(transaction: Transaction, call: Call) -> Round | None:
+    """The steps of a command that needs only one round, or None. Its keys must be locked."""
+    name, places = call.command.name, transaction.places
+    keys = call.keys
+    if not keys:
+        return None if name in WHOLE_KEYSPACE else Round([(transaction.home, call.step())], _first)
+    if uses_patterns(call.command, call.words):
+        return None
+    anchor = places[keys[0]]
+    if len(keys) == 1 or all(places[key] == anchor for key in keys):
+        return Round([(anchor, call.step())], _first)
+    return _split(transaction, call, keys) if name in _EACH else None
+
+
+_first: Final = itemgetter(0)
+
+
+def plan_of(transaction: Transaction, call: Call) -> Plan:
+    """Run any command but a script, and return its reply."""
+    name = call.command.name
+    if name in POPS:
+        return _pop_first(transaction, call)
+    if name in MOVES and call.words[1] in transaction.reserved:
+        return _at_once(_on_no_keys(transaction, call))
+    simple = round_of(transaction, call)
+    if simple is not None:
+        return _run_round(transaction, call, simple)
+    return _PLANS.get(name, _on_copies)(transaction, call)
+
+
+def _at_once(reply: bytes) -> Plan:
+    yield from ()
+    return reply
+
+
+def _run_round(transaction: Transaction, call: Call, simple: Round) -> Plan:
+    return simple.join((yield from transaction.run(simple.steps, writes=call.writes)))
+
+
+def _on_no_keys(transaction: Transaction, call: Call) -> bytes:
+    """The reply of a command none of whose keys exists: null, or its syntax error."""
+    ctx = transaction.host.ctx
+    ctx.db = Database(call.db, ctx.sharding.served, sparse=True)
+    ctx.session = Session(id=0, db=ctx.db, created=0, resp3=call.resp3)
+    ctx.command, ctx.words, ctx.inside = call.command, call.words, 1
+    try:
+        return encode(call.command.run(ctx, call.words), call.resp3)
+    except ReplyError as error:
+        return encode_error(error.text)
+
+
+# ---- beside copies
+
+
+def _on_copies(transaction: Transaction, call: Call, more: Sequence[bytes] = ()) -> Plan:
+    """Run a command where the key that it writes lives. ``more``: keys that it reads without naming them."""
+    places, keys = transaction.places, call.keys
+    target = places[_written_key(call)]
+    foreign: dict[int, Words] = {}
+    for key in dict.fromkeys((*keys, *more)):
+        if places[key] != target:
+            foreign.setdefault(places[key], []).append(key)
+    exports = [(anchor, (EXPORT, call.db, False, names, None)) for anchor, names in foreign.items()]
+    exported = yield from transaction.run(exports, writes=False)
+    if error := first_error(exported):
+        return error
+    if sum(map(len, exported)) > BYTES_MAX:
+        return encode_error(TOO_LARGE)
+    copies = [copy for packed in exported for copy in unpack(packed)]
+    merge: Step = (MERGE, call.db, call.resp3, call.words, (call.command.name, copies))
+    (merged,) = yield from transaction.run([(target, merge)], writes=call.writes)
+    if merged[0] == _ERROR:
+        return merged
+    reply: bytes
+    reply, changed = unpack(merged)
+    returning: dict[int, list[Copy]] = {}
+    for copy in changed if call.writes else ():
+        returning.setdefault(places[copy[1]], []).append(copy)
+    installs: list[tuple[int, Step]] = [(at, (INSTALL, call.db, False, [], each)) for at, each in returning.items()]
+    return first_error((yield from transaction.run(installs, writes=bool(installs)))) or reply
+
+
+def _written_key(call: Call) -> bytes:
+    """The key that a command overwrites, else one that it changes, else its first."""
+    if call.command.name == "sort":
+        return call.keys[-1]
+    uses = call.command.keys_with_use(call.words)
+    for wanted in (KeyUse.OW, KeyUse.INSERT, KeyUse.RW):
+        for position, use in uses:
+            if use & wanted:
+                return call.words[position]
+    return call.keys[0]
+
+
+def _sort(transaction: Transaction, call: Call) -> Plan:
+    if not uses_patterns(call.command, call.words):
+        return (yield from _on_copies(transaction, call))
+    key = call.words[1]
+    listing = [(transaction.places[key], call.other("sort_ro", key, b"ALPHA"))]
+    (found,) = yield from transaction.run(listing, writes=False)
+    members = [] if found[0] == _ERROR else [text_of(member) or b"" for member in elements(found)]
+    more = pattern_keys(call.words, members)
+    yield from transaction.demand(more)
+    return (yield from _on_copies(transaction, call, more))
+
+
+# ---- the same for each key
+
+
+def _split(transaction: Transaction, call: Call, keys: Words) -> Round:
+    name, words = call.command.name, call.words
+    width, tail = _EACH[name]
+    end = len(words) - tail
+    if (end - 1) % width:
+        return Round([], lambda replies: encode_error(call.command.arity_error().text))
+    positions: dict[int, list[int]] = {}
+    for number, key in enumerate(keys):
+        positions.setdefault(transaction.places[key], []).append(number)
+    steps = []
+    for anchor, numbers in positions.items():
+        own = [word for number in numbers for word in words[1 + width * number : 1 + width * (number + 1)]]
+        steps.append((anchor, call.step([words[0], *own, *words[end:]])))
+    if name == "mset":
+        return Round(steps, join_oks)
+    return Round(steps, join_counts if call.command.group == "generic" else partial(in_place, [*positions.values()]))
+
+
+# ---- lists, sets and sorted sets
+
+
+def _pop_first(transaction: Transaction, call: Call) -> Plan:
+    words, counted = call.words, POPS[call.command.name]
+    positions = call.command.key_positions(words)
+    for key in dict.fromkeys(call.keys):
+        if key not in transaction.absent and key not in transaction.reserved:
+            before = [*words[:counted], b"1"] if counted else words[:1]
+            step = call.step([*before, key, *words[positions[-1] + 1 :]])
+            (reply,) = yield from transaction.run([(transaction.places[key], step)], writes=True)
+            if reply not in NULLS:
+                return reply
+    return _on_no_keys(transaction, call)
+
+
+def _move_element(transaction: Transaction, call: Call) -> Plan:
+    """LMOVE and its variants."""
+    nothing = _on_no_keys(transaction, call)
+    source, target = call.words[1:3]
+    if nothing[0] == _ERROR or source in transaction.absent:
+        return nothing
+    ends = [word.upper() for word in call.words[3:5]] if "lmove" in call.command.name else [b"RIGHT", b"LEFT"]
+    left, to_left = (end == b"LEFT" for end in ends)
+    here, there = transaction.places[source], transaction.places[target]
+    probes = [(here, call.other("lindex", source, b"0" if left else b"-1")), (there, call.other("type", target))]
+    found, kind = yield from transaction.run(probes, writes=False)
+    if found[0] == _ERROR or (element := text_of(found)) is None:
+        return found if found[0] == _ERROR else nothing
+    if kind not in (b"+list\r\n", b"+none\r\n"):
+        return _WRONG_TYPE
+    push = call.other("lpush" if to_left else "rpush", target, element)
+    pop = call.other("lpop" if left else "rpop", source)
+    return first_error((yield from transaction.run([(there, push), (here, pop)], writes=True))) or found
+
+
+def _move_member(transaction: Transaction, call: Call) -> Plan:
+    """SMOVE."""
+    _, source, target, member = call.words
+    here, there = transaction.places[source], transaction.places[target]
+    probes = [(here, call.other("type", source)), (here, call.other("sismember", source, member))]
+    own, found, kind = yield from transaction.run([*probes, (there, call.other("type", target))], writes=False)
+    if own != b"+none\r\n" and not {own, kind} <= {b"+set\r\n", b"+none\r\n"}:
+        return _WRONG_TYPE
+    if found == b":1\r\n":
+        moves = [(here, call.other("srem", source, member)), (there, call.other("sadd", target, member))]
+        return first_error((yield from transaction.run(moves, writes=True))) or found
+    return found
+
+
+# ---- streams
+
+
+def _read_streams(transaction: Transaction, call: Call) -> Plan:
+    """XREAD and XREADGROUP, stream by stream. Where one stream could fail or limit another, copies decide."""
+    words, keys, places = call.words, call.keys, transaction.places
+    start = len(words) - 2 * len(keys)
+    ids, at, group = words[start + len(keys) :], 1, b""
+    while at < start - 1 and (width := _STREAM_OPTIONS.get(words[at].upper())):
+        group = words[at + 1] if width == 3 else group
+        at += width
+    by_itself = at == start - 1 and words[at].upper() == b"STREAMS"
+    if by_itself and call.writes:
+        probes = [(places[key], call.other("xpending", key, group, b"-", b"+", b"0")) for key in keys]
+        failed = first_error((yield from transaction.run(probes, writes=False)))
+        by_itself = not failed and all(map(_STREAM_ID.fullmatch, ids))
+    if not by_itself:
+        return (yield from _on_copies(transaction, call))
+    reads = [(places[key], call.step([*words[:start], key, id])) for key, id in zip(keys, ids, strict=True)]
+    replies = yield from transaction.run(reads, writes=call.writes)
+    found = [reply[reply.index(b"\n") + 1 :] for reply in replies if reply not in NULLS]
+    head = b"%%%d\r\n" if call.resp3 else b"*%d\r\n"
+    return first_error(replies) or (head % len(found) + b"".join(found) if found else replies[0])
+
+
+def pin_last_ids(transaction: Transaction, call: Call) -> Waits[Words]:
+    """A blocking XREAD with the ID that each ``$`` stands for now, for its later attempts."""
+    words, keys = call.words.copy(), call.keys
+    first = len(words) - len(keys)
+    latest = [at for at in range(len(keys)) if words[first + at] in (b"$", b"+")]
+    probes = [
+        (transaction.places[keys[at]], call.other("xrevrange", keys[at], b"+", b"-", b"COUNT", b"1")) for at in latest
+    ]
+    for at, reply in zip(latest, (yield from transaction.run(probes, writes=False)), strict=True):
+        entries = [] if reply[0] == _ERROR else elements(reply)
+        words[first + at] = (text_of(elements(entries[0])[0]) or b"") if entries else b"0-0"
+    return words
+
+
+# ---- the whole keyspace
+
+
+def _everywhere(transaction: Transaction, call: Call, step: Step | None = None) -> Waits[list[bytes]]:
+    yield from transaction.demand((), whole=True)
+    steps = [(anchor, step or call.step()) for anchor in transaction.shards]
+    return (yield from transaction.run(steps, writes=call.writes))
+
+
+def _change_all(transaction: Transaction, call: Call) -> Plan:
+    return join_oks((yield from _everywhere(transaction, call)))
+
+
+def _count_all(transaction: Transaction, call: Call) -> Plan:
+    return join_counts((yield from _everywhere(transaction, call)))
+
+
+def _list_all(transaction: Transaction, call: Call) -> Plan:
+    replies = yield from _everywhere(transaction, call)
+    return first_error(replies) or join_array([key for reply in replies for key in elements(reply)])
+
+
+def _random_key(transaction: Transaction, call: Call) -> Plan:
+    sizes = [int(reply[1:]) for reply in (yield from _everywhere(transaction, call, call.other("dbsize")))]
+    keys = yield from _everywhere(transaction, call)
+    found = [(key, size) for key, size in zip(keys, sizes, strict=True) if key not in NULLS]
+    draw = int.from_bytes(transaction.id) * 2654435761 % 2**32 * sum(size for _, size in found) >> 32
+    for key, size in found:
+        if (draw := draw - size) < 0:
+            return key
+    return keys[0]
+
+
+def _scan(transaction: Transaction, call: Call) -> Plan:
+    yield from transaction.demand((), whole=True)
+    words, shards = call.words, transaction.shards
+    shard, cursor = 0, words[1]
+    if cursor.isdigit() and len(cursor) <= 20:
+        shard, cursor = min(int(cursor) >> _SHARD_SHIFT, len(shards) - 1), b"%d" % (int(cursor) % (1 << _SHARD_SHIFT))
+    found: list[bytes] = []
+    for number in range(shard, len(shards)):
+        step = call.step([words[0], cursor, *words[2:]])
+        (reply,) = yield from transaction.run([(shards[number], step)], writes=False)
+        if reply[0] == _ERROR:
+            return reply
+        following, keys = elements(reply)
+        found += elements(keys)
+        if (cursor := text_of(following) or b"0") != b"0":
+            cursor = b"%d" % (number << _SHARD_SHIFT | int(cursor))
+            break
+    return join_array([encode(cursor, False), join_array(found)])
+
+
+_PLANS: Final[dict[str, Callable[[Transaction, Call], Plan]]] = {
+    **dict.fromkeys(("lmove", "blmove", "rpoplpush", "brpoplpush"), _move_element),
+    **dict.fromkeys(("xread", "xreadgroup"), _read_streams),
+    **dict.fromkeys(("sort", "sort_ro"), _sort),
+    **dict.fromkeys(("flushall", "flushdb", "swapdb"), _change_all),
+    "smove": _move_member,
+    "dbsize": _count_all,
+    "keys": _list_all,
+    "randomkey": _random_key,
+    "scan": _scan,
+}

@@ -1,0 +1,232 @@
+"""Keyspace events and invalidations from all shards, for the clients of one node.
+
+The node is an ordinary subscriber and tracking client of the other primaries, on behalf of its own clients, and passes
+on what it hears. Nothing is sent for which nobody listens. If it may have missed an invalidation, after a failover or
+a migration, its clients drop their caches.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+from hiredis import Reader
+
+from ....keyspace.slots import key_slot
+from ....pubsub.channels import Way
+from ....pubsub.tracking import Tracking
+from ....resp.encoder import encode
+from ....resp.replies import Push
+from .host import Host, Waits
+from .messages import DONE, LISTEN, TRACK, Answer, Message, Words
+
+if TYPE_CHECKING:
+    from ....cluster.nodes import NodeId
+    from ....state.session import Session
+
+#: A connection cannot track both keys and prefixes, so there are two.
+_EVENTS: Final = "events"
+_BROADCAST: Final = "broadcast"
+#: The kinds of interest: a channel, a pattern, a prefix of tracked keys, and that single keys are tracked.
+_CHANNEL, _PATTERN, _PREFIX, _KEYS = range(4)
+Interest: TypeAlias = tuple[int, bytes]
+_EVENT_CHANNELS: Final = (b"__key", b"__subkey")
+#: Stands for a pattern that also matches other channels, whose messages reach every node anyway.
+_ALL_EVENTS: Final = b"__*key*@*"
+_WILDCARD: Final = re.compile(rb"[*?[\\]")
+#: Milliseconds between two checks for interests that have ended.
+_REVIEW_MS: Final = 1000
+
+
+def _pattern_for(pattern: bytes) -> bytes | None:
+    """What to subscribe to at other nodes for a client's pattern; None if it matches no event."""
+    literal = _WILDCARD.split(pattern, maxsplit=1)[0]
+    if literal.startswith(_EVENT_CHANNELS):
+        return pattern
+    return _ALL_EVENTS if literal != pattern and any(name.startswith(literal) for name in _EVENT_CHANNELS) else None
+
+
+def interests_of(name: str, words: Words) -> set[Interest]:
+    """What SUBSCRIBE, PSUBSCRIBE or CLIENT TRACKING needs from other nodes."""
+    if name == "subscribe":
+        return {(_CHANNEL, channel) for channel in words[1:] if channel.startswith(_EVENT_CHANNELS)}
+    if name == "psubscribe":
+        return {(_PATTERN, pattern) for pattern in map(_pattern_for, words[1:]) if pattern is not None}
+    options = [word.upper() for word in words]
+    if options[2] != b"ON" or b"BCAST" not in options:
+        return set()
+    prefixes = [words[at + 1] for at in range(3, len(words) - 1) if options[at] == b"PREFIX"]
+    return {(_PREFIX, prefix) for prefix in prefixes or (b"",)}
+
+
+class Relay:
+    """Both sides: what this node asks of others, and what they ask of it."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self._ctx = host.ctx
+        self._messages = host.ctx.observers.messages
+        self.covered: set[Interest] = set()  #: the other nodes have been told of these
+        self._wanted: set[Interest] = set()
+        self._told: dict[tuple[NodeId, str], list[Interest]] = {}
+        self._extending = 0  #: requests that wait in ``extend``
+        self._review_at = 0
+
+    @property
+    def active(self) -> bool:
+        """Whether this node listens to others."""
+        return bool(self._wanted or self._told)
+
+    # ---- for other nodes
+
+    def listen(self, session: Session | None, interests: Sequence[Interest]) -> Answer:
+        """Replace what a connection listens to."""
+        assert session is not None
+        messages, channels = self._messages, self._messages.channels
+        for kind, way, own in ((_CHANNEL, Way.EXACT, session.channels), (_PATTERN, Way.PATTERN, session.patterns)):
+            names = dict.fromkeys(name for each, name in interests if each == kind)
+            for name in [name for name in own if name not in names]:
+                channels.unsubscribe(session, name, way)
+            for name in names:
+                channels.subscribe(session, name, way)
+        prefixes: list[bytes] = []
+        for prefix in sorted(name for kind, name in interests if kind == _PREFIX):
+            if not prefixes or not prefix.startswith(prefixes[-1]):
+                prefixes.append(prefix)
+        if all(kind != _KEYS for kind, _ in interests):
+            messages.end_round()
+            messages.tracking.leave(session.id)
+            tracking = Tracking(broadcast=True)
+            session.tracking = messages.tracking.turn_on(session.id, tracking, prefixes) if prefixes else None
+        session.refresh()
+        messages.configure()
+        return (DONE,)
+
+    def track(self, session: Session | None, keys: Words) -> Answer:
+        """Send a connection the next invalidation of these keys."""
+        assert session is not None
+        if session.tracking is None:
+            session.tracking = self._messages.tracking.turn_on(session.id, Tracking(), ())
+            session.refresh()
+            self._messages.configure()
+        self._messages.remember(session, keys)
+        return (DONE,)
+
+    # ---- for this node's clients
+
+    def _others(self) -> list[NodeId]:
+        """The other shards. A replica learns of its own shard's changes from the replication stream."""
+        view = self._host.view
+        own = view.my_shard_primary.id
+        return [node.id for node in view.nodes.values() if node.slots and node.id != own and not node.failing]
+
+    def extend(self, interests: set[Interest]) -> Waits[None]:
+        """Tell the other shards of new interests, before the request that has them runs."""
+        self._wanted |= interests
+        self._extending += 1
+        self._told.clear()
+        self._tell_all()
+        for on in (_EVENTS, _BROADCAST):  # an answer on a connection follows those to its earlier messages
+            told = [(node, self._message(on)) for node, used in self._told if used == on]
+            yield from self._host.ask(told, on)
+        self.covered |= interests
+        self._extending -= 1
+        self._review_at = self._ctx.time.now + _REVIEW_MS
+
+    def track_for(self, keys: Iterable[bytes]) -> Waits[list[bytes]]:
+        """Have the owners of keys track them, before a client reads them. Returns those for which that has failed."""
+        view = self._host.view
+        groups: dict[NodeId | None, Words] = {}
+        for key in keys:
+            groups.setdefault(view.owners[key_slot(key)], []).append(key)
+        groups.pop(view.my_shard_primary.id, None)
+        self._wanted.add((_KEYS, b""))
+        answers = yield from self._host.ask([(node, (TRACK, own)) for node, own in groups.items()], _EVENTS)
+        return [key for own, answer in zip(groups.values(), answers, strict=True) if answer[0] != DONE for key in own]
+
+    def _message(self, on: str) -> Message:
+        return LISTEN, sorted(each for each in self._wanted if (each[0] == _PREFIX) == (on == _BROADCAST))
+
+    def _tell_all(self) -> None:
+        for on in (_EVENTS, _BROADCAST):
+            message = self._message(on)
+            for node in self._others():
+                if self._told.get((node, on), []) != message[1]:
+                    self._tell(node, on, message)
+
+    def _tell(self, node: NodeId, on: str, message: Message) -> None:
+        def answered(answer: Answer) -> None:
+            if answer[0] != DONE or not message[1]:
+                self._told.pop((node, on), None)
+
+        self._told[node, on] = message[1]
+        self._host.tell(node, message, answered, on)
+
+    def sweep(self) -> None:
+        """Drop the interests that no client has any more, and tell the nodes that do not know the others."""
+        now = self._ctx.time.now
+        if not self.active:
+            return
+        if not self._extending and not now < self._review_at <= now + _REVIEW_MS:
+            self._review_at = now + _REVIEW_MS
+            self._wanted &= self._interests()
+            self.covered &= self._wanted
+        self._tell_all()
+
+    def _interests(self) -> set[Interest]:
+        found: set[Interest] = set()
+        for session in self._clients():
+            if session.subscribed:
+                found |= interests_of("subscribe", [b"", *session.channels])
+                found |= interests_of("psubscribe", [b"", *session.patterns])
+            if (tracking := session.tracking) is not None:
+                found |= {(_PREFIX, prefix) for prefix in tracking.prefixes} if tracking.broadcast else {(_KEYS, b"")}
+        return found
+
+    def _clients(self) -> list[Session]:
+        return [session for session in self._ctx.clients.sessions.values() if not session.knows_cluster]
+
+    def start_over(self) -> None:
+        """Slots have other owners."""
+        others = self._others()
+        self._told = {place: told for place, told in self._told.items() if place[0] in others}
+        self._drop_caches()
+        self._tell_all()
+
+    def lost(self, node: NodeId, on: str) -> None:
+        """A connection has closed, and its subscriptions with it."""
+        if self._told.pop((node, on), None) is not None or node in self._others():
+            self._drop_caches()
+
+    def _drop_caches(self) -> None:
+        if any(kind >= _PREFIX for kind, _ in self._wanted):
+            self._ctx.client = None
+            for session in self._clients():
+                if session.tracking is not None:
+                    self._messages.invalidate_all(session)
+
+    def pushed(self, node: NodeId, data: bytes) -> None:
+        """Pass a message of another node on to the clients that it is for."""
+        reader, messages = Reader(), self._messages
+        reader.feed(data)
+        self._ctx.client = None
+        match list(reader.gets()):
+            case [b"invalidate", None]:
+                self._drop_caches()
+            case [b"invalidate", keys]:
+                self._host.look()
+                for key in keys:
+                    if self._host.view.owners[key_slot(key)] == node:  # otherwise that node has only passed it on
+                        messages.changed(key, written=False)
+            case [b"message", channel, payload]:
+                self._deliver(messages.channels.listeners(channel, Way.EXACT), (b"message", channel, payload))
+            case [b"pmessage", relayed, channel, payload] if channel.startswith(_EVENT_CHANNELS):
+                for pattern, sessions in messages.channels.matching(channel):
+                    if _pattern_for(pattern) == relayed:
+                        self._deliver(sessions, (b"pmessage", pattern, channel, payload))
+
+    def _deliver(self, sessions: Iterable[Session], items: Sequence[bytes]) -> None:
+        for session in sessions:
+            if not session.knows_cluster:
+                self._messages.push(session, encode(Push(items), session.resp3))

@@ -1,0 +1,123 @@
+"""Which requests of a client become transactions, and what their coordinator is told."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from ....cluster.proxy.waiting import Timeout
+from ....config.quoting import to_bytes
+from ....declaration.flags import Flags
+from ....errors import ReplyError
+from ....keyspace.slots import key_slot
+from ....resp.encoder import encode
+from ....resp.numbers import parse_int
+from ....state.sharding.routing import WHOLE_KEYSPACE
+from .messages import BYTES_MAX, KEYS_MAX, Request, Words
+from .plans import has_effects
+from .scripts import EXCLUDED, ONE_SLOT
+
+if TYPE_CHECKING:
+    from ....declaration.spec import Command
+    from ....state.context import Context
+    from ....state.session import Session
+
+Queued: TypeAlias = "tuple[Command, Words]"
+#: For each command of an EXEC: None if the transaction answers it; its error; or the command, for this node to run.
+Layout: TypeAlias = "list[bytes | Queued | None]"
+Watch: TypeAlias = tuple[bytes, int, str, int]
+
+
+def keys_of(command: Command, words: Words) -> Words:
+    return [words[at] for at in command.key_positions(words)]
+
+
+def is_excluded(command: Command, words: Words) -> bool:
+    """Whether a request cannot be part of a transaction across shards."""
+    if command.name in ONE_SLOT:
+        return len(set(map(key_slot, keys_of(command, words)))) > 1
+    return command.name in EXCLUDED or (command.is_write and not command.keys and command.name not in WHOLE_KEYSPACE)
+
+
+def needs_transaction(ctx: Context, session: Session, queue: Sequence[Queued]) -> bool:
+    """Whether commands cannot simply be forwarded to the owner of one slot."""
+    limited = session.user is not None and not session.user.unrestricted
+    slots = set()
+    for command, words in queue:
+        if ctx.commands.routes.reaches_further(command, words) or (limited and _checks_permissions(command)):
+            return True
+        if not command.keys and command.name not in ("ping", "publish"):  # it concerns this node or this connection
+            return True
+        for at in command.key_positions(words):
+            slots.add(key_slot(words[at]))
+    return len(slots) != 1
+
+
+def _checks_permissions(command: Command) -> bool:
+    return command.runs_script or command.name in ("sort", "sort_ro")
+
+
+def request_of(
+    ctx: Context, session: Session, queue: Sequence[Queued], watches: list[Watch] | None
+) -> tuple[Request, Layout]:
+    """The request for one command, or with ``watches`` for an EXEC. Raises ReplyError if it is too large."""
+    commands: list[tuple[str, int, Words, Any]] = []
+    layout: Layout = []
+    keys = dict.fromkeys(watch[0] for watch in watches) if watches else {}
+    db, size, writes, whole = session.db.index, 0, bool(watches), False
+    for command, words in queue:
+        name, source = command.name, None
+        if command.runs_script:
+            try:
+                source = ctx.scripts.source_of(command, words)
+            except ReplyError as error:
+                layout.append(encode(error, session.resp3))
+                continue
+        elif name in WHOLE_KEYSPACE:
+            whole = True
+        elif not command.keys:
+            db = _prepare(ctx, name, words, db)
+            layout.append((command, words))
+            continue
+        for at in command.key_positions(words):
+            keys[words[at]] = None
+        size += sum(map(len, words))
+        writes = writes or source is not None or has_effects(command)
+        commands.append((name, db, words, source))
+        layout.append(None)
+    if len(keys) > KEYS_MAX or size > BYTES_MAX:
+        raise ReplyError(
+            f"ERR a transaction across shards is limited to {KEYS_MAX} keys and {BYTES_MAX >> 20} MB of arguments"
+        )
+    timeout = _timeout(*queue[0]) if watches is None and Flags.BLOCKING in queue[0][0].flags else None
+    user, is_exec = _rules(session), watches is not None
+    return Request(commands, [*keys], session.resp3, user, is_exec, writes, whole, watches or [], timeout), layout
+
+
+def _prepare(ctx: Context, name: str, words: Words, db: int) -> int:
+    """Anticipate a command that runs after the transaction, as far as its later commands depend on it. Returns their
+    database."""
+    try:
+        if name == "select":
+            return ctx.keys.databases.open(parse_int(words[1])).index
+        if name == "script|load":
+            ctx.scripts.load(words[2])
+    except ReplyError:
+        pass  # it fails again when it runs
+    return db
+
+
+def _timeout(command: Command, words: Words) -> int | None:
+    timeout = Timeout(command.name, words, lambda: 0.0)
+    if not timeout.waits:
+        return None
+    return 0 if timeout.until is None else max(1, round(min(timeout.until * 1000, 2.0**52)))
+
+
+def _rules(session: Session) -> bytes | None:
+    """A restricted user's name and rules, separated by NUL, for ``Steps.user_of``."""
+    user = session.user
+    if user is None or user.unrestricted:
+        return None
+    root, *others = (to_bytes(selector.shown()) for selector in user.selectors)
+    return b"\0".join((user.name, *root.split(b" "), *(b"(%b)" % rules for rules in others)))

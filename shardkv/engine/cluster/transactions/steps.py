@@ -1,0 +1,196 @@
+"""Runs the steps of transactions on this node's keys.
+
+A command whose keys lie on several shards runs on one of them, beside *copies* of the others' keys. These exist only
+during the command, so its effects are propagated as the values that it leaves.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+import msgpack
+
+from ....commands.keys.links import linked_keys
+from ....errors import FAULTS, ReplyError
+from ....persist.rdb.faults import RdbFault, SaveError
+from ....persist.rdb.payload import dump, load, unsealed
+from ....resp.encoder import OK_BYTES, encode, encode_error
+from ....state.faults import log_fault
+from ....state.session import Session
+from .messages import BYTES_MAX, EXPORT, INSTALL, MERGE, Step, Words
+
+if TYPE_CHECKING:
+    from ....acl.user import User
+    from ....keyspace.database import Database
+    from ....state.context import Context
+
+#: A key's database, its name, its DUMP (None if it does not exist) and its expiry.
+Copy: TypeAlias = tuple[int, bytes, bytes | None, int | None]
+
+TOO_LARGE: Final = (
+    f"ERR a command cannot copy more than {BYTES_MAX >> 20} MB between shards; give its keys one hash tag"
+)
+#: How many restricted users are kept parsed.
+_USERS_MAX: Final = 256
+
+
+class Steps:
+    """Between ``begin`` and ``end`` the engine's time is that of a transaction."""
+
+    def __init__(self, ctx: Context) -> None:
+        self._ctx = ctx
+        self._session = Session(id=0, db=ctx.keys.databases.open(0), created=0, address="transaction")
+        self._users: dict[tuple[bytes, object], User] = {}
+
+    def user_of(self, text: bytes | None) -> User | None:
+        """The user with a name and rules from ``Request.user``."""
+        if text is None:
+            return None
+        users = self._ctx.clients.access.users
+        user = self._users.get((text, users.catalog))
+        if user is None:
+            if len(self._users) >= _USERS_MAX:
+                self._users.clear()
+            name, *rules = text.split(b"\0")
+            user = self._users[text, users.catalog] = users.changed(users.new(name), (b"resetchannels", *rules))
+        return user
+
+    def begin(self, now: int, user: bytes | None) -> None:
+        """Prepare for the steps of one transaction."""
+        ctx = self._ctx
+        self._session.user = self.user_of(user)
+        ctx.session, ctx.client, ctx.inside = self._session, None, 0
+        ctx.sharding.locks.stepping = True
+        if now != ctx.now:
+            ctx.now = now
+            ctx.time.set_horizon(now)
+
+    def end(self) -> None:
+        """Undo ``begin``."""
+        ctx = self._ctx
+        ctx.sharding.locks.stepping = False
+        if ctx.now != ctx.time.now:
+            ctx.now = ctx.time.now
+            ctx.time.set_horizon(ctx.now)
+
+    def run(self, step: Step) -> bytes:
+        """Run a step, and leave its effects pending. Returns its reply; that of EXPORT or MERGE is msgpack."""
+        name, index, resp3, words, data = step
+        ctx, session = self._ctx, self._session
+        try:
+            ctx.db = session.db = ctx.keys.databases.open(index)
+            ctx.dirty, ctx.effects, session.resp3 = 0, None, resp3
+            if name == EXPORT:
+                return self._export(words)
+            if name == MERGE:
+                return self._merge(words, *data)
+            if name == INSTALL:
+                return self._install(data)
+            return self._call(name, words)
+        except ReplyError as error:
+            return encode_error(error.text)
+        except (SaveError, RdbFault) as error:
+            return encode_error(f"ERR a value cannot be copied between shards: {error}")
+        except FAULTS as error:  # it must not keep the transaction from ending
+            log_fault(ctx.world.log, f"The step '{name.strip()}' of a transaction", error)
+            ctx.statistics.stats.unexpected_errors += 1
+            return encode_error("ERR internal error")
+        finally:
+            ctx.db.dirty += ctx.dirty
+
+    def _call(self, name: str, words: Words) -> bytes:
+        commands = self._ctx.commands
+        command = commands.names.table.get(name)
+        if command is None:
+            raise ReplyError(f"ERR the shard of this key has no command '{name}'")
+        return encode(commands.call_inside(command, words), self._session.resp3)
+
+    # ---- copies
+
+    def _copy(self, database: Database, key: bytes) -> Copy:
+        value = database.get(key)
+        if value is None:
+            return database.index, key, None, None
+        return database.index, key, dump(value, self._ctx.config, key, whole=True), database.expiry(key)
+
+    def _export(self, keys: Words) -> bytes:
+        ctx = self._ctx
+        ctx.command = ctx.commands.names.table["dump"]
+        for key in keys:
+            if linked_keys(ctx.look(key)):  # the lookup deletes an expired key
+                raise ReplyError("CROSSSLOT A key that refers to other keys cannot be used with keys of another shard")
+        copies = [self._copy(ctx.db, key) for key in keys]
+        if sum(len(copy[2] or b"") for copy in copies) > BYTES_MAX:
+            raise ReplyError(TOO_LARGE)
+        packed: bytes = msgpack.packb(copies)
+        return packed
+
+    def _value_of(self, payload: bytes) -> Any:
+        opened = unsealed(payload)
+        if opened is None:
+            raise ReplyError("ERR DUMP payload version or checksum are wrong")
+        return load(*opened, self._ctx.config)
+
+    def _merge(self, words: Words, name: str, copies: Sequence[Copy]) -> bytes:
+        """Returns the command's reply, and the copies that it has changed."""
+        ctx, database = self._ctx, self._ctx.db
+        observers, propagation = ctx.observers, ctx.replication.propagation
+        guests = {key: (payload and self._value_of(payload), at) for _, key, payload, at in copies}
+        # Keys of these names can only be the hidden ones of a slot that is arriving or has left.
+        strays = {key: (database.get(key), database.expiry(key)) for key in guests}
+        changed: dict[tuple[Database, bytes], None] = {}
+        migration, pending = observers.migration, len(propagation.pending)
+
+        def note(where: Database, key: bytes) -> None:
+            changed[where, key] = None
+            if migration is not None:
+                migration(where, key)
+
+        _put_all(database, guests)
+        observers.report_to_migration(note)
+        try:
+            reply = self._call(name, words)
+            results = [self._copy(*place) for place in changed]
+        finally:
+            observers.report_to_migration(migration)
+            _put_all(database, strays)
+        foreign = [copy for copy in results if copy[0] == database.index and copy[1] in guests]
+        if results:
+            expired = [each for each in propagation.pending[pending:] if each[1][0] in (b"DEL", b"UNLINK")]
+            propagation.pending[pending:] = [each for each in expired if guests.keys().isdisjoint(each[1][1:])]
+            for copy in results:
+                if copy not in foreign:
+                    self._propagate(copy)
+        packed: bytes = msgpack.packb((reply, foreign))
+        return packed
+
+    def _install(self, copies: Sequence[Copy]) -> bytes:
+        """The shard that ran the command has published the events."""
+        ctx = self._ctx
+        ctx.command = ctx.commands.names.table["restore"]
+        for copy in copies:
+            _, key, payload, at = copy
+            ctx.delete(key, None)
+            if payload is not None:
+                ctx.create(key, self._value_of(payload))
+                ctx.expire_at(key, at)
+            ctx.touch(key, None)
+            self._propagate(copy)
+        return OK_BYTES
+
+    def _propagate(self, copy: Copy) -> None:
+        index, key, payload, at = copy
+        words = [b"DEL", key]
+        if payload is not None:
+            words = [b"RESTORE", key, b"%d" % (at or 0), payload, b"REPLACE", b"ABSTTL"]
+        self._ctx.replication.propagation.add(self._ctx.keys.databases.open(index), words)
+
+
+def _put_all(database: Database, values: dict[bytes, tuple[Any, int | None]]) -> None:
+    """Set or remove keys without reporting that."""
+    for key, (value, at) in values.items():
+        database.remove(key)
+        if value is not None:
+            database.put(key, value)
+            database.expire_at(key, at)

@@ -1,0 +1,116 @@
+"""Clients that block through another node, or on keys of several slots, as the owner of a key sees them.
+
+Such a client waits in the same queue as the node's own blocked clients. When its turn comes it gets a notice and runs
+its command again as a transaction. Meanwhile the key is reserved for it, so clients are served in order of arrival.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from ....keyspace.slots import key_slot
+from ....state.session import Blocked, Session
+from .host import Host
+from .messages import DONE, LATER, WOKEN, Answer
+
+if TYPE_CHECKING:
+    from ....state.context import Context
+
+#: A client that does not take its turn within this many milliseconds loses its place.
+_TURN_MS: Final = 1000
+
+
+@dataclass(slots=True, eq=False)
+class _Waiter:
+    token: bytes
+    channel: Session | None  #: to the node that coordinates it
+    session: Session  #: stands for the client: it is blocked on the keys, and watches them to tell whether they changed
+    takes: bool  #: it removes what it waits for
+    turns: list[bytes] = field(default_factory=list)
+    woken_at: int | None = None
+
+
+class Waiters:
+    """The waiters on this node's keys, by token."""
+
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self._ctx = host.ctx
+        self._waiters: dict[bytes, _Waiter] = {}
+
+    def __len__(self) -> int:
+        return len(self._waiters)
+
+    def wait(
+        self, channel: Session | None, token: bytes, index: int, keys: list[bytes], takes: bool, missed: bool
+    ) -> Answer:
+        """Begin to wait, or go on in the same place. The keys are still locked by the attempt that found nothing.
+        ``missed``: it has left a key alone that was reserved for another client."""
+        ctx, view = self._ctx, self._host.view
+        if not self._host.leading or any(view.owners[key_slot(key)] != view.myself for key in keys):
+            return (LATER,)
+        waiter = self._waiters.get(token)
+        if waiter is None or waiter.session.blocked is None or waiter.session.blocked.keys != tuple(keys):
+            self.unwait(channel, token)
+            session = Session(id=0, db=ctx.keys.databases.open(index), created=ctx.time.now, knows_cluster=True)
+            waiter = self._waiters[token] = _Waiter(token, channel, session, takes)
+            attempt, ping = partial(self._offer, waiter), ctx.commands.names.table["ping"]
+            ctx.observers.watches.add(session, keys)
+            ctx.observers.waiting.add(
+                session, Blocked(tuple(keys), None, attempt, None, session.db, ping, [b"PING"], ctx.now, elsewhere=True)
+            )
+        self._end_turns(waiter)
+        waiter.channel, waiter.woken_at, waiter.session.watch_broken = channel, None, missed
+        if missed:
+            for key in keys:
+                ctx.observers.waiting.touched(waiter.session.db, key)
+        return (DONE,)
+
+    def _offer(self, waiter: _Waiter, ctx: Context) -> None:
+        """A key is ready, and the clients before this one have been served."""
+        blocked = waiter.session.blocked
+        assert blocked is not None
+        key = blocked.woken_by
+        if not waiter.session.watch_broken or (waiter.takes and ctx.keys.databases.open(ctx.db.index).get(key) is None):
+            return
+        if waiter.takes:
+            waiter.turns.append(key)
+            self._host.locks.reserve(key, waiter.token)
+        if waiter.woken_at is None:
+            waiter.woken_at = ctx.time.now
+            self._host.notify(waiter.channel, (WOKEN, waiter.token))
+            self._host.peers.end_round_soon()
+
+    def _end_turns(self, waiter: _Waiter) -> None:
+        while waiter.turns:
+            key = waiter.turns.pop()
+            self._host.locks.end_turn(key)
+            self._ctx.observers.waiting.touched(waiter.session.db, key)
+
+    def unwait(self, channel: Session | None, token: bytes) -> Answer:
+        """Stop waiting."""
+        waiter = self._waiters.pop(token, None)
+        if waiter is not None:
+            self._ctx.observers.waiting.remove(waiter.session)
+            self._ctx.observers.watches.remove(waiter.session)
+            self._end_turns(waiter)
+        return (DONE,)
+
+    def sweep(self, now: int) -> None:
+        """Drop the waiters whose node has gone or does not come back, and return those that were unblocked here."""
+        for waiter in list(self._waiters.values()):
+            late = waiter.woken_at is not None and now - waiter.woken_at > _TURN_MS
+            if late or waiter.session.blocked is None or (waiter.channel is not None and waiter.channel.closed):
+                self._dismiss(waiter)
+
+    def dismiss(self, channel: Session | None = None) -> None:
+        """Send the waiters of one connection back to their coordinators; None: all of them."""
+        for waiter in list(self._waiters.values()):
+            if channel is None or waiter.channel is channel:
+                self._dismiss(waiter)
+
+    def _dismiss(self, waiter: _Waiter) -> None:
+        self.unwait(None, waiter.token)
+        self._host.notify(waiter.channel, (WOKEN, waiter.token))

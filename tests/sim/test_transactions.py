@@ -1,0 +1,128 @@
+"""Transactions across shards under random histories: primaries are killed or deposed, links break or stall, slots move.
+
+``SEED=n HISTORIES=1`` replays one; the seed appears in every message.
+"""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+
+import pytest
+
+from tests.sim.transaction_histories import History
+from tests.sim.transaction_mutations import MUTATIONS, Mutation
+from tests.sim.transaction_world import TransactionWorld
+
+#: The chance of a fault after each event.
+FAULTS = 0.008
+
+
+def seeds(seed: int, count: int) -> range:
+    if "HISTORIES" in os.environ:
+        return range(seed, seed + int(os.environ["HISTORIES"]))
+    return range(seed * 10_000, seed * 10_000 + count)
+
+
+def live_through(numbers: range, *, quorum: bool) -> Counter[str]:
+    """Check histories. Returns what has happened in them."""
+    seen: Counter[str] = Counter()
+    for number in numbers:
+        with TransactionWorld(number, quorum=quorum) as world:
+            history = History(world, FAULTS)
+            assert not (history.violation() if quorum else history.leftovers()), f"seed {number}"
+            seen.update(operations=len(history.operations), failovers=len(world.processes) - 3, moves=world.moves)
+            for process in world.processes.values():
+                facts = dict(process.transactions.statistics())
+                seen.update(recoveries=facts["cross_shard_recoveries"], losses=facts["cross_shard_losses"])
+    return seen
+
+
+def test_histories_are_strictly_serializable_under_quorum(seed: int) -> None:
+    seen = live_through(seeds(seed, 12), quorum=True)
+    assert seen["failovers"] or "HISTORIES" in os.environ
+
+
+def test_without_quorum_every_transaction_still_ends(seed: int) -> None:
+    seen = live_through(seeds(seed, 6), quorum=False)
+    assert seen["failovers"] or "HISTORIES" in os.environ
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("quorum", [True, False])
+def test_hundreds_of_histories_keep_the_guarantees(seed: int, quorum: bool) -> None:
+    seen = live_through(seeds(seed + 1, 500), quorum=quorum)
+    print(f"\n{'with' if quorum else 'without'} quorum: {dict(seen)}")
+    assert seen["recoveries"]
+
+
+def marked(mutation: Mutation) -> object:
+    return pytest.param(mutation, marks=[pytest.mark.long] if MUTATIONS[mutation] else [])
+
+
+@pytest.mark.parametrize("mutation", list(map(marked, MUTATIONS)))
+def test_without_a_rule_a_guarantee_breaks(seed: int, mutation: Mutation, monkeypatch: pytest.MonkeyPatch) -> None:
+    mutation(monkeypatch)
+    for number in seeds(seed, 600):
+        with TransactionWorld(number) as world:
+            if found := History(world, FAULTS).violation():
+                print(f"seed {number}: {found}")
+                return
+    pytest.fail(f"no history has noticed (seed {seed})")
+
+
+@pytest.mark.parametrize("shards", [3, 6, 12])
+def test_messages_do_not_grow_with_the_shards_that_are_not_touched(seed: int, shards: int) -> None:
+    with TransactionWorld(seed, shards) as world:
+        client = world.connect(world.owner(3300))
+        assert world.ask(client, "MULTI", "INCR b", "INCR a", "EXEC")[-1] == b"*2\r\n:1\r\n:1\r\n"
+        world.run(5000)
+        assert sum(process.transactions.host.messages for process in world.primaries) == 3  # lock, steps, release
+
+
+def test_a_transaction_that_needs_a_shard_that_is_down_changes_nothing(seed: int) -> None:
+    with TransactionWorld(seed) as world:
+        world.owner(15495).kill()
+        client, other = world.connect(world.owner(3300)), world.connect(world.owner(3300))
+        replies: list[list[bytes] | None] = []
+        client.request([[b"MSET", b"b", b"1", b"c", b"1", b"a", b"1"]], replies.append)
+        world.run(1000)
+        began = world.now
+        assert world.ask(other, "MGET b c") == [b"*2\r\n$-1\r\n$-1\r\n"]
+        assert world.now - began < 1000, "it has kept its other keys locked"
+        world.run(30_000, lambda: replies)
+        assert replies[0][0].startswith(b"-CLUSTERDOWN")
+        assert world.ask(other, "EXISTS b c") == [b":0\r\n"]
+
+
+def test_of_two_scripts_that_deadlock_one_fails_and_says_so(seed: int) -> None:
+    script = b"redis.call('incr', KEYS[1]) return redis.call('incr', ARGV[1])"
+    with TransactionWorld(seed) as world:
+        clients = {key: world.connect(world.owner(slot)) for key, slot in ((b"a", 15495), (b"c", 7365))}
+        replies: list[list[bytes]] = []
+        for key, client in clients.items():  # it keeps to its key until it is trusted to run without the token
+            client.request([[b"EVAL", script, b"1", key, key]] * 20, replies.append)
+        world.run(60_000, lambda: len(replies) == 2)
+        world.run(1000)
+        replies.clear()
+        for key, other in ((b"a", b"c"), (b"c", b"a")):
+            clients[key].request([[b"EVAL", script, b"1", key, other]], replies.append)
+        world.run(60_000, lambda: len(replies) == 2)
+        assert sorted(reply[:13] for (reply,) in replies) == [b"-ERR deadlock", b":42\r\n"]
+        replies.clear()
+        for key, other in ((b"a", b"c"), (b"c", b"a")):
+            clients[key].request([[b"EVAL", script, b"1", key, other]] * 10, replies.append)
+        world.run(60_000, lambda: len(replies) == 2)
+        assert {reply[:1] for some in replies for reply in some} == {b":"}
+
+
+def test_a_key_does_not_expire_between_the_steps_of_a_transaction(seed: int) -> None:
+    script = b"local seen = 0 for i = 1, 200 do seen = seen + redis.call('exists', KEYS[2]) end return seen"
+    with TransactionWorld(seed) as world:
+        client, expiring = world.connect(world.owner(3300)), world.owner(15495).engine.keys.expiring
+        world.ask(client, "SET a 1 PX 400")
+        world.after_event = lambda: expiring.step(world.now, 1.0) and None
+        replies: list[list[bytes] | None] = []
+        client.request([[b"EVAL", script, b"2", b"b", b"a"], [b"EXISTS", b"a"]], replies.append)
+        world.run(60_000, lambda: replies)
+        assert replies == [[b":200\r\n", b":0\r\n"]]

@@ -1,0 +1,210 @@
+"""Clients of a ``TransactionWorld``, random faults, and the checks of the history that results.
+
+Each operation appends its name to some lists and reads the lengths of others. The final lists then give the order of
+all operations on each key, and these orders must agree with each other and with real time. Other lists have elements
+that are only moved, by commands with two keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from dataclasses import dataclass, field
+from graphlib import CycleError, TopologicalSorter
+from itertools import pairwise
+from math import inf
+from random import Random
+from typing import Any
+
+from shardkv.errors import ReplyError
+from shardkv.keyspace.slots import key_slot
+from shardkv.resp.reply_parser import parse_reply
+from tests.sim.transaction_world import Connection, TransactionWorld, Words
+
+#: Two of each shard.
+KEYS = [b"b", b"f", b"c", b"g", b"a", b"d"]
+QUEUES = [b"{b}q", b"{c}q", b"{a}q"]
+ELEMENTS = [b"%d" % number for number in range(6)]
+CLIENTS = 5
+OPERATIONS = 12  #: of each client
+#: Appends to its key, and then to two that it has not declared, which depend on what it has seen and on chance.
+SCRIPT = b"""
+local length = redis.call('rpush', KEYS[1], ARGV[1])
+local at = (length + math.random(5)) % 5
+redis.call('rpush', ARGV[2 + at], ARGV[1])
+return redis.call('rpush', ARGV[2 + (at + 2) % 5], ARGV[1])
+"""
+
+Client = Generator[list[Words], list[Any], None]
+
+
+@dataclass(eq=False)
+class Operation:
+    """``ended`` stays infinite without a reply. ``refused``: its reply says that it has changed nothing."""
+
+    name: bytes
+    appends: int
+    began: int
+    ended: float = inf
+    refused: bool = False
+    lengths: dict[bytes, int] = field(default_factory=dict)  #: that it has read
+
+
+class History:
+    """One run."""
+
+    def __init__(self, world: TransactionWorld, faults: float) -> None:
+        """``faults``: the chance of one after each event."""
+        self.world = world
+        self.dice = Random(f"{world.seed}/history")
+        self.operations: list[Operation] = []
+        self.errors: list[str] = []
+        self._busy = CLIENTS
+        world.ask(world.connect(), "RPUSH {b}q " + b" ".join(ELEMENTS).decode())
+        world.run(100)
+        for _ in range(CLIENTS):
+            self._next(OPERATIONS, None)
+        self._faults_left = 8
+        world.after_event = lambda: self._disturb() if self.dice.random() < faults else None
+        world.run(120_000, lambda: not self._busy)
+        world.after_event = lambda: None
+        world.run(6000)
+
+    def _disturb(self) -> None:
+        world, dice = self.world, self.dice
+        if not self._faults_left:
+            return
+        self._faults_left -= 1
+        what, shard = dice.random(), dice.randrange(world.shards)
+        if what < 0.45:
+            world.fail_over(shard, kill=dice.random() < 0.5)
+        elif what < 0.6:
+            world.cut_link()
+        elif what < 0.75:
+            world.isolate(shard, dice.randrange(100, 2500))
+        else:
+            world.move(key_slot(dice.choice(KEYS)) if dice.random() < 0.85 else 0, shard)
+
+    # ---- clients
+
+    def _next(self, left: int, connection: Connection | None) -> None:
+        if not left:
+            self._busy -= 1
+            return
+        connection = connection or self.world.connect()
+        kinds = (self._append, self._append, self._read, self._script, self._watch, self._move, self._single)
+        client = self.dice.choice(kinds)()
+
+        def returned(replies: list[bytes] | None) -> None:
+            if replies is None:
+                self._next(left - 1, None)
+                return
+            try:
+                connection.request(client.send(list(map(parse_reply, replies))), returned)
+            except StopIteration:
+                self._next(left - 1, connection)
+
+        connection.request(next(client), returned)
+
+    def _begin(self, appends: int) -> Operation:
+        self.operations.append(Operation(b"t%d" % len(self.operations), appends, self.world.now))
+        return self.operations[-1]
+
+    def _end(self, operation: Operation, reply: Any) -> bool:
+        """Note a reply. Returns whether it is a result."""
+        operation.ended = self.world.now
+        if isinstance(reply, ReplyError) and reply.code not in ("CLUSTERDOWN", "TRYAGAIN"):
+            self.errors.append(reply.text)
+        operation.refused = reply is None or isinstance(reply, ReplyError)
+        return not operation.refused
+
+    def _transaction(self, written: list[bytes], read: list[bytes], operation: Operation) -> Client:
+        pushes = [[b"RPUSH", key, operation.name] for key in written]
+        *_, reply = yield [[b"MULTI"], *pushes, *([b"LLEN", key] for key in read), [b"EXEC"]]
+        if self._end(operation, reply):
+            operation.lengths |= dict(zip(read, reply[len(written) :], strict=True))
+
+    def _append(self) -> Client:
+        *written, read = self.dice.sample(KEYS, self.dice.choice([3, 4]))
+        return self._transaction(written, [read], self._begin(len(written)))
+
+    def _read(self) -> Client:
+        return self._transaction([], self.dice.sample(KEYS, 4), self._begin(0))
+
+    def _single(self) -> Client:
+        operation = self._begin(1)
+        self._end(operation, (yield [[b"RPUSH", self.dice.choice(KEYS), operation.name]])[0])
+
+    def _script(self) -> Client:
+        operation, keys = self._begin(3), self.dice.sample(KEYS, 6)
+        self._end(operation, (yield [[b"EVAL", SCRIPT, b"1", keys[0], operation.name, *keys[1:]]])[0])
+
+    def _watch(self) -> Client:
+        """What it reads under WATCH counts as a read of its transaction."""
+        watched, *written = self.dice.sample(KEYS, 3)
+        _, length = yield [[b"WATCH", watched], [b"LLEN", watched]]
+        operation = self._begin(len(written))
+        operation.lengths[watched] = length
+        yield from self._transaction(written, [], operation)
+
+    def _move(self) -> Client:
+        source, target = self.dice.sample(QUEUES, 2)
+        ways = ([b"RPOPLPUSH", source, target], [b"BRPOPLPUSH", source, target, b"0.05"], [b"RENAMENX", source, target])
+        yield [self.dice.choice(ways)]
+
+    # ---- checks
+
+    def _final(self, key: bytes) -> list[bytes]:
+        value = self.world.owner(key_slot(key)).engine.keys.databases.open(0).get(key)
+        return [] if value is None else value.slice(0, len(value))
+
+    def leftovers(self) -> str:
+        """What has not come to an end, or was done twice. Without quorum durability that is all that is promised."""
+        if self._busy:
+            return "a client never gets its reply"
+        for process in self.world.primaries:
+            sharding = process.engine.sharding
+            if sharding.ledger or sharding.locks.keys or sharding.locks.queue or process.transactions._jobs:
+                return "a lock or a record stays"
+        if any(len(set(names)) != len(names) for names in map(self._final, KEYS)):
+            return "a step is doubled"
+        return next((line for line in self.world.lines if "has lost a part" not in line), "")
+
+    def violation(self) -> str:
+        """Which guarantee of quorum durability does not hold; empty if all do."""
+        if found := self.leftovers() or next(iter(self.errors or self.world.lines), ""):
+            return found
+        if sorted(element for key in QUEUES for element in self._final(key)) != ELEMENTS:
+            return "a moved element is lost or doubled"
+        lists = {key: self._final(key) for key in KEYS}
+        happened = []
+        for operation in self.operations:
+            appended = sum(operation.name in names for names in lists.values())
+            answered = operation.ended < inf
+            if appended not in (
+                (0 if operation.refused else operation.appends,) if answered else (0, operation.appends)
+            ):
+                return f"{operation.name.decode()} is partial"
+            if appended or (answered and not operation.refused):
+                happened.append(operation)
+        return _disorder(happened, lists)
+
+
+def _disorder(operations: list[Operation], lists: dict[bytes, list[bytes]]) -> str:
+    """Empty if one order explains all lists and all reads, and has each operation after those that had ended."""
+    order: TopologicalSorter[bytes] = TopologicalSorter()
+    for names in lists.values():
+        for before, after in pairwise(names):
+            order.add(after, before)
+    for operation in operations:
+        order.add(operation.name, *(other.name for other in operations if other.ended < operation.began))
+        for key, length in operation.lengths.items():
+            if length > len(lists[key]):
+                return f"{operation.name.decode()} has read what is lost"
+            order.add(operation.name, *lists[key][:length][-1:])
+            for later in lists[key][length:][:1]:
+                order.add(later, operation.name)
+    try:
+        order.prepare()
+    except CycleError as cycle:
+        return f"no serial order: {cycle.args[1]}"
+    return ""

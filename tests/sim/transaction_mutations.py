@@ -1,0 +1,97 @@
+"""Mutations that each disable one rule of transactions across shards. ``test_transactions.py`` must detect them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any, TypeAlias
+
+import pytest
+
+from shardkv.engine.cluster.transactions.coordinator import Transaction
+from shardkv.engine.cluster.transactions.jobs import Job
+from shardkv.engine.cluster.transactions.machine import Machine
+from shardkv.engine.cluster.transactions.participant import Participant
+from shardkv.state.sharding.ledger import Ledger
+from shardkv.state.sharding.locks import Locks
+
+Mutation: TypeAlias = Callable[[pytest.MonkeyPatch], None]
+
+
+def locks_are_not_logged(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Ledger, "hold", lambda ledger, hold, keys, whole: ledger._locks.take(hold, keys, whole))
+
+
+def steps_leave_before_the_record_is_logged(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Transaction, "_unlogged", property(lambda _: False, lambda *_: None), raising=False)
+
+
+def grants_on_demand_are_not_logged(patch: pytest.MonkeyPatch) -> None:
+    """A deposed coordinator then goes on with a script that its successor has finished."""
+
+    def add(transaction: Transaction, grant: Any, keys: list[bytes]) -> Iterator[None]:
+        transaction.grants[grant.anchor] = grant.grant
+        transaction.places.update(dict.fromkeys(keys, grant.anchor))
+        yield from ()
+
+    patch.setattr(Transaction, "_add", add)
+    patch.setattr("shardkv.state.sharding.ledger.ENDED_MAX", 0)  # it would cover for the missing rule
+
+
+def replies_of_steps_are_not_logged(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Ledger, "step", lambda ledger, hold, number, *logged: hold.replies.update({number: logged}))
+
+
+def locks_are_released_before_the_end_is_logged(patch: pytest.MonkeyPatch) -> None:
+    release = Transaction.release
+
+    def hasty(transaction: Transaction) -> Iterator[None]:
+        transaction.recorded = False
+        return release(transaction)
+
+    patch.setattr(Transaction, "release", hasty)
+
+
+def old_locks_are_released_without_the_home(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Participant, "_is_orphan", staticmethod(lambda answer: True))
+
+
+def old_locks_are_never_released(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Participant, "_is_orphan", staticmethod(lambda answer: False))
+
+
+def records_are_not_recovered(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Machine, "_recover", lambda machine: machine.host.ledger.records.clear())
+
+
+def scripts_take_no_token(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Job, "_needs_token", lambda job: False)
+
+
+def ordinary_requests_do_not_wait(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Locks, "stops", lambda locks, claim: False)
+
+
+def watches_are_not_checked(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Participant, "_watches_hold", lambda participant, wish: True)
+
+
+def slots_move_with_their_locks(patch: pytest.MonkeyPatch) -> None:
+    obstacles = Locks.obstacles
+    patch.setattr(Locks, "obstacles", lambda locks, claim: obstacles(locks, claim) if claim.keys else [])
+
+
+#: Each with whether only rare histories detect it.
+MUTATIONS: dict[Mutation, bool] = {
+    locks_are_not_logged: False,
+    steps_leave_before_the_record_is_logged: False,
+    grants_on_demand_are_not_logged: True,
+    replies_of_steps_are_not_logged: False,
+    locks_are_released_before_the_end_is_logged: False,
+    old_locks_are_released_without_the_home: False,
+    old_locks_are_never_released: False,
+    records_are_not_recovered: False,
+    scripts_take_no_token: False,
+    ordinary_requests_do_not_wait: False,
+    watches_are_not_checked: False,
+    slots_move_with_their_locks: False,
+}
