@@ -7,6 +7,9 @@ import sys
 import time
 from collections.abc import Callable
 
+#: Windows cannot fork.
+at_fork: Callable[..., None] = getattr(os, "register_at_fork", lambda **hooks: None)
+
 if sys.platform == "win32":
     import ctypes
     import socket
@@ -41,14 +44,12 @@ if sys.platform == "win32":
             self._reader.close()
             self._writer.close()
 
-    def at_fork(**hooks: Callable[[], None]) -> None:
-        """Windows cannot fork."""
-
 else:
+    _HAS_CLOCKS = hasattr(time, "clock_gettime")  # POSIX leaves it optional
 
     def monotonic() -> float:
         """Real seconds for timeouts, from a clock that freezegun and time-machine leave running."""
-        return time.clock_gettime(time.CLOCK_MONOTONIC)
+        return time.clock_gettime(time.CLOCK_MONOTONIC) if _HAS_CLOCKS else time.monotonic()
 
     class Pipe:
         """A descriptor that can be made readable."""
@@ -69,5 +70,3 @@ else:
             """Close both ends."""
             os.close(self._reader)
             os.close(self._writer)
-
-    at_fork = os.register_at_fork
