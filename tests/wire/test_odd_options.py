@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from hashlib import sha256
 from pathlib import Path
 
 import pytest
@@ -86,3 +87,23 @@ def test_a_node_starts_again_with_odd_options_users_and_modules(node: Node) -> N
         client.must("CONFIG", "SET", "bind", "")
         assert client("CONFIG", "REWRITE").text.endswith("it would listen nowhere")
     assert "Traceback" not in node.log()
+
+
+#: The directives of the Helm charts bitnami/redis and redis-ha that redis.conf does not have switched on.
+HELM = {
+    "common.conf": 'appendonly yes\nsave ""\naclfile users.acl\n',
+    "replica.conf": 'rename-command FLUSHDB ""\nrename-command FLUSHALL ""\nmin-replicas-to-write 1\n'
+    "slaveof 127.0.0.1 1\nslave-announce-ip cache-1.cache-headless.svc\nslave-announce-port 6379\n",
+    "users.acl": f"user default on #{sha256(b'secret').hexdigest()} ~* &* +@all\n",
+}
+
+
+@pytest.mark.wire
+def test_the_files_of_helm_charts_start_a_node(tmp_path: Path) -> None:
+    for name, text in HELM.items():
+        (tmp_path / name).write_text(text)
+    includes = ("common.conf", "--include", "replica.conf")
+    with Node(dir=str(tmp_path), requirepass="secret", include=includes) as node, node.client() as client:
+        client.must("AUTH", "secret")
+        assert client.must("ROLE")[0] == b"slave"
+        assert client.raw("FLUSHALL").startswith(b"-ERR unknown command")
