@@ -63,6 +63,28 @@ cdef object new_list():
     return made
 
 
+cdef int wake(PyObject *held) except -1:
+    """``Quicklist._wake``. Raises DamagedValue."""
+    cdef PyObject *packed = slot_get(held, PACKED)
+    cdef Py_ssize_t count
+    cdef Word element
+    if packed == Py_None:
+        return 0
+    if not PyBytes_CheckExact(packed):
+        (<object>held)._wake()
+        return 0
+    cdef const unsigned char *at = packed_elements(packed, &count)
+    cdef list elements = []
+    for _ in range(count):
+        at = next_element(at, &element)
+        elements.append(element.text[: element.size])
+    slot_set(held, FRONT, [])
+    slot_set(held, BACK, elements)
+    slot_set(held, INNER, 0)
+    slot_set(held, PACKED, None)
+    return 0
+
+
 cdef inline long length(PyObject *value) noexcept:
     return (
         PyList_GET_SIZE(slot_get(value, FRONT)) + slot_int(value, INNER) + PyList_GET_SIZE(slot_get(value, BACK))
@@ -128,8 +150,7 @@ cdef int push(Lane lane, Request *request, bint left) except -1:
         return LEFT
     if new:
         add_collection(lane, request, made)
-    elif slot_get(held, PACKED) != Py_None:
-        (<object>held)._wake()
+    wake(held)
     size = slot_int(held, SIZE)
     if slot_get(held, NODES) == Py_None and size >= 0:
         if slot_get(held, WHOLE) == Py_True and not fits(lane, size + added, length(held) + request.count - 2):
@@ -179,6 +200,7 @@ cdef bytes take_end(Lane lane, PyObject *held, bint left):
     """Remove and return the first or last element."""
     cdef PyObject *end
     cdef long entry
+    wake(held)
     end = slot_get(held, FRONT if left else BACK)
     if PyList_GET_SIZE(end):
         element = (<list>end).pop()
@@ -267,8 +289,7 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
                 made = True
             elif is_list(other.value):
                 target = <object>other.value
-                if slot_get(other.value, PACKED) != Py_None:
-                    target._wake()  # a damaged one raises before the source changes
+                wake(other.value)  # a damaged one raises before the source changes
             else:
                 return LEFT
             element = take_end(lane, request.value, from_left)
@@ -483,8 +504,7 @@ cdef int lrem(Lane lane, Request *request) except -1:
         return add_reply_integer(lane, 0)
     if not is_list(held) or slot_get(held, WHOLE) != Py_True:
         return LEFT
-    if slot_get(held, PACKED) != Py_None:
-        (<object>held)._wake()
+    wake(held)
     while passed < length(held) and (not count or removed < max(count, -count)):
         place = length(held) - 1 - passed if count < 0 else passed
         end = end_holding(held, &place)
