@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from shardkv.module import ReplyError
@@ -16,6 +16,7 @@ from .sorting import ascending, descending, read_sort_keys
 
 #: As in Redis: the fields of an index, and the key.
 MAX_FIELDS: Final = 1025
+_MANY_VALUES: Final = 8192
 _MOST: Final = 1 << 32
 
 
@@ -46,6 +47,7 @@ class Collect(Reducer):
         self._all = args.accept(b"*")
         fields = [] if self._all else _field_names(args.counted("FIELDS"))
         self._keys: list[tuple[bytes, bool]] = []
+        self._large: list[list[Any]] = []  #: the entries and the rows of large groups, which are freed from here
         self._offset, self._end, self._distinct = 0, _MOST, False
         while args.peek() in (b"SORTBY", b"LIMIT", b"DISTINCT"):
             if args.accept(b"SORTBY"):
@@ -84,8 +86,19 @@ class Collect(Reducer):
             first = yield from sorted_start(rows, _MOST if self._distinct else self._end, self._rank)
             if self._distinct:
                 first = yield from self._without_repeats(first, per_slice)
-            found.append(tuple((yield from in_slices(map(self._entry, first[self._offset :]), per_slice))))
+            entries = yield from in_slices(map(self._entry, first[self._offset :]), per_slice)
+            found.append(tuple(entries))
+            if len(rows) * len(self.properties) > _MANY_VALUES:
+                self._large += entries, rows
         return found
+
+    def take_apart(self) -> Iterator[None]:
+        """See Reducer."""
+        per_slice = 1 + _MANY_VALUES // max(1, len(self.properties))
+        for items in self._large:
+            while items:
+                del items[-per_slice:]
+                yield
 
     def _without_repeats(self, rows: list[Sequence[Value]], per_slice: int) -> Steps[list[Sequence[Value]]]:
         """The first row with each combination of the shown values, up to the limit."""

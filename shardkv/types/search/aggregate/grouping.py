@@ -65,6 +65,8 @@ class Group(Collector):
     def take_apart(self) -> Iterator[None]:
         """See Stage."""
         yield from self._nesting.take_apart()
+        for reducer in self.reducers.values():
+            yield from reducer.take_apart()
         if self._count > BATCH:
             yield from self._numbers.take_apart()
             yield from release(*self._columns.values(), *(reducer.states for reducer in self.reducers.values()))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from abc import ABC, abstractmethod
 from array import array
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from hashlib import blake2b
 from heapq import heappush, heappushpop, nlargest
 from operator import itemgetter
@@ -73,6 +73,10 @@ class Reducer(ABC):
     def results(self, states: list[Any]) -> Steps[list[Value]]:
         """The values of several groups."""
         return in_slices(map(self.result, states), 64)
+
+    def take_apart(self) -> Iterator[None]:
+        """After the last row: free in slices what would take long to free with the states."""
+        return iter(())
 
     def _values(self, groups: Sequence[int], batch: Batch) -> Iterable[tuple[int, Value]]:
         pairs = zip(groups, batch.column(self.properties[0]), strict=True)
