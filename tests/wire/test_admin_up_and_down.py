@@ -8,10 +8,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from shardkv_cli.keeping.kept_options import begin_aofs
 from shardkv_cli.launcher.processes import read_record
 
 from tests.support.forks import run_admin
 from tests.support.ports import free_run_of_ports
+from tests.support.processes import Node
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -60,3 +62,10 @@ def test_up_reports_a_node_that_cannot_start_and_leaves_nothing_running(folder: 
     assert "cannot be started" in done.stderr
     assert "memory value" in done.stderr
     assert read_record(folder / "cluster") is None
+
+
+def test_switching_the_aof_on_keeps_the_data_of_the_snapshot(tmp_path: Path) -> None:
+    for appendonly, count in (("no", 1), ("yes", 2), ("yes", 3)):
+        begin_aofs([tmp_path], ["--appendonly", appendonly])
+        with Node(dir=str(tmp_path), appendonly=appendonly) as node, node.client() as client:
+            assert client.must("INCR", "starts") == count

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import shlex
+import shutil
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
+
+from shardkv_node.platforms import sync
 
 from shardkv.config import Config
 
@@ -15,6 +18,7 @@ from ..launcher.launch import NODE_CONF
 from ..launcher.secret import write_private
 
 OPTIONS_FILE: Final = "node-options"
+_FILE_NAMES: Final = ("dbfilename", "appendfilename", "appenddirname")
 
 
 def _by_name(words: Sequence[str]) -> dict[str, list[str]]:
@@ -64,6 +68,26 @@ def merged(folder: Path, given: Sequence[str], *, password: bool) -> tuple[list[
         if had_password and not password and "requirepass" not in options:
             remarks.append("The last run had a password, and this one has none: give --password or REDISCLI_AUTH")
     return [word for words in options.values() for word in words], remarks
+
+
+def begin_aofs(homes: Sequence[Path], options: Sequence[str]) -> None:
+    """With ``--appendonly yes`` a node ignores its snapshot, so make that its AOF if it has none. Raises Failure.
+
+    A node takes a single file with a snapshot's contents for an AOF of Redis 6, and converts it.
+    """
+    given = {name: words[-1] for name, words in _by_name(options).items()}
+    if given.get("appendonly", "").lower() != "yes":
+        return
+    snapshot, aof, folder = (given.get(name, Config.names[name].default) for name in _FILE_NAMES)
+    for home in homes:
+        if (home / snapshot).exists() and not (home / aof).exists() and not any((home / folder).glob("*.manifest")):
+            try:
+                shutil.copy(home / snapshot, home / f"{aof}.new")
+                with (home / f"{aof}.new").open("rb") as copy:
+                    sync(copy.fileno())
+                (home / f"{aof}.new").replace(home / aof)
+            except OSError as error:
+                raise Failure(f"{home / aof}: {error.strerror}") from None
 
 
 def _last_change(paths: Sequence[Path]) -> float:

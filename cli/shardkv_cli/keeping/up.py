@@ -143,6 +143,7 @@ def up(
 
         def prepare(plan: LaunchPlan) -> None:
             create_files(plan, home, access, seed)
+            kept_options.begin_aofs([node.home for node in plan.nodes], shared)
             kept_options.keep(plan.folder, shared)
 
         def launch(joined: Callable[[], None] = lambda: None) -> int:
