@@ -31,14 +31,14 @@ def once(name: str, fill: Callable[[Path], object]) -> Path:
 
 
 def debian(name: str, *packages: str, architecture: str = "", release: str = "") -> Path:
-    """The root folder of Debian packages and of their dependencies, except those that this system has if they
-    are of its own release and architecture."""
+    """The root folder of Debian packages. Those of this system's release come with the dependencies that it lacks."""
 
     def unpack(root: Path) -> None:
         with tempfile.TemporaryDirectory(dir=HOME) as place:
             if release:
                 sources = Apt(Path(place, "system")).debian(release)
                 archives = Apt(Path(place, release), sources).download(*packages)
+                archives = [archive for archive in archives if archive.name.partition("_")[0] in packages]
             elif architecture:
                 archives = Apt(Path(place), architecture=architecture).download(*packages)
             else:

@@ -70,10 +70,10 @@ with shardkv.Cluster() as cluster:
     assert run(sys.executable, "-c", code) == "1"
 
 
-def test_down_finds_the_cluster_from_another_time_zone(tmp_path: Path) -> None:
-    port = str(free_run_of_ports(3))
+def test_down_finds_the_launcher_from_another_time_zone(tmp_path: Path) -> None:
+    launch = (*Node.program, "launch", "--detach", "--nodes", "1", "--dir", "cluster")
     try:
-        assert "is ready" in run(*ADMIN, "up", "-d", "--replicas", "0", "--port", port, folder=tmp_path, TZ="UTC-9")
+        assert "answer" in run(*launch, "--port", str(free_run_of_ports(1)), folder=tmp_path, TZ="UTC-9")
     finally:
         assert run(*ADMIN, "down", folder=tmp_path, TZ="UTC+5") == "The nodes have stopped."
 
