@@ -137,8 +137,10 @@ def digests_of(modules: list[Module]) -> dict[Module, str]:
             module.directives,
             module.flags,
         )
-        sources = [Path(path) for path in (*tree.all_dependencies(str(module.source)), *headers)]
-        contents = sorted(path.read_bytes() for path in sources)
+        contents = sorted(Path(path).read_bytes() for path in tree.all_dependencies(str(module.source)))
+        for header in headers:
+            if any(f'"{header.name}"'.encode() in text for text in contents):
+                contents.append(header.read_bytes())
         digests[module] = hashlib.sha256(b"\0".join([repr(settings).encode(), *contents])).hexdigest()
     return digests
 
