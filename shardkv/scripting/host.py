@@ -84,10 +84,11 @@ class Sandbox:
                 b"api": self._lua.table_from(names),
                 b"patterns": self._load("patterns.lua"),
                 b"platforms": self._load("platforms.lua"),
-                b"libraries": install(self._lua, self.api.no_memory),
                 b"quicken": quicken,
+                b"accelerate": None if self.fast_path is None else self.fast_path.accelerator(self._lua),
             }
         )
+        options[b"libraries"] = install(self._lua, self.api.no_memory, options)
         own = self._lua.table_from(self.api.functions())
         parts = self._load("sandbox.lua")(own, self.api.raised, options)
         self._compile, self._run, self._feed, self._load_library, self._urge, self._attach, self._new_handle = parts

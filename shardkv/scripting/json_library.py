@@ -18,7 +18,7 @@ class JsonLibrary:
 
     def __init__(self, crossing: Crossing, runtime: Any, null: Any) -> None:
         self._crossing, self._runtime, self._null = crossing, runtime, null
-        self._settings, self._encode, self._decode = compiled(runtime, "cjson.lua")(null)
+        self.settings, self._encode, self._decode = compiled(runtime, "cjson.lua")(null)
         self.table = runtime.table_from({b"null": null, b"_NAME": b"cjson", b"_VERSION": b"2.1.0"})
         functions: dict[bytes, Callable[..., Any]] = {
             b"encode": self.encode,
@@ -65,8 +65,8 @@ class JsonLibrary:
         value = given[0]
         if value is not None:
             switched = {True: b"on", False: b"off"}.get(value) if type(value) is bool else None
-            self._settings[b"encode_invalid"] = switched or lua.option(given, 1, (b"off", b"on", b"null"))
-        return {b"off": False, b"on": True}.get(self._settings[b"encode_invalid"], b"null")
+            self.settings[b"encode_invalid"] = switched or lua.option(given, 1, (b"off", b"on", b"null"))
+        return {b"off": False, b"on": True}.get(self.settings[b"encode_invalid"], b"null")
 
     def _integer(self, name: bytes, low: int, high: int, *arguments: Any) -> Any:
         return self._limit(name, self._given(arguments, 1), 1, low, high)
@@ -86,11 +86,11 @@ class JsonLibrary:
             if not low <= value <= high:
                 # lua-cjson always blames the first argument.
                 raise ArgumentFault(1, b"expected integer between %d and %d" % (low, high))
-            self._settings[name] = value
-        return self._settings[name]
+            self.settings[name] = value
+        return self.settings[name]
 
     def _choose(self, name: bytes, given: tuple[Any, ...], options: tuple[bytes, bytes]) -> Any:
         value = given[0]
         if value is not None:
-            self._settings[name] = value if type(value) is bool else lua.option(given, 1, options) == options[1]
-        return self._settings[name]
+            self.settings[name] = value if type(value) is bool else lua.option(given, 1, options) == options[1]
+        return self.settings[name]

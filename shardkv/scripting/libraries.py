@@ -22,15 +22,18 @@ return null
 """
 
 
-def install(runtime: Any, exhausted: Callable[[], NoReturn] | None = None) -> Any:
+def install(runtime: Any, exhausted: Callable[[], NoReturn] | None = None, own: Any = None) -> Any:
     """The libraries for one runtime: a Lua table of their tables by name, which scripts must not be able to change.
     ``debug``, ``math``, ``python`` and ``newproxy`` must still be among the runtime's globals; for ``exhausted`` see
-    ``Crossing``."""
+    ``Crossing``. The table ``own`` gets ``json_settings``."""
     crossing = Crossing(runtime, exhausted)
     null = runtime.execute(_NULL)
+    json = JsonLibrary(crossing, runtime, null)
+    if own is not None:
+        own[b"json_settings"] = json.settings
     return runtime.table_from(
         {
-            b"cjson": JsonLibrary(crossing, runtime, null).table,
+            b"cjson": json.table,
             b"cmsgpack": msgpack_table(crossing, runtime),
             b"struct": struct_table(crossing, runtime),
             b"bit": bit_table(crossing, runtime),

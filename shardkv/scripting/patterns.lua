@@ -116,7 +116,24 @@ local function parse(p, at)
   return items, repeats, optional
 end
 
-local cached, cached_count = {}, 0
+--- Whether the native matcher cannot raise an error for these items.
+local function is_harmless(items)
+  local open, captures = 0, 0
+  for at = 1, items.size do
+    local kind = items[at].kind
+    open = open + (kind == OPEN and 1 or kind == CLOSE and -1 or 0)
+    captures = captures + ((kind == OPEN or kind == POSITION) and 1 or 0)
+    if kind == BACK or open < 0 then
+      return false
+    end
+  end
+  return open == 0 and captures <= 32
+end
+
+--- Analyses by whether a leading ^ is an anchor, and by pattern.
+local cached, cached_count = {[true] = {}, [false] = {}}, 0
+--- By pattern: up to which length a subject can go straight to the native function.
+local direct = {}
 
 --- Analyse a pattern. `anchors`: whether a leading ^ is an anchor (in gmatch it is not).
 local function known(p, anchors)
@@ -138,15 +155,17 @@ end
 
 --- The analysis of a pattern that is too expensive for the native matcher on this subject; otherwise nil.
 local function too_much(s, p, anchors)
-  local key = anchors and p or "g" .. p
-  local facts = cached[key]
+  local facts = cached[anchors][p]
   if not facts then
     facts = known(p, anchors)
     if cached_count >= CACHE_MAX then
-      cached, cached_count = {}, 0
+      cached, cached_count, direct = {[true] = {}, [false] = {}}, 0, {}
     end
     cached_count = cached_count + 1
-    cached[key] = facts
+    cached[anchors][p] = facts
+    if anchors and facts.items and not facts.deep and not find(p, "%z") and is_harmless(facts.items) then
+      direct[p] = facts.factor <= LIMIT and (LIMIT / facts.factor) ^ (1 / facts.power) or nil
+    end
   end
   if facts.deep or (#s) ^ facts.power * facts.factor > LIMIT then
     if facts.wrong then
@@ -461,7 +480,15 @@ local function find_or_match(name, s, p, init)
   return natives[name](s, p, init)
 end
 
+local native_match, native_gsub = natives.match, natives.gsub
+
 function replaced.find(s, p, init, plain)
+  if type(s) == "string" and (init == nil or init == 1) then
+    local longest = plain and type(p) == "string" and LIMIT / #p or direct[p]
+    if longest and #s <= longest then
+      return find(s, p, init, plain)
+    end
+  end
   if type(s) ~= "string" or type(p) ~= "string" then
     local ok, e = judged(natives.find, s, p, init, plain)
     if not ok then
@@ -483,6 +510,10 @@ function replaced.find(s, p, init, plain)
 end
 
 function replaced.match(s, p, init)
+  local longest = direct[p]
+  if longest and init == nil and type(s) == "string" and #s <= longest then
+    return native_match(s, p)
+  end
   if type(s) ~= "string" or type(p) ~= "string" then
     local ok, e = judged(natives.match, s, p, init)
     if not ok then
@@ -539,6 +570,12 @@ end
 local REPLACEMENTS = {string = true, number = true, table = true, ["function"] = true}
 
 function replaced.gsub(s, p, repl, most)
+  local longest = direct[p]
+  if longest and most == nil and type(s) == "string" and #s <= longest then
+    if type(repl) == "string" and not find(repl, "%", 1, true) then
+      return native_gsub(s, p, repl)
+    end
+  end
   if type(s) ~= "string" or type(p) ~= "string" or not REPLACEMENTS[type(repl)] then
     local ok, e = judged(natives.gsub, s, p, repl, most)
     if not ok then

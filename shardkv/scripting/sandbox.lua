@@ -601,6 +601,10 @@ local globals_meta = face_of({__index = no_global})
 env = face_of(base, no_global, globals_meta)
 base._G = env
 
+if options.accelerate then
+  local cjson, cmsgpack = options.libraries.cjson, options.libraries.cmsgpack
+  options.accelerate(cjson, cmsgpack, options.json_settings, cjson.null, function() charge(WORK + 1) end)
+end
 for name, functions in native_pairs(options.libraries) do
   base[name] = face_of(functions)
 end

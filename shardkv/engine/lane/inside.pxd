@@ -31,7 +31,7 @@ cdef struct ScriptCall:
 
 cdef class Inside:
     cdef Lane lane
-    cdef object engine, run
+    cdef object engine, run, codecs
     cdef ScriptCall call
     cdef Spelling[NAMES] names
     cdef bint reads_only, wrote

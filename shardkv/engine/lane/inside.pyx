@@ -265,6 +265,13 @@ cdef class Inside:
         next_call = &self.call
         return opened
 
+    def accelerator(self, runtime):
+        """After ``quickener``: a Lua C function that compiles cjson and cmsgpack when next called, or None."""
+        from .lua_codecs import Codecs
+
+        self.codecs = Codecs(self)
+        return self.codecs.installer(runtime)
+
 
 # ---- Lua's side
 

@@ -33,3 +33,10 @@ cdef extern from "lua_calls.h":
     void lua_rawgeti(lua_State *, int, int) noexcept nogil
     int lua_pcall(lua_State *, int, int, int) noexcept nogil
     int lua_cpcall(lua_State *, lua_CFunction, void *) noexcept nogil
+    int lua_checkstack(lua_State *, int) noexcept nogil
+    int lua_getmetatable(lua_State *, int) noexcept nogil
+    int lua_rawequal(lua_State *, int, int) noexcept nogil
+    void lua_rawset(lua_State *, int) noexcept nogil
+    void lua_getfield(lua_State *, int, const char *) noexcept nogil
+    lua_CFunction lua_tocfunction(lua_State *, int) noexcept nogil
+    const char *lua_getupvalue(lua_State *, int, int) noexcept nogil

@@ -37,6 +37,13 @@ enum { REGISTRY = -10000, ALL_RESULTS = -1, GC_COLLECT = 2, GC_COUNT = 3 };
     F(void, rawgeti, (lua_State *, int, int)) \
     F(int, pcall, (lua_State *, int, int, int)) \
     F(int, cpcall, (lua_State *, lua_CFunction, void *)) \
+    F(int, checkstack, (lua_State *, int)) \
+    F(int, getmetatable, (lua_State *, int)) \
+    F(int, rawequal, (lua_State *, int, int)) \
+    F(void, rawset, (lua_State *, int)) \
+    F(void, getfield, (lua_State *, int, const char *)) \
+    F(lua_CFunction, tocfunction, (lua_State *, int)) \
+    F(const char *, getupvalue, (lua_State *, int, int)) \
     F(int, gc, (lua_State *, int, int))
 
 #define DECLARE(result, name, arguments) static result(*lua_##name) arguments;
