@@ -45,13 +45,12 @@ class Objection(IntEnum):
 
 
 #: Objections that the lane takes care of itself.
-_KEPT_BY_LANE: Final = frozenset({Objection.SLOT_STATS})
+_KEPT_BY_LANE: Final = frozenset({Objection.SLOT_STATS, Objection.LOCKED_KEYS})
 #: Objections that do not affect reads on a replica.
 _HARMLESS_TO_READS: Final = _KEPT_BY_LANE | {
     Objection.REPLICA,
     Objection.MIN_REPLICAS,
     Objection.NO_QUORUM,
-    Objection.LOCKED_KEYS,
     Objection.LOCKED_SHARD,
 }
 
@@ -82,6 +81,8 @@ class Readiness:
             return
         self.objections ^= {objection}
         self.calm = not self.objections
+        if objection is Objection.LOCKED_KEYS:
+            return  # the lane looks at the locks themselves
         if objection is not Objection.MAXMEMORY or self.following:
             self.update_lane()
         elif self.lane is not None and self.opens_lane:

@@ -133,6 +133,10 @@ cdef bint is_imported(Lane lane, Known known, Request *request) except -1:
     return known.command.asks and request.slot in sharding.imported and not sharding.migrating_keys
 
 
+cdef inline bint has_locks(Lane lane) except -1:
+    return len(lane.locked) or len(<dict>lane.engine.sharding.locks.holds)
+
+
 cdef class Lane(Keyspace):
     """The lane of one engine. It calls these methods of ``host``:
 
@@ -161,7 +165,7 @@ cdef class Lane(Keyspace):
         self.propagation = engine.replication.propagation
         self.watches = engine.observers.watches
         self.observed = engine.observers.observed.counts
-        self.locked = {}
+        self.locked = engine.sharding.locks.keys
         self.known_by_command = {}
         self.learn_commands()
         self.configure()
@@ -430,7 +434,7 @@ cdef class Lane(Keyspace):
             return perform(self, turn, words_of(self, request))
         if take_timed(self, turn, request) if self.timed else self.take(request):
             return self.record_call(turn, request, before)
-        if self.reads_only or self.slot_counts is not None:
+        if self.reads_only or self.slot_counts is not None or (self.routing and has_locks(self)):
             return perform(self, turn, words_of(self, request))
         return call_plain(self, turn, request)
 

@@ -133,7 +133,7 @@ cdef class Keyspace(Output):
     # ---- finding keys
 
     cdef bint is_locked(self, Request *request) except -1:
-        return ((<object>self.db).index, <object>request.key) in self.locked
+        return <object>request.key in self.locked
 
     cdef bint locate(self, Request *request) except -1:
         """Find the entry of a request's first key, without making an object of its value. False if it has expired."""
