@@ -51,7 +51,7 @@ class NewCollections:
         self._grown: dict[Database, int] = {}  #: the length of the packing queue after the last step
 
     def step(self, spent: Callable[[], bool]) -> bool:
-        """Pack the collections queued before the last step, until ``spent()``. Called about 50 times a second. True if
+        """Pack the collections queued before the last step, until ``spent()``. Called ten times a second. True if
         there are more."""
         more = False
         for database in list(self._engine.keys.databases.opened):

@@ -17,8 +17,8 @@ FINE: Final = 256
 FINE_MAX: Final = FINE / FINE_SCALE
 
 _EIGHTH: Final = 1000 // FINE_SCALE  #: nanoseconds per fine bucket
-_LONGEST: Final = 1_000_000_000
-_DIGITS: Final = 8  #: significant bits
+LONGEST: Final = 1_000_000_000
+DIGITS: Final = 8  #: significant bits
 #: The buckets of LATENCY HISTOGRAM in nanoseconds: powers of two from one microsecond.
 _SHOWN: Final = tuple(1024 << power for power in range(21))
 
@@ -43,7 +43,7 @@ class Durations:
         if microseconds < FINE_MAX:
             self.prepare()[int(microseconds * FINE_SCALE)] += count
         else:
-            place = _highest(min(int(microseconds * 1000), _LONGEST))
+            place = _highest(min(int(microseconds * 1000), LONGEST))
             self.coarse[place] = self.coarse.get(place, 0) + count
 
     def reset(self) -> None:
@@ -83,5 +83,5 @@ class Durations:
 
 def _highest(nanoseconds: int) -> int:
     """The upper bound of this duration's bucket."""
-    below = max(0, nanoseconds.bit_length() - _DIGITS)
+    below = max(0, nanoseconds.bit_length() - DIGITS)
     return (nanoseconds >> below << below) + (1 << below) - 1

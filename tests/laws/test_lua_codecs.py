@@ -39,6 +39,10 @@ local function both(value) return {{pcall(cjson.encode, value)}, {pcall(cmsgpack
 local read = ARGV[1] == 'json' and cjson.decode or cmsgpack.unpack
 local values = {read(ARGV[2])}
 for i, v in pairs(values) do values[i] = v == 0 and 0 or v end  -- through Python, a result of -0 loses its sign
+local function has_table_key(t)  -- such keys are ordered by their addresses
+  for k, v in pairs(t) do if type(k) == 'table' or type(v) == 'table' and has_table_key(v) then return true end end
+end
+if has_table_key(values) then return #cmsgpack.pack(values) end
 return {both(values), both({values[1], #values}), type(values[1]) == 'table' and #values[1]}
 """
 

@@ -46,8 +46,7 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
 
 #: One step of freeing and packing; clients are served between two steps, in at least as long a pause.
 TIDY_STEP_SECONDS: Final = 0.001
-#: Seconds between checks for large values to free (while keys change), and for collections to pack.
-FREE_SECONDS: Final = 0.02
+#: Seconds between checks for idle collections to pack.
 REST_SECONDS: Final = 0.5
 #: Seconds between checks of the databases' layouts.
 LAYOUT_SECONDS: Final = 1.0
@@ -62,7 +61,6 @@ def _spent_in(seconds: float) -> Callable[[], bool]:
 async def free_values(engine: Engine, reactor: Reactor) -> None:
     """Incrementally free large deleted values and the spare memory of new collections."""
     new_collections = NewCollections(engine)
-    seen = 0
 
     def pack_overflow() -> None:
         if new_collections.overflowing:
@@ -74,16 +72,10 @@ async def free_values(engine: Engine, reactor: Reactor) -> None:
         more = new_collections.step(_spent_in(TIDY_STEP_SECONDS))
         return engine.keys.databases.free(_spent_in(TIDY_STEP_SECONDS)) or more
 
-    def has_work() -> bool:
-        return engine.keys.databases.changes != seen or step()
-
     while True:
-        more = step()
-        if more or engine.keys.databases.changes != seen:
-            seen = engine.keys.databases.changes
-            await trio.sleep(TIDY_STEP_SECONDS if more else FREE_SECONDS)
-        else:
-            await poll(BEAT_SECONDS, has_work)
+        if not step():
+            await poll(BEAT_SECONDS, step)
+        await trio.sleep(TIDY_STEP_SECONDS)
 
 
 async def pack_values(engine: Engine) -> None:

@@ -5,6 +5,7 @@ from libc.string cimport memmove
 
 from ...keyspace.hash_slots cimport slot_of
 from .core cimport Lane
+from .keyspace cimport is_locked
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk
 from .requests cimport Request, Word, word
 
@@ -34,7 +35,7 @@ cdef int find_first(Lane lane, Request *request, int count) except -1:
         other.key, other.slot = <PyObject *>key, slot_of(request.word[at].text, request.word[at].size)
         if not lane.served[other.slot] or (lane.clustered and other.slot != request.slot):
             return 0
-        if (len(lane.locked) and lane.is_locked(&other)) or not lane.locate(&other):
+        if is_locked(lane, &other) or not lane.locate(&other):
             return 0
         if other.value != NULL and not found:
             found = at

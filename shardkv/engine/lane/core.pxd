@@ -36,7 +36,7 @@ cdef class Known:
     cdef bint tracked  #: client-side caching remembers its keys
     cdef bint for_subscribers  #: a RESP2 subscriber may send it
     cdef bint delegates  #: its path runs another command's, which checks and reports the keys
-    cdef bint nests  #: it has no key, and its path also works in transactions and scripts
+    cdef bint nests  #: its path also works in transactions and scripts
 
 
 #: Prefetches the memory that a window's requests will need.

@@ -22,7 +22,7 @@ from .borrowed cimport (
     PyDict_Next, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact, Py_None, Py_SIZE,
     Py_True, Py_XDECREF, slot_add, slot_get, slot_int, slot_offset, slot_set,
 )
-from .keyspace cimport DIRTY, VALUES, Keyspace, is_reported, table_at
+from .keyspace cimport DIRTY, VALUES, Keyspace, is_locked, is_reported, table_at
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .requests cimport KEPT_MOST, Names, Request, Turn, Word, cut, integer, word
 from ...keyspace.hash_slots cimport slot_of
@@ -37,7 +37,7 @@ from ...declaration.flags import Flags
 from ...declaration.rights import patterns_for
 from ...declaration.spec import CommandStats
 from ...errors import ReplyError
-from ...observation.durations import FINE, FINE_SCALE
+from ...observation.durations import DIGITS, FINE, FINE_SCALE, LONGEST
 from ...pubsub.channels import Channels
 from ...pubsub.tracking import InvalidationTable, Tracking
 from ...resp.encoder import encode, respond
@@ -76,6 +76,8 @@ include "core_parts/fields.pxi"
 cdef object ZERO = 0, ONE = 1, ERROR = ReplyError, ENCODED = Encoded
 cdef long STEPS = FINE  #: of the histogram of short durations
 cdef double STEPS_PER_MICROSECOND = FINE_SCALE
+cdef long long LONGEST_NANOSECONDS = LONGEST
+cdef int SIGNIFICANT_BITS = DIGITS
 cdef double EXACT = EXACT_SECONDS, ALONE = ALONE_SECONDS
 
 #: A path whose exception the caller checks for, which is cheaper than ``try``.
@@ -465,7 +467,7 @@ cdef class Lane(Keyspace):
         if not (self.served[request.slot] or is_imported(self, known, request)):
             return LEFT
         cdef bint reported = known.writes and is_reported(self, request)
-        if (reported and (known.event is None or self.inspected)) or (len(self.locked) and self.is_locked(request)):
+        if (reported and (known.event is None or self.inspected)) or is_locked(self, request):
             return LEFT
         if not (self.locate(request) if known.reads_entries else self.find(request)):
             return LEFT

@@ -9,14 +9,6 @@ from .requests cimport Word
 
 cdef enum:
     ANY_SLOT = -1
-    NAMES = 64  #: size of the command name cache
-    NAME_MAX = 24
-
-cdef struct Spelling:
-    char[NAME_MAX] text
-    Py_ssize_t size
-    PyObject *known  #: NULL: the command has no usable path
-    bint reads  #: also allowed in read-only scripts
 
 cdef struct ScriptCall:
     PyObject *inside
@@ -33,7 +25,6 @@ cdef class Inside:
     cdef Lane lane
     cdef object engine, run, codecs
     cdef ScriptCall call
-    cdef Spelling[NAMES] names
     cdef bint reads_only, wrote
     cdef Known last
     cdef long count, samples
@@ -42,7 +33,6 @@ cdef class Inside:
     cdef int only_slot  #: keys of other slots go through the script's checks
     cdef bytes library  #: the file of the interpreter
 
-    cdef Spelling *spelled(self, const char *text, Py_ssize_t size) except NULL
     cdef bint enter(self) except -1
     cdef int answer(self, Word *words, int count, bint resp3) except -1
     cdef int propagate_words(self, Word *words, int count) except -1

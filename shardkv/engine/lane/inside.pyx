@@ -7,7 +7,7 @@ frame that holds the GIL or an object. So only ``nogil`` functions call Lua.
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
-from libc.string cimport memchr, memcmp, memcpy
+from libc.string cimport memchr
 
 from .borrowed cimport (
     Py_None, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, slot_add, slot_offset,
@@ -20,7 +20,6 @@ from ...keyspace.hash_slots cimport slot_of
 
 from hiredis import Reader
 
-from ...declaration.flags import Flags
 from ...state.session import Session
 from ...state.statistics.instruments import EXACT_SECONDS
 
@@ -51,25 +50,6 @@ cdef class Inside:
 
     # ---- one request
 
-    cdef Spelling *spelled(self, const char *text, Py_ssize_t size) except NULL:
-        """Look up a command by name."""
-        cdef Spelling *found
-        if not 0 < size <= NAME_MAX:
-            size = 0  # no command's name
-        found = &self.names[(size * 7 + (text[0] + text[size - 1] * 5 if size else 0)) & (NAMES - 1)]
-        if found.size == size and size and memcmp(found.text, text, size) == 0:
-            return found
-        command = self.engine.commands.look_up([PyBytes_FromStringAndSize(text, size)])
-        memcpy(found.text, text, size)
-        found.size = size
-        found.known = NULL
-        if command is not None and not command.flags & (Flags.NOSCRIPT | Flags.BLOCKING):
-            known = self.lane.known_of(command)
-            if ((<Known>known).keyed or (<Known>known).nests) and (<Known>known).path != NULL:
-                found.known = <PyObject *>known  # the lane keeps it
-                found.reads = not command.flags & (Flags.WRITE | Flags.MAY_REPLICATE)
-        return found
-
     cdef bint enter(self) except -1:
         """Select the session's database. False if the plain command must run."""
         cdef Turn turn
@@ -93,18 +73,20 @@ cdef class Inside:
     cdef int answer(self, Word *words, int count, bint resp3) except -1:
         """Try a path. The reply stays valid until the lane's next call. If the path declines, nothing has changed."""
         cdef Lane lane = self.lane
-        cdef Spelling *spelling = self.spelled(words[0].text, words[0].size)
+        cdef PyObject *found = lane.names.find(&words[0])
         cdef Request request
         cdef Known known
         cdef size_t before = lane.size
         cdef bint logged, timed
         cdef double started = 0
         cdef int done
-        if spelling.known == NULL or count < 2 or (self.reads_only and not spelling.reads):
+        if found == NULL or count < 2:
+            return LEFT
+        known = <Known>found
+        if not known.nests or known.path == NULL or (self.reads_only and not known.reads):
             return LEFT
         if (self.call.stale or lane.stale) and not self.enter():
             return LEFT
-        known = <Known>spelling.known
         if (lane.reads_only and not known.reads) or (lane.timed and lane.slow < EXACT):
             return LEFT
         if known is not self.last:
@@ -113,7 +95,7 @@ cdef class Inside:
         timed = self.count % SAMPLED == 0
         lane.resp3 = resp3
         key = PyBytes_FromStringAndSize(words[1].text, words[1].size)
-        request.known = spelling.known
+        request.known = found
         request.word = words
         request.count = count
         request.turn = 0
@@ -209,7 +191,7 @@ cdef class Inside:
                     replies.append(PyBytes_FromStringAndSize(self.call.reply, self.call.size))
                 else:
                     self.record_call()
-                    self.call.stale = True
+                    self.call.stale = self.lane.called_python = True
                     replies.append(plain(session, command, request))
         finally:
             self.record_call()
@@ -243,7 +225,7 @@ cdef class Inside:
 
     def mark_stale(self):
         """Mark the cached state as stale, because other clients were served."""
-        self.call.stale = True
+        self.call.stale = self.lane.called_python = True
 
     def set_ceiling(self, double ceiling):
         """Set the Lua memory usage below which small values need no check."""
@@ -295,7 +277,7 @@ cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
 
 cdef void leave(ScriptCall *call) noexcept with gil:
     """Prepare for the plain function, which may change any state or read the statistics."""
-    call.stale = True
+    call.stale = (<Inside>call.inside).lane.called_python = True
     (<Inside>call.inside).flush_count()
     (<Inside>call.inside).lane.close_run()
 

@@ -30,7 +30,7 @@ cdef class Keyspace(Output):
     cdef tuple followed  #: prefixes of the keys whose changes go to the change feed
     cdef bint writing  #: the current path belongs to a write command
     cdef dict observed  #: the keys that are watched or waited for
-    cdef dict locked  #: by database number and key: what only a transaction across shards may use
+    cdef dict locked  #: the keys that only a transaction across shards may use
     cdef PyObject *accounting  #: memory accounting, NULL if off
     cdef PyObject *usage  #: LRU or LFU data, NULL if off
     cdef long long recent  #: the LRU stamp of a key that is used now; 0 under LFU
@@ -42,7 +42,6 @@ cdef class Keyspace(Output):
 
     cdef bint open(self, PyObject *db) except -1
     cdef bint make_room(self) except -1
-    cdef bint is_locked(self, Request *request) except -1
     cdef bint locate(self, Request *request) except -1
     cdef PyObject *keep_alive(self, object value) except NULL
     cdef int load(self, Request *request) except -1
@@ -81,6 +80,10 @@ cdef inline PyObject *table_at(PyObject *tables, int slot) except NULL:
 cdef inline bint is_reported(Keyspace keys, Request *request) except -1:
     """Whether a change of this key concerns other clients."""
     return keys.attended or (len(keys.observed) and <object>request.key in keys.observed)
+
+
+cdef inline bint is_locked(Keyspace keys, Request *request) except -1:
+    return len(keys.locked) and <object>request.key in keys.locked
 
 
 cdef inline int used(Keyspace keys, Request *request) except -1:

@@ -132,9 +132,6 @@ cdef class Keyspace(Output):
 
     # ---- finding keys
 
-    cdef bint is_locked(self, Request *request) except -1:
-        return <object>request.key in self.locked
-
     cdef bint locate(self, Request *request) except -1:
         """Find the entry of a request's first key, without making an object of its value. False if it has expired."""
         request.table = table_at(self.values, request.slot)
@@ -187,7 +184,7 @@ cdef class Keyspace(Output):
             self.feed_key(other)
         if not self.served[other.slot] or (self.writing and is_reported(self, other)):
             return False
-        return not (len(self.locked) and self.is_locked(other)) and self.locate(other)
+        return not is_locked(self, other) and self.locate(other)
 
     cdef bint seek(self, Request *other, Word *key) except -1:
         """``seek_entry`` and ``load``."""

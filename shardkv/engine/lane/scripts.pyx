@@ -187,7 +187,7 @@ cdef class Launcher:
         launch.words = arguments
         script = self.find(words[1])
         if script is None or (self.inside is None and not self.connect()) or not self.parse(words, &launch):
-            return self.plain(ctx, words)
+            return self.fall_back(ctx, words)
         session, declared = field(ctx, SESSION), field(script, self.flags_at)
         cdef int flags = declared
         launch.handle = field(script, self.handle_at) or self.sandbox.give_handle(script)
@@ -200,7 +200,7 @@ cdef class Launcher:
             or (self.read_only and not flags & (COMPATIBLE | NO_WRITES))
             or self.sandbox.limit != self.config.lua_memory_limit
         ):
-            return self.plain(ctx, words)
+            return self.fall_back(ctx, words)
         name = field(script, self.name_at)
         if self.source == BY_NAME:
             name = (<bytes>name).decode()
@@ -220,6 +220,10 @@ cdef class Launcher:
             if field(field(ctx, DB), INDEX) is not selected:
                 ctx.db = session.db = ctx.database(selected)
         return self.scripts.encoded_reply(ctx, reply) if type(reply) is tuple else reply
+
+    cdef object fall_back(self, ctx, list words):
+        self.lane.called_python = True
+        return self.plain(ctx, words)
 
     cdef object find(self, name):
         if self.source == BY_NAME:

@@ -39,7 +39,18 @@ cdef int count_calls(Lane lane, Known known, long calls, double microseconds) ex
                 known.fine = known.stats.durations.prepare()
             (<list>known.fine)[place] += calls
         else:
-            known.stats.durations.add(each, calls)
+            count_long_calls(known.stats.durations.coarse, <long long>(each * 1000), calls)
+    return 0
+
+
+cdef int count_long_calls(dict coarse, long long nanoseconds, long calls) except -1:
+    """The coarse part of ``Durations.add``."""
+    cdef int below = 0
+    nanoseconds = max(0, min(nanoseconds, LONGEST_NANOSECONDS))
+    while nanoseconds >> below >> SIGNIFICANT_BITS:
+        below += 1
+    place = nanoseconds | (1LL << below) - 1
+    coarse[place] = coarse.get(place, 0) + calls
     return 0
 
 

@@ -72,7 +72,8 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
         slot_set(session, SESSION.last_seen, lane.engine_now)  # statistics are booked when a script could see them
     else:
         hand_over(lane, turn)
-    lane.stale = lane.called_python = True
+    lane.stale = True
+    lane.called_python |= not known.scripted and lane.ended is None  # those two say so themselves
     db = slot_get(session, SESSION.db)
     slot_set(context, CONTEXT.session, <object>session)
     slot_set(context, CONTEXT.db, <object>db)
