@@ -67,13 +67,13 @@ def alike(clients, script, *arguments):
 @given(
     values=st.lists(VALUE, min_size=5, max_size=5), ascii=st.booleans(), indent=st.sampled_from([None, 1]), edits=EDITS
 )
-def test_json_texts(clients, values, ascii, indent, edits):
+def test_cjson_decodes_and_encodes_alike(clients, values, ascii, indent, edits):
     for value in values:
         alike(clients, SCRIPT, "json", edited(json.dumps([value], ensure_ascii=ascii, indent=indent).encode(), edits))
 
 
 @given(values=st.lists(VALUE, min_size=5, max_size=5), twice=st.booleans(), edits=EDITS)
-def test_packed_values(clients, values, twice, edits):
+def test_cmsgpack_unpacks_and_packs_alike(clients, values, twice, edits):
     for value in values:
         alike(clients, SCRIPT, "msgpack", edited(msgpack.packb([value]) + b"\x01" * twice, edits))
 
@@ -106,7 +106,7 @@ def test_packed_values(clients, values, twice, edits):
         "cjson.decode_max_depth(1) local _, e = pcall(cjson.decode, '[[1]]') cjson.decode_max_depth(1000) return e",
     ],
 )
-def test_unusual_calls(clients, script):
+def test_unusual_calls_fall_back_with_the_same_errors(clients, script):
     alike(clients, script)
 
 
