@@ -14,7 +14,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import cache
-from multiprocessing import forkserver, spawn
 from threading import Thread
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakValueDictionary
@@ -98,6 +97,8 @@ class _Call:
 @contextmanager
 def calling_at_start(function: Callable[..., object], arguments: Callable[[], tuple[object, ...]]) -> Iterator[None]:
     """A worker that is started inside the block calls ``function(*arguments())`` before it imports the main module."""
+    from multiprocessing import forkserver, spawn  # only a redirect needs them
+
     usual_data: Any = spawn.get_preparation_data
     server: Any = vars(forkserver)["_forkserver"]
     usual_start = server.ensure_running

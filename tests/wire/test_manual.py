@@ -31,12 +31,9 @@ def blocks(page: str, kind: str) -> list[str]:
     return [code for found, code in BLOCK.findall((ROOT / page).read_text()) if found == kind]
 
 
-#: Most pages start a cluster, which takes seconds.
-SHELL_PAGES = [
-    pytest.param(page, marks=() if page == "README.md" else pytest.mark.extended)
-    for page in PAGES
-    if blocks(page, "sh")
-]
+#: Most pages start a cluster, which takes seconds. What persistence.md shows has tests of its own.
+MARKS = {"README.md": (), "docs/persistence.md": pytest.mark.long}
+SHELL_PAGES = [pytest.param(page, marks=MARKS.get(page, pytest.mark.extended)) for page in PAGES if blocks(page, "sh")]
 
 
 def run(words: list[str], code: str, folder: Path) -> str:
