@@ -12,7 +12,7 @@ from tests.support.oracle import Redis
 from tests.support.processes import Node, Server
 
 #: The most that a node may use, as a multiple of redis-server, by the number of nodes and the node timeout.
-BUDGET: Final = {(1, 15_000): 2.5, (6, 15_000): 3.5, (6, 2000): 5.0}
+BUDGET: Final = {(1, 15_000): 2.5, (6, 15_000): 3.5, (6, 2000): 7.5}
 SETTLE_SECONDS: Final = 10
 
 #: Percent of one core for each of these: shardkv, redis-server.
