@@ -34,7 +34,6 @@ cdef extern from "cpython.h":
     bint PyDict_Next(PyObject *, Py_ssize_t *, PyObject **, PyObject **) noexcept
 
     # ---- ours (cpython.h)
-    Py_ssize_t hash_of(const void *, Py_ssize_t) noexcept
     Py_ssize_t slot_offset(object type, const char *name) except -1
     PyObject *slot_get(PyObject *, Py_ssize_t) noexcept
     void slot_set(PyObject *, Py_ssize_t, object) noexcept

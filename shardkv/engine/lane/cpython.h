@@ -53,11 +53,3 @@ static inline void list_set(PyObject *list, Py_ssize_t place, PyObject *value) {
     PyList_SET_ITEM(list, place, value);
     Py_DECREF(old);
 }
-
-/* The hash that a bytes object with this text has. */
-#if PY_VERSION_HEX >= 0x030E0000
-#define hash_of Py_HashBuffer
-#else
-PyAPI_FUNC(Py_hash_t) _Py_HashBytes(const void *, Py_ssize_t);  /* 3.13 exports it, but no public header declares it */
-#define hash_of _Py_HashBytes
-#endif
