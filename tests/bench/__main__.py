@@ -35,6 +35,7 @@ from . import (
     stalls,
     sweep,
     threads,
+    transactions,
     vectors,
     watching,
 )
@@ -142,6 +143,12 @@ def _eviction(chosen: argparse.Namespace) -> list[str]:
     return eviction.missed(hits, full, costs_of_it)
 
 
+def _transactions(chosen: argparse.Namespace) -> list[str]:
+    rows = [transactions.measure(shards, 5000 if chosen.quick else 20_000, _progress) for shards in (3, 6, 12)]
+    print(f"\n{transactions.as_table(rows)}")
+    return transactions.missed(rows)
+
+
 def _clustered(chosen: argparse.Namespace) -> list[str]:
     rounds = chosen.rounds or (1 if chosen.quick else 3)
     plan = _plan(chosen)
@@ -233,6 +240,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "search-scale": ("a million small documents: growth of costs, waits of other clients", _search_scale),
     "fixtures": ("how long tests wait for a client, a node and a cluster; CPU beside fakeredis", _fixtures),
     "watching": ("what the dashboard and a scrape of the metrics cost a node", _watching),
+    "transactions": ("an EXEC over two shards beside a forwarded request", _transactions),
     "cluster": ("two nodes beside one redis-server, and how fast slots move", _clustered),
 }
 

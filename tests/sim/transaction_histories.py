@@ -92,6 +92,7 @@ class History:
             return
         connection = connection or self.world.connect()
         kinds = (self._append, self._append, self._read, self._script, self._watch, self._move, self._single)
+        kinds += (self._singles,)
         client = self.dice.choice(kinds)()
 
         def returned(replies: list[bytes] | None) -> None:
@@ -134,6 +135,14 @@ class History:
         operation = self._begin(1)
         self._end(operation, (yield [[b"RPUSH", self.dice.choice(KEYS), operation.name]])[0])
 
+    def _singles(self) -> Client:
+        """Ordinary reads, one after the other."""
+        for key in self.dice.sample(KEYS, 4):
+            operation = self._begin(0)
+            (reply,) = yield [[b"LLEN", key]]
+            if self._end(operation, reply):
+                operation.lengths[key] = reply
+
     def _script(self) -> Client:
         operation, keys = self._begin(3), self.dice.sample(KEYS, 6)
         self._end(operation, (yield [[b"EVAL", SCRIPT, b"1", keys[0], operation.name, *keys[1:]]])[0])
@@ -171,8 +180,9 @@ class History:
 
     def violation(self) -> str:
         """Which guarantee of quorum durability does not hold; empty if all do."""
-        if found := self.leftovers() or next(iter(self.errors or self.world.lines), ""):
-            return found
+        return self.leftovers() or self._wrong_data() or next(iter(self.errors or self.world.lines), "")
+
+    def _wrong_data(self) -> str:
         if sorted(element for key in QUEUES for element in self._final(key)) != ELEMENTS:
             return "a moved element is lost or doubled"
         lists = {key: self._final(key) for key in KEYS}

@@ -60,7 +60,11 @@ def old_locks_are_never_released(patch: pytest.MonkeyPatch) -> None:
 
 
 def records_are_not_recovered(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Machine, "_recover", lambda machine: machine.host.ledger.records.clear())
+    def forget(machine: Machine) -> None:
+        for id in machine.host.ledger.records.keys() - machine._running.keys():
+            machine.host.ledger.end(id)
+
+    patch.setattr(Machine, "_recover", forget)
 
 
 def scripts_take_no_token(patch: pytest.MonkeyPatch) -> None:

@@ -194,7 +194,7 @@ class Routes:
 
 def uses_patterns(command: Command, words: list[bytes]) -> bool:
     """Whether this is a SORT that may read other keys."""
-    return command.name in ("sort", "sort_ro") and any(b"*" in word for word in words[2:])
+    return command.name in ("sort", "sort_ro") and any(word.upper() in (b"BY", b"GET") for word in words[2:])
 
 
 def _names_shard_channels(session: Session, command: Command) -> bool:

@@ -166,6 +166,8 @@ class Job:
                 yield from transaction.end()
                 raise
             yield from transaction.end()
+            if transaction.lost:  # a deposed primary sees the same when its successor has finished
+                yield from host.logged(transaction.term)
         except Deposed:
             return Outcome(UNKNOWN if transaction.recorded else LATER)
         finally:

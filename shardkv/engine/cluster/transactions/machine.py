@@ -439,6 +439,7 @@ class Machine:
         yield "cross_shard_recoveries", counts.recoveries
         yield "cross_shard_losses", counts.losses
         yield "cross_shard_messages", self.host.messages
+        yield "cross_shard_waiters", len(self._waiters)
         yield "cross_shard_locked_keys", len(locks.keys)
         yield "cross_shard_oldest_lock_ms", max((now - hold.since for hold in locks.holds.values()), default=0)
         oldest = min((each for each in self._running.values() if each.recorded), key=_time_of, default=None)

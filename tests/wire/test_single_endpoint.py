@@ -1,0 +1,322 @@
+"""With ``single_endpoint``, any node of a cluster behaves like one server. The protocol is tested in ``tests/sim``."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+
+import pytest
+import redis
+from redis.sentinel import Sentinel
+from shardkv_testing.cluster import Cluster
+
+from tests.support.processes import wait_for
+from tests.support.wire import Client
+from tests.support.wire_replies import NULL_ARRAY, Push, Refusal
+
+pytestmark = pytest.mark.wire
+
+#: Keys of the first, second and third shard.
+B, C, A = "b", "c", "a"
+PASSWORD = "secret"
+#: The INFO field that counts the clients blocked on a node's keys through transactions.
+WAITERS = "cross_shard_waiters"
+Connect = Callable[..., Client]
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    options = {"requirepass": PASSWORD, "masterauth": PASSWORD, "cluster_node_timeout": 15_000}
+    with Cluster(shards=3, replicas=1, single_endpoint=True, busy_reply_threshold=50, **options) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def connect(cluster: Cluster) -> Iterator[Connect]:
+    """Connects to a node of the emptied cluster: 0 to 2 are the primaries of B, C and A, the others their replicas."""
+    with ExitStack() as stack:
+
+        def client(number: int = 0, resp3: bool = False) -> Client:
+            made = stack.enter_context(Client(cluster.nodes[number].host, cluster.nodes[number].port))
+            made.must("HELLO", 3 if resp3 else 2, "AUTH", "default", PASSWORD)
+            return made
+
+        client().must("FLUSHALL")
+        yield client
+    wait_for(lambda: all(fact(cluster, number, "cross_shard_locked_keys") == 0 for number in range(3)))
+
+
+def fact(cluster: Cluster, number: int, name: str) -> int:
+    return int(cluster.nodes[number].request("INFO").partition(f"{name}:")[2].split()[0])
+
+
+def text_of(reply: object) -> str:
+    assert isinstance(reply, Refusal), reply
+    return reply.text
+
+
+def test_a_transaction_may_select_databases_and_use_its_connection(connect: Connect) -> None:
+    client = connect(1)
+    queued = [("SET", A, 1), ("SELECT", 5), ("MSET", A, 2, B, 3), ("CLIENT", "SETNAME", "ada"), ("DBSIZE",)]
+    assert client.pipeline([("MULTI",), *queued, ("EXEC",)])[-1] == ["OK", "OK", "OK", "OK", 2]
+    assert client("MGET", A, B) == [b"2", b"3"]
+    assert client("CLIENT", "GETNAME") == b"ada"
+    assert client("COPY", A, C, "DB", 0) == 1
+    client.must("SWAPDB", 0, 5)
+    assert client("MGET", A, B, C) == [b"1", None, b"2"]
+
+
+def test_a_value_keeps_its_expiry_when_it_changes_shards(connect: Connect) -> None:
+    client = connect()
+    client.must("HSET", A, "field", 1, "other", 2)
+    client.must("HEXPIRE", A, 5000, "FIELDS", 1, "field")
+    client.must("EXPIRE", A, 9000)
+    client.must("RENAME", A, C)
+    assert client("EXISTS", A) == 0
+    assert 8000 < client("TTL", C) <= 9000
+    assert 4000 < client("HTTL", C, "FIELDS", 1, "field")[0] <= 5000
+
+
+def test_commands_of_modules_span_shards(connect: Connect) -> None:
+    client = connect(4)
+    client.must("JSON.MSET", A, "$", '{"n":1}', B, "$", '{"n":2}')
+    assert client("JSON.MGET", A, C, B, "$.n") == [b"[1]", None, b"[2]"]
+    client.must("DEL", A, B)
+    for key in (A, B, C):
+        client.must("CMS.INITBYDIM", key, 100, 3)
+        client.must("CMS.INCRBY", key, "item", 2)
+    client.must("CMS.MERGE", C, 2, A, B)
+    assert client("CMS.QUERY", C, "item") == [4]
+    assert text_of(client("TS.CREATERULE", A, B, "AGGREGATION", "avg", 10)).startswith("CROSSSLOT")
+
+
+@pytest.mark.parametrize("number", [0, 2, 3])
+def test_a_watched_key_of_any_shard_aborts_the_transaction(connect: Connect, number: int) -> None:
+    client, other = connect(number), connect(1)
+    for changed, expected in ((A, NULL_ARRAY), (B, NULL_ARRAY), ("unwatched", [1, 1])):
+        client.must("WATCH", A)
+        client.must("WATCH", B)
+        other.must("SET", changed, 1)
+        assert client.pipeline([("MULTI",), ("INCR", C), ("INCR", "d"), ("EXEC",)])[-1] == expected
+
+
+def test_scripts_and_functions_use_keys_that_they_do_not_declare(connect: Connect) -> None:
+    client = connect(5)
+    code = "for i = 1, 50 do redis.call('incrby', 'n' .. i % 7, i) end return redis.call('mget', 'n0', 'n1')"
+    expected = [b"%d" % sum(range(first, 51, 7)) for first in (0, 1)]
+    assert client("EVALSHA", client.must("SCRIPT", "LOAD", code), 0) == expected
+    body = "redis.call('set', args[1], math.random(1, 1)) return redis.call('append', keys[1], 'x')"
+    client.must(
+        "FUNCTION", "LOAD", "REPLACE", f"#!lua name=lib\nredis.register_function('f', function(keys, args) {body} end)"
+    )
+    client = connect(0)
+    assert client("FCALL", "f", 1, A, C) == 1
+    assert client("MGET", A, C) == [b"x", b"1"]
+    assert "read-only scripts" in text_of(client("EVAL_RO", "return redis.call('del', 'a', 'c')", 0))
+    assert text_of(client("EVALSHA", "f" * 40, 2, A, B)).startswith("NOSCRIPT")
+    scan = """local at, n = '0', 0
+        repeat local page = redis.call('scan', at, 'count', 2) at, n = page[1], n + #page[2] until at == '0'
+        return n"""
+    assert client("EVAL", scan, 0) == 9
+
+
+def test_a_script_that_does_not_end_leaves_other_keys_alone_and_can_be_killed(
+    cluster: Cluster, connect: Connect
+) -> None:
+    looping, other, locked_out = connect(0), connect(1), connect(1)
+    looping.send("EVAL", "redis.call('set', KEYS[2], 1) while true do end", 2, B, A)
+    wait_for(lambda: fact(cluster, 2, "cross_shard_locked_keys"))
+    locked_out.send("GET", A)
+    assert other("MSET", "{b}other", 1, "{a}other", 2) == "OK"
+    assert other("GET", "{a}other") == b"2"  # over the connection that the waiting request was sent on first
+    assert not locked_out.pending()
+    wait_for(lambda: other("SCRIPT", "KILL") == "OK")
+    assert "killed" in text_of(looping.reply())
+    assert locked_out.reply() == b"1"
+
+
+def test_blocked_clients_are_served_in_order_of_arrival(cluster: Cluster, connect: Connect) -> None:
+    requests = [
+        ("BLPOP", B, A, 0),
+        ("BLPOP", A, 0),
+        ("BLMOVE", A, C, "LEFT", "LEFT", 0),
+        ("BLMPOP", 0, 2, "f", A, "LEFT"),
+    ]
+    waiting = [connect(number) for number in (0, 1, 3, 1)]
+    for count, (client, words) in enumerate(zip(waiting, requests, strict=True), 1):
+        client.send(*words)
+        wait_for(lambda count=count: fact(cluster, 2, "blocked_clients") + fact(cluster, 2, WAITERS) == count)
+    pusher = connect(2)
+    assert pusher.pipeline([("RPUSH", A, 1, 2, 3, 4, 5), ("LRANGE", A, 0, -1)]) == [5, [b"5"]]
+    assert [client.reply() for client in waiting] == [[b"a", b"1"], [b"a", b"2"], b"3", [b"a", [b"4"]]]
+
+
+def test_a_blocked_client_times_out_is_unblocked_or_leaves(cluster: Cluster, connect: Connect) -> None:
+    client, other = connect(3), connect(3)
+    assert client("BRPOP", A, B, 0.05) is NULL_ARRAY
+    number = client.must("CLIENT", "ID")
+    client.send("BRPOP", A, C, 0)
+    wait_for(lambda: fact(cluster, 1, WAITERS) == 1)
+    assert other("CLIENT", "UNBLOCK", number, "ERROR") == 1
+    assert text_of(client.reply()).startswith("UNBLOCKED")
+    other.must("XADD", A, "1-1", "old", 1)
+    wait_for(lambda: fact(cluster, 1, WAITERS) == 0)
+    client.send("XREAD", "BLOCK", 0, "STREAMS", C, A, "$", "$")
+    wait_for(lambda: fact(cluster, 1, WAITERS) == 1)
+    other.must("XADD", A, "2-1", "new", 2)
+    assert client.reply() == [[b"a", [[b"2-1", [b"new", b"2"]]]]]
+    wait_for(lambda: fact(cluster, 1, WAITERS) == 0)
+    client.send("BRPOP", B, C, 0)
+    wait_for(lambda: fact(cluster, 1, WAITERS) == 1)
+    client.close()
+    wait_for(lambda: fact(cluster, 1, WAITERS) == 0)
+    assert other.pipeline([("RPUSH", C, 1), ("LLEN", C)]) == [1, 1]
+
+
+def test_a_restricted_user_keeps_its_rules_on_other_shards(connect: Connect) -> None:
+    connect(0).must("ACL", "SETUSER", "app", "on", ">word", "~a", "~c", "+@all", "-@admin", "-del", "(~d +get)")
+    client = connect(0)
+    client.must("AUTH", "app", "word")
+    assert client("EVAL", "return redis.call('set', ARGV[1], 1) and redis.call('get', 'd')", 1, A, C) is None
+    for call in ("'get', 'b'", "'del', 'c'", "'set', 'd', 1"):
+        assert "ACL failure" in text_of(client("EVAL", f"return redis.call({call})", 1, A))
+    assert "ACL" in text_of(client("SORT", A, "GET", "x*"))
+    assert text_of(client("_TXN", "x")).startswith("NOPERM")
+    assert text_of(connect(0)("_TXN", "x")).startswith("ERR invalid message")
+
+
+def test_wait_covers_the_shards_that_were_written_to(cluster: Cluster, connect: Connect) -> None:
+    client = connect(0)
+    cluster.pause(cluster.nodes[5])
+    try:
+        client.must("MSET", B, 1, C, 1)
+        assert client("WAIT", 1, 10_000) == 1
+        client.must("SET", A, 1)
+        assert client("WAIT", 1, 50) == 0
+    finally:
+        cluster.nodes[5].resume()
+    assert client("WAIT", 1, 10_000) == 1
+
+
+@pytest.mark.parametrize("mode", [(), ("BCAST", "PREFIX", A)])
+def test_a_cache_is_invalidated_for_keys_of_other_shards(connect: Connect, mode: tuple[str, ...]) -> None:
+    client, other = connect(0, resp3=True), connect(1)
+    client.must("CLIENT", "TRACKING", "ON", *mode)
+    for read in (("GET", A), ("MGET", A, C)):
+        client.must(*read)
+        other.must("INCR", A)
+        assert client.read() == Push((b"invalidate", [b"a"]))
+    other.must("FLUSHALL")
+    assert client.read() == Push((b"invalidate", None))
+
+
+def test_a_subscriber_hears_the_events_of_all_shards_once(cluster: Cluster, connect: Connect) -> None:
+    listeners, other = [connect(0), connect(1)], connect(1)
+    for number in range(3):
+        connect(number).must("CONFIG", "SET", "notify-keyspace-events", "E$g")
+    try:
+        listeners[0].must("PSUBSCRIBE", "*")
+        listeners[1].must("SUBSCRIBE", "__keyevent@0__:set")
+        other.must("MSET", A, 1, B, 1, C, 1)
+        for listener in listeners:
+            assert sorted(listener.read()[-1] for _ in range(3)) == [b"a", b"b", b"c"]
+        other.must("SET", A, 2)
+        assert [listener.read()[-1] for listener in listeners] == [b"a", b"a"]
+        for listener in listeners:
+            assert listener("PING") == [b"pong", b""]
+            listener.close()
+        wait_for(lambda: connect(2).pipeline([("PUBSUB", "NUMPAT"), ("PUBSUB", "CHANNELS")]) == [0, []])
+    finally:
+        for number in range(3):
+            connect(number).must("CONFIG", "SET", "notify-keyspace-events", "")
+
+
+def test_a_transaction_that_a_shard_refuses_or_that_is_too_large_changes_nothing(connect: Connect) -> None:
+    client, full = connect(0), connect(2)
+    full.must("CONFIG", "SET", "maxmemory", 1)
+    try:
+        assert text_of(client("MSET", B, 1, A, 1)).startswith("OOM")
+        refusal = client.pipeline([("MULTI",), ("SET", B, 1), ("SET", A, 1), ("EXEC",)])[-1]
+        assert text_of(refusal).startswith("EXECABORT Transaction discarded because of: OOM")
+        assert client("DEL", B, A) == 0
+    finally:
+        full.must("CONFIG", "SET", "maxmemory", 0)
+    client.must("SET", B, 1)
+    assert "limited to 100000 keys" in text_of(client("DEL", B, *range(100_000)))
+    assert client("GET", B) == b"1"
+
+
+def test_a_cluster_client_scans_each_key_once_and_a_plain_one_scans_all(cluster: Cluster, connect: Connect) -> None:
+    names = sorted(b"key:%d" % number for number in range(200))
+    connect().must("MSET", *(word for name in names for word in (name, 1)))
+    with closing(cluster.client()) as aware:
+        for _ in range(2):
+            assert sorted(aware.scan_iter(count=30)) == names
+            for node in cluster.nodes[:4]:
+                with redis.Redis(node.host, node.port, password=PASSWORD) as plain:
+                    assert sorted(plain.scan_iter(count=30)) == names
+        assert sorted(aware.scan_iter(match="key:1?")) == [b"key:%d" % number for number in range(10, 20)]
+        aware.scan(0, count=30)  # an iteration that is given up does not mislead the next
+        with redis.Redis(cluster.nodes[0].host, cluster.nodes[0].port, password=PASSWORD) as plain:
+            assert sorted(plain.scan_iter(count=30)) == names
+
+
+def test_transfers_keep_their_sum_beside_a_cluster_client_while_slots_move(cluster: Cluster, connect: Connect) -> None:
+    accounts, moved = [A, B, C, "d", "f", "g"], threading.Event()
+    reader = connect(3)
+    reader.must("MSET", *(word for key in accounts for word in (key, 100)))
+
+    def transfer(client: Client) -> None:
+        for number in range(1_000_000):
+            source, target = accounts[number % 6], accounts[number * 5 % 6 - 1]
+            client.pipeline([("MULTI",), ("DECR", source), ("INCR", target), ("EXEC",)])
+            if moved.is_set():
+                return
+
+    def move() -> None:
+        for target in (0, 1, 2):
+            cluster.reshard(A, cluster.nodes[target])
+        moved.set()
+
+    threads = [threading.Thread(target=transfer, args=(connect(number),)) for number in (0, 2)]
+    threads.append(threading.Thread(target=move))
+    for thread in threads:
+        thread.start()
+    try:
+        with closing(cluster.client()) as aware:
+            while threads[-1].is_alive():
+                assert sum(map(int, reader.must("MGET", *accounts))) == 600
+                assert aware.incrby(A, 0) is not None
+        assert moved.is_set()
+    finally:
+        moved.set()
+        for thread in threads:
+            thread.join()
+    assert sum(map(int, reader.must("MGET", *accounts))) == 600
+
+
+def test_a_sentinel_client_finds_another_node_when_its_own_dies() -> None:
+    with Cluster(shards=3, replicas=1, single_endpoint=True) as cluster:
+        sentinel = Sentinel([(node.host, node.port) for node in cluster.nodes], min_other_sentinels=2)
+        first = cluster.primary_of("mymaster")
+        assert sentinel.discover_master("mymaster") == (first.host, first.port)
+        assert sentinel.discover_slaves("mymaster") == [(node.host, node.port) for node in cluster.replicas_of(first)]
+        witness = next(node for node in cluster.nodes if node is not first)
+        with closing(sentinel.master_for("mymaster")) as client, Client(witness.host, witness.port) as listener:
+            assert listener("SENTINEL", "get-master-addr-by-name", "other") is NULL_ARRAY
+            assert len(listener.must("SENTINEL", "sentinels", "mymaster")) == 5
+            assert "wrong number" in text_of(listener("SENTINEL", "failover", "mymaster"))
+            listener.must("SUBSCRIBE", "+switch-master")
+            client.mset({A: 1, B: 2, C: 3})
+            assert client.wait(1, 10_000) == 1
+            cluster.kill(first)
+            cluster.wait_until_ok()
+            assert listener.read()[-1].startswith(f"mymaster {first.host} {first.port} ".encode())
+            assert client.mget(A, B, C) == [b"1", b"2", b"3"]
+            assert client.execute_command("ROLE")[0] == b"master"
+        for each in sentinel.sentinels:
+            each.close()
+        witness.request("CONFIG", "SET", "cluster-proxy", "no")
+        with Client(witness.host, witness.port) as plain:
+            assert text_of(plain("SENTINEL", "masters")).startswith("ERR unknown command 'SENTINEL'")
