@@ -41,7 +41,7 @@ def is_comparable(command: Command) -> bool:
         return True
     by_chance = "nondeterministic_output" in command.tips and command.name != "xadd"
     timed = "expire" in command.name or command.name.endswith("setex") or "claim" in command.name
-    other = command.group in ("pubsub", "transactions") or command.parent in ("object", "xinfo")
+    other = command.group in ("pubsub", "transactions") or command.parent in ("object", "xinfo") or command.asks
     return bool(command.keys) and not (by_chance or timed or other)
 
 
@@ -66,8 +66,9 @@ def outcome(client: Client, batch: list[tuple[Command, Words]], way: str) -> lis
     """The replies to requests that are sent by themselves, as a transaction, or each inside a script."""
     if way == "exec":
         for words in ([b"MULTI"], *(words for _, words in batch)):
-            client.must(*words)
-        replies = elements(client.raw("EXEC"))
+            client.raw(*words)
+        reply = client.raw("EXEC")  # Redis 7.0 may refuse to queue a later option
+        replies = [reply] * len(batch) if reply.startswith(b"-") else elements(reply)
     else:
         replies = [client.raw(*(["EVAL", IN_A_SCRIPT, 0] * (way == "script")), *words) for _, words in batch]
     return [comparable(command, reply) for (command, _), reply in zip(batch, replies, strict=True)]

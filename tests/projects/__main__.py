@@ -1,4 +1,5 @@
-"""Runs the test suites of public projects on redis-server, on a node and in process, and compares the outcomes."""
+"""Runs the test suites of public projects on redis-server, on a node, through one node of three shards and in
+process, and compares the outcomes."""
 
 from __future__ import annotations
 

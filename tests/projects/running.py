@@ -18,6 +18,8 @@ from pathlib import Path
 from typing import Final
 from xml.etree import ElementTree
 
+from shardkv_testing.cluster import Cluster
+
 from tests.support.oracle import redis_servers
 from tests.support.processes import Node
 
@@ -26,7 +28,7 @@ from .workspace import Workspace
 
 PORT: Final = 6379
 REFERENCE: Final = "redis-server"
-TARGETS: Final = (REFERENCE, "node", "in-process")
+TARGETS: Final = (REFERENCE, "node", "cluster", "in-process")
 ISOLATE: Final = ("unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc")
 #: Seconds that pytest may take to exit after writing its report: it would wait for workers that a failed test left.
 EXIT_SECONDS: Final = 5
@@ -81,7 +83,12 @@ def _run_isolated(target: str, source: str, report: str, python: str, *words: st
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
     }
     with ExitStack() as running:
-        if target != "in-process":
+        if target == "cluster":
+            cluster = Cluster(shards=3, replicas=0, single_endpoint=True, save="", cluster_node_timeout=15_000)
+            cluster.nodes[0].move(PORT)
+            running.enter_context(cluster)
+            assert cluster.nodes[0].port == PORT
+        elif target != "in-process":
             kind = Node if target == "node" else list(redis_servers().values())[-1]
             running.enter_context(kind(port=PORT, save=""))
         pytest = subprocess.Popen([python, *words, f"--junitxml={report}"], cwd=source, env=environment)

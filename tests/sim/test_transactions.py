@@ -95,6 +95,20 @@ def test_a_transaction_that_needs_a_shard_that_is_down_changes_nothing(seed: int
         assert world.ask(other, "EXISTS b c") == [b":0\r\n"]
 
 
+def test_a_shard_that_does_not_answer_does_not_keep_the_others_locked(seed: int) -> None:
+    with TransactionWorld(seed) as world:
+        world.isolate(2, 8000)
+        client, other = world.connect(world.owner(3300)), world.connect(world.owner(7365))
+        replies: list[list[bytes] | None] = []
+        client.request([[b"DBSIZE"]], replies.append)
+        world.run(1000)
+        began = world.now
+        assert world.ask(other, "MSET b 1 c 1") == [b"+OK\r\n"]
+        assert world.now - began < 500
+        world.run(30_000, lambda: replies)
+        assert replies == [[b":2\r\n"]]
+
+
 def test_of_two_scripts_that_deadlock_one_fails_and_says_so(seed: int) -> None:
     script = b"redis.call('incr', KEYS[1]) return redis.call('incr', ARGV[1])"
     with TransactionWorld(seed) as world:

@@ -25,6 +25,14 @@ def folder(tmp_path: Path) -> Iterator[Path]:
     assert run_admin("down", "--force", "--wait", 10, folder=tmp_path).returncode == 0
 
 
+def test_a_single_endpoint_has_sixteen_databases_and_spans_slots(folder: Path) -> None:
+    port = free_run_of_ports(3)
+    done = run_admin("up", "--single-endpoint", "--detach", "--replicas", 0, "--port", port, folder=folder)
+    assert done.returncode == 0, done.stderr
+    with Client("127.0.0.1", port + 1) as client:
+        assert client.pipeline([("SELECT", 15), ("MSETNX", "a", 1, "b", 2), ("DBSIZE",)]) == ["OK", 1, 2]
+
+
 def test_up_returns_with_a_cluster_that_down_stops(folder: Path) -> None:
     port = free_run_of_ports(3)
     up = ("up", "--detach", "--replicas", 0, "--port", port)

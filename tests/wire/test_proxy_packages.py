@@ -17,9 +17,7 @@ ROUND_SECONDS = 90
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    with Cluster(
-        shards=3, replicas=1, cluster_proxy="yes", cluster_proxy_cross_slot="yes", cluster_allow_replica_migration="no"
-    ) as cluster:
+    with Cluster(shards=3, replicas=1, single_endpoint=True, cluster_allow_replica_migration="no") as cluster:
         yield cluster
 
 
@@ -32,9 +30,7 @@ from celery.contrib.testing.worker import start_worker
 
 url = f"redis://127.0.0.1:{port}"
 app = Celery("work", broker=url, backend=url)
-# Its scripts need all keys of the queues in one slot, and those of the results.
-app.conf.broker_transport_options = {"global_keyprefix": "{%s}" % tag}
-app.conf.result_backend_transport_options = {"global_keyprefix": "{%s}" % tag}
+
 app.conf.worker_hijack_root_logger = False
 
 @app.task

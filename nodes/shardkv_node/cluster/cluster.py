@@ -427,6 +427,7 @@ class ClusterNode:
             self._engine.keys.empty()  # its keys were another node's
         if isinstance(order, ResetNode) and not isinstance(reply, ReplyError):
             self._engine.sharding.revisions.clear()  # they mean nothing in another cluster
+            self._engine.sharding.ledger.replace()
         return reply
 
     @property

@@ -129,6 +129,9 @@ GAUGES: Final = {
     "sync_partial_ok": "replica_partial_resync_accepted",
     "sync_partial_err": "replica_partial_resync_denied",
     "cluster_enabled": "cluster_enabled",
+    "cross_shard_waiters": "cross_shard_waiters",
+    "cross_shard_locked_keys": "cross_shard_locked_keys",
+    "cross_shard_oldest_lock_ms": "cross_shard_oldest_lock_milliseconds",
 }
 
 #: Values that only go up.
@@ -165,6 +168,11 @@ COUNTERS: Final = {
     "acl_access_denied_cmd": "acl_access_denied_cmd_total",
     "acl_access_denied_key": "acl_access_denied_key_total",
     "acl_access_denied_channel": "acl_access_denied_channel_total",
+    "cross_shard_transactions": "cross_shard_transactions_total",
+    "cross_shard_messages": "cross_shard_messages_total",
+    "cross_shard_conflicts": "cross_shard_conflicts_total",
+    "cross_shard_recoveries": "cross_shard_recoveries_total",
+    "cross_shard_losses": "cross_shard_losses_total",
     "cluster_stats_messages_sent": "cluster_messages_sent_total",
     "cluster_stats_messages_received": "cluster_messages_received_total",
 }

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from ...resp.reply_cutter import ReplyCutter, elements, text_of
-from ..nodes import UNKNOWN_YET
+from ..nodes import FAILING, UNKNOWN_YET
 from ..view import ClusterView
 from .division import Words, first_error, join_array, join_counts
 from .remote_requests import Plan, RemoteRequest
@@ -85,6 +85,15 @@ def everywhere(words: Words, views: Views, *, repeatable: bool, spares: bool = F
     owners = [RemoteRequest((words,), slot, repeatable=repeatable) for slot in shard_slots(views())]
     replies = (yield owners + (to_spares((words,), views()) if spares else []))[: len(owners)]
     return first_error(replies) or replies[0]
+
+
+def to_all_nodes(words: Words, views: Views) -> Plan:
+    """``everywhere`` for the script cache, which replicas need too. Their replies do not count."""
+    view = views()
+    owners = [RemoteRequest((words,), slot, repeatable=True) for slot in shard_slots(view)]
+    others = (node for node in view.nodes.values() if not (node.slots or node.flags & (UNKNOWN_YET | FAILING)))
+    replies = yield owners + [RemoteRequest((words,), node=node.id, repeatable=True) for node in others]
+    return first_error(replies[: len(owners)]) or replies[0]
 
 
 def count_all(words: Words, views: Views) -> Plan:

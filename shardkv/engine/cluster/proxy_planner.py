@@ -25,13 +25,12 @@ from ...resp.encoder import NULL2, NULL3, NULL_ARRAY2
 from ...state.context import Context
 from ...state.modules.shards import write_to_shards
 from ...state.session import Session
+from ...state.sharding.routing import EXCLUDED
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
     from ...cluster.view import ClusterView
 
-#: Commands that apply to this connection or this node, and are never forwarded.
-STAYS: Final = frozenset({"migrate", "restore-asking", "ssubscribe", "sunsubscribe"})
 #: Commands that move an element between two lists.
 _MOVES: Final = frozenset({"lmove", "blmove", "rpoplpush", "brpoplpush"})
 
@@ -60,7 +59,7 @@ class Planner:
         name = command.name
         if name in OF_ALL_SHARDS:
             return self.of_all_shards(command, words) if self.view().size else None
-        if name in STAYS:
+        if name in EXCLUDED:
             return None
         keys = [words[position] for position in command.key_positions(words)]
         if not keys:
@@ -117,6 +116,8 @@ class Planner:
             return plans.random_key(words, views, self._ctx.rng)
         if name == "script|exists":
             return plans.known_scripts(words, views)
+        if name.startswith("script") and self._ctx.sharding.spanning:
+            return plans.to_all_nodes(words, views)
         return plans.everywhere(words, views, repeatable=name.startswith("script"), spares=name.startswith("function"))
 
     def _spread(

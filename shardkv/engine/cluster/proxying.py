@@ -26,10 +26,10 @@ from ...resp.replies import NO_REPLY, Encoded, NullArray
 from ...state.client_pause import POSTPONED
 from ...state.ports import ForwarderPort, Peers
 from ...state.session import Blocked, Session
-from ...state.sharding.routing import WHOLE_KEYSPACE, Elsewhere
+from ...state.sharding.routing import EXCLUDED, WHOLE_KEYSPACE, Elsewhere
 from ...state.sharding.sharding import follows_redirects
 from ..gate_checks import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
-from .proxy_planner import STAYS, Planner
+from .proxy_planner import Planner
 from .sentinel import Announcer
 from .spanning import Done, Spanning
 from .transactions.host import Waits
@@ -96,7 +96,7 @@ class Proxying:
         ctx = self._ctx
         slot = key_slot(words[1])
         repeatable = _repeatable(command)
-        if repeatable is None or ctx.sharding.served[slot] or not ctx.readiness.calm:
+        if repeatable is None or ctx.sharding.served[slot] or not ctx.readiness.opens_lane:
             return False
         view = self._planner.view()
         if view.state != "ok" or view.owners[slot] == view.myself or ctx.sharding.migrating_keys:
@@ -136,9 +136,7 @@ class Proxying:
                 return self._spanning.listen(session, command, words)
             if name == "script|exists":
                 return None  # this node looks up the scripts of its clients, wherever they run
-            if name in ("script|load", "script|flush"):
-                self._apply_here(session, command, words)
-            elif self._is_transaction(session, command, words):
+            if self._is_transaction(session, command, words):
                 instead = partial(self._forward_instead, session, command, words, refusal)
                 return self._spanning.transact(session, command, words, [(command, words)], None, instead)
         plan = self._planner.request(session, command, words, partial(self._watches, session))
@@ -152,14 +150,6 @@ class Proxying:
             return False
         has_keys = command.runs_script or bool(command.key_positions(words)) or command.name in WHOLE_KEYSPACE
         return has_keys and needs_transaction(self._ctx, session, [(command, words)])
-
-    def _apply_here(self, session: Session, command: Command, words: list[bytes]) -> None:
-        """A replica changes its script cache as the primaries are about to. Raises ReplyError."""
-        if not self._planner.view().me.slots:
-            if command.name == "script|load":
-                self._ctx.scripts.load(words[2])
-            else:
-                self._ctx.scripts.flush_scripts()
 
     def _forward_instead(
         self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None, done: Done
@@ -220,7 +210,7 @@ class Proxying:
         if self._ctx.sharding.spanning:
             if is_excluded(command, words):
                 return _CROSS_SLOT
-        elif command.name in STAYS or len({key_slot(words[at]) for at in command.key_positions(words)}) != 1:
+        elif command.name in EXCLUDED or len({key_slot(words[at]) for at in command.key_positions(words)}) != 1:
             return _CROSS_SLOT
         if command.name == "himport|set":
             return ReplyError("ERR cluster-proxy cannot forward HIMPORT SET inside MULTI")
@@ -392,7 +382,7 @@ class Proxying:
 def _repeatable(command: Command) -> bool | None:
     """Whether a command can be sent twice. None unless it is answered at once, for any client."""
     special = command.flags & (Flags.BLOCKING | Flags.NO_MULTI | Flags.PROTECTED) or command.runs_script
-    if special or not command.keys or command.name in STAYS | {"watch", "himport|set"}:
+    if special or not command.keys or command.name in EXCLUDED | {"watch", "himport|set"}:
         return None
     return bool(command.flags & Flags.READONLY)
 

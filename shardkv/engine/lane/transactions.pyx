@@ -77,12 +77,16 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
     cdef int i
     if turn.answered:
         lane.sync(turn)  # their last command is not the client's
-    if not lane.engine.readiness.calm:  # ``lane.calm`` stays set while maxmemory is exceeded
+    readiness = lane.engine.readiness  # ``lane.calm`` stays set while maxmemory is exceeded; locks concern only EXEC
+    if not (readiness.calm or (readiness.opens_lane and lane.slot_counts is None)):
         return lane.perform(turn, words)
     lane.served = PyByteArray_AS_STRING(slot_get(slot_get(turn.session, DB), SERVED))
     if not known.fewest <= request.count <= known.most or not lane.permits(turn.session, known, request):
         return lane.perform(turn, words)
-    if known.queueable and lane.served_here(request, known, words):
+    if known.queueable and (
+        lane.served_here(request, known, words)
+        or lane.engine.commands.routes.queues_anywhere(<object>turn.session, known.command)
+    ):
         (<list>slot_get(turn.session, QUEUE)).append((known.command, words))
         for i in range(request.count):
             lane.queued += request.word[i].size

@@ -23,6 +23,11 @@ from .sharding import Sharding
 _RENAMES: Final = frozenset({"rename", "renamenx"})
 #: Commands without keys that work on all of them.
 WHOLE_KEYSPACE: Final = frozenset({"dbsize", "flushall", "flushdb", "keys", "randomkey", "scan", "swapdb"})
+#: Commands that apply to this connection or this node: never forwarded, nor part of a transaction across shards.
+EXCLUDED: Final = frozenset({"migrate", "restore-asking", "ssubscribe", "sunsubscribe"})
+#: Commands whose keys must stay in one slot, so that they migrate together.
+ONE_SLOT: Final = frozenset({"ts.createrule", "ts.deleterule"})
+_QUEUED_WITH_CARE: Final = EXCLUDED | ONE_SLOT
 #: Commands that give a slot away or open it, which waits until the slot has no locks.
 MOVES_SLOTS: Final = frozenset({"cluster|setslot"})
 
@@ -61,7 +66,7 @@ class Routes:
         if not keys:
             spread = self._sharding.proxying and (
                 (command.name in OF_ALL_SHARDS and command.name not in ONLY_CROSS_SLOT)
-                or self._is_for_primaries(session, command)
+                or self._is_for_primaries(session, command, words)
             )
             return Elsewhere.TOO if spread else None
         slot = key_slot(keys[0])
@@ -91,11 +96,21 @@ class Routes:
             return refusal
         return POSTPONED if self.writes_migrating(session, command, words) else None
 
+    def queues_anywhere(self, session: Session, command: Command) -> bool:
+        """Whether a calm node may queue a command whatever its keys are, since its EXEC may span shards."""
+        ordinary = command.first == 1 and command.queueable and command.name not in _QUEUED_WITH_CARE
+        return ordinary and self._sharding.spanning and self._sharding.may_forward(session, command)
+
     def _spans(self, session: Session, command: Command, words: list[bytes]) -> bool:
-        """Whether a request goes to the proxy even if its declared keys are here."""
+        """Whether a request goes to the proxy even if its declared keys are here. So does an EXEC as soon as one
+        key is not."""
         name = command.name
         if name == "exec":
-            further = any(self.reaches_further(*queued) for queued in session.queue or ())
+            queue, served = session.queue or (), self._sharding.served
+            further = any(
+                (each.first == 1 and not served[key_slot(request[1])]) or self.reaches_further(each, request)
+                for each, request in queue
+            )
         else:
             further = name in ONLY_CROSS_SLOT or self.reaches_further(command, words)
         return further and not self._call.in_script and self._sharding.may_forward(session, command)
@@ -151,9 +166,13 @@ class Routes:
                 slots = EVERYTHING
         return Claim(keys, slots)
 
-    def _is_for_primaries(self, session: Session, command: Command) -> bool:
-        """Whether this is a module's write without keys, and this node a replica."""
+    def _is_for_primaries(self, session: Session, command: Command, words: list[bytes]) -> bool:
+        """Whether this is a module's write without keys, and this node a replica. Where it stands for one server, so is
+        a write whose keys cannot be found, which has to get a primary's error."""
         cluster = self._sharding.cluster
+        if self._sharding.spanning and cluster is not None and (command.keys or command.name == "exec"):
+            is_replica = cluster.view.me.is_replica and not self._call.in_script
+            return bool(is_replica and self._store.writes(session, command, words))
         if not (command.is_write and command.module) or command.internal or cluster is None:
             return False
         return cluster.view.me.is_replica and session.queue is None and not self._call.in_script

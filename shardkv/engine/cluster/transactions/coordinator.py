@@ -22,6 +22,7 @@ from .messages import (
     REFUSED,
     RELEASE,
     RUN,
+    SILENT,
     WOUND,
     Answer,
     Grant,
@@ -37,6 +38,8 @@ if TYPE_CHECKING:
 #: How long a transaction stays in a queue before it starts again, or, on demand, repeats its request; in milliseconds.
 _QUEUE_MS: Final = 2000
 _DEMAND_MS: Final = 50
+#: A transaction that has not written gives its locks back when a shard takes this long to answer.
+_ANSWER_MS: Final = 500
 
 DOWN: Final = encode_error("CLUSTERDOWN A shard of this transaction is not available; nothing was changed")
 LOCKED: Final = encode_error("TRYAGAIN The keys of this transaction stay locked by another; nothing was changed")
@@ -49,9 +52,11 @@ _DEADLOCK: Final = encode_error(
 
 
 class Restart(Exception):
-    """Nothing was written, and another attempt may succeed. ``reply``: the error if time runs out."""
+    """Nothing was written, and another attempt may succeed. ``reply``: the error if time runs out. ``silent``: a
+    node that has to answer first."""
 
-    def __init__(self, reply: bytes, *, at_once: bool = False) -> None:
+    def __init__(self, reply: bytes, *, at_once: bool = False, silent: NodeId | None = None) -> None:
+        self.silent = silent
         self.reply = reply
         self.at_once = at_once
 
@@ -181,7 +186,7 @@ class Transaction:
         else:
             slots = self._accept(host.serve(None, wish(view.myself, 0)), groups[view.myself], detours)
             others = [node for node in groups if node != view.myself]
-            answers = yield from host.ask([(node, wish(node, 0)) for node in others])
+            answers = yield from host.ask([(node, wish(node, 0)) for node in others], within=_ANSWER_MS)
             self._check_term()
             for node, answer in zip(others, answers, strict=True):
                 slots |= self._accept(answer, groups[node], detours)
@@ -236,14 +241,14 @@ class Transaction:
         if kind in (BUSY, QUEUED):
             raise Restart(LOCKED, at_once=True)
         detours.clear()
-        raise Restart(DOWN)
+        raise Restart(DOWN, silent=answer[1] if kind == SILENT else None)
 
     def _queue(self, node: NodeId | None, wish: Message, milliseconds: int) -> Waits[Answer]:
         """Ask for locks with the next ticket, and wait in the queue. The answer stays QUEUED if that takes too long."""
         host = self.host
         self._ticket += 1
         self._granted = None
-        (answer,) = yield from host.ask([(node, wish)])
+        (answer,) = yield from host.ask([(node, wish)], within=0 if self.recorded else _ANSWER_MS)
         self._check_term()
         if answer[0] == QUEUED:
             until, layout, on_demand = host.alarm(milliseconds), host.layout, bool(self.now)

@@ -18,7 +18,7 @@ from ....state.faults import log_fault
 from ....state.ports import Peers
 from ....state.sharding.ledger import unpack
 from ....values.corruption import Malformed
-from .messages import LATER, OUTDATED, REFUSED, UNKNOWN, Answer, Message
+from .messages import LATER, OUTDATED, REFUSED, SILENT, UNKNOWN, Answer, Message
 
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
@@ -36,6 +36,8 @@ CHANNEL: Final = "transactions"
 RETRY_MS: Final = 20
 #: Milliseconds allowed for elections, however short the node timeout is.
 _ELECTIONS_MS: Final = 10_000
+#: How many obsolete timers may always be kept.
+_TIMERS_KEPT: Final = 1024
 #: Errors of a node that will not let this one in, however long it waits.
 _FINAL_ERRORS: Final = (b"-NOPERM", b"-NOAUTH", b"-ERR cluster-proxy")
 
@@ -79,6 +81,7 @@ class Host:
         self.ready: deque[Task] = deque()
         self.timers: list[tuple[int, int, Task]] = []
         self.messages = 0  #: sent to other nodes
+        self._timers_max = _TIMERS_KEPT
         self._serial = 0
         self._prefix = ctx.rng.randbytes(10)
         self._outbox: dict[tuple[NodeId, str], tuple[list[bytes], list[Answered | None]]] = {}
@@ -143,6 +146,9 @@ class Host:
         self._serial += 1
         at = self.ctx.time.now + milliseconds
         heappush(self.timers, (at, self._serial, self.task))
+        if len(self.timers) > self._timers_max:  # most are those of tasks that have ended
+            self.timers[:] = sorted(timer for timer in self.timers if timer[2].steps is not None)
+            self._timers_max = 2 * len(self.timers) + _TIMERS_KEPT
         return at
 
     def ring(self, now: int) -> None:
@@ -210,13 +216,18 @@ class Host:
         batch[0].append(self._pack(message))
         batch[1].append(answered)
 
-    def ask(self, messages: Sequence[tuple[NodeId | None, Message]], on: str = CHANNEL) -> Waits[list[Answer]]:
-        """Send messages and wait for all answers."""
+    def ask(
+        self, messages: Sequence[tuple[NodeId | None, Message]], on: str = CHANNEL, within: int = 0
+    ) -> Waits[list[Answer]]:
+        """Send messages and wait for all answers. Those that take more than ``within`` milliseconds are SILENT."""
         answers: list[Any] = [None] * len(messages)
         for place, (node, message) in enumerate(messages):
             self.tell(node, message, partial(self._store, answers, place, self.task), on)
+        until = self.alarm(within) if within and None in answers else 0
         while None in answers:
             yield
+            if until and self.ctx.time.now >= until:
+                return [answer or (SILENT, node) for answer, (node, _) in zip(answers, messages, strict=True)]
         return answers
 
     def _store(self, answers: list[Any], place: int, task: Task, answer: Answer) -> None:

@@ -14,7 +14,7 @@ from ....state.faults import log_fault
 from ....state.sharding.routing import uses_patterns
 from .coordinator import Failed, Outdated, Restart, Transaction, WatchBroken
 from .host import RETRY_MS, Deposed, Host, Task, Waits
-from .messages import DONE, LATER, OUTDATED, UNKNOWN, UNWAIT, WAIT, Answer, Request, Source, Step
+from .messages import DONE, LATER, MARK, OUTDATED, UNKNOWN, UNWAIT, WAIT, Answer, Request, Source, Step
 from .plans import MOVES, NULLS, POPS, Call, Round, pin_last_ids, plan_of, round_of
 from .scripts import Scripts
 
@@ -117,7 +117,9 @@ class Job:
                 keys = request.keys  # perhaps only the token's shard runs an earlier release
                 continue
             except Restart as restart:
-                reply, at_once, in_order = restart.reply, restart.at_once, True
+                reply, at_once, silent, in_order = restart.reply, restart.at_once, restart.silent, True
+            if silent is not None:  # it may be frozen: wait for it without locks
+                yield from host.ask([(silent, (MARK,))], within=max(1, (timeout_at or until) - host.ctx.time.now))
             self._counts.conflicts += 1
             if transaction.roamed and keys is request.keys:
                 keys = [TOKEN, *keys]

@@ -40,6 +40,7 @@ LOST: Final = 6  #: the locks are gone, or the step differs from the one that wa
 OUTDATED: Final = 7  #: the node runs a release without transactions
 REFUSED: Final = 8  #: the node does not let this one in; an error reply follows
 UNKNOWN: Final = 9  #: the connection was lost after the message had been sent
+SILENT: Final = 10  #: the node that follows has not answered in time
 
 # ---- notices, each with the token of the task that waits for it
 GRANTED: Final = 0

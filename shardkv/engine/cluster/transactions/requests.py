@@ -12,10 +12,9 @@ from ....errors import ReplyError
 from ....keyspace.slots import key_slot
 from ....resp.encoder import encode
 from ....resp.numbers import parse_int
-from ....state.sharding.routing import WHOLE_KEYSPACE
+from ....state.sharding.routing import EXCLUDED, ONE_SLOT, WHOLE_KEYSPACE
 from .messages import BYTES_MAX, KEYS_MAX, Request, Words
 from .plans import has_effects
-from .scripts import EXCLUDED, ONE_SLOT
 
 if TYPE_CHECKING:
     from ....declaration.spec import Command

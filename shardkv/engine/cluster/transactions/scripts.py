@@ -19,6 +19,7 @@ from ....resp.reply_parser import parse_reply
 from ....scripting.shebang import ScriptFlags
 from ....state.scripting.running import Running
 from ....state.session import Session
+from ....state.sharding.routing import EXCLUDED, ONE_SLOT
 from .coordinator import Failed, Transaction
 from .host import Deposed, Host, Waits
 from .interpreters import Interpreter, Stop
@@ -29,10 +30,6 @@ from .steps import Steps
 if TYPE_CHECKING:
     from ....state.ports import Fiber
 
-#: Commands that cannot be part of a transaction across shards: those that move keys, link keys, or subscribe.
-EXCLUDED: Final = frozenset({"migrate", "restore-asking", "ssubscribe", "sunsubscribe"})
-#: Commands whose keys must stay in one slot, so that they migrate together.
-ONE_SLOT: Final = frozenset({"ts.createrule", "ts.deleterule"})
 #: A script runs without the token after it has kept to its declared keys this often.
 _TRUSTED_AFTER: Final = 16
 _REMEMBERED_MAX: Final = 4096
