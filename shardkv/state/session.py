@@ -39,6 +39,7 @@ class Blocked:
     woken_by: bytes = b""  #: the key that was touched last
     spent: float = 0.0  #: execution time in seconds, excluding the wait
     again: int | None = None  #: when to try although no key was touched, in Unix milliseconds
+    needs_key: bool = False  #: a key that does not exist cannot end the wait
     elsewhere: bool = False  #: it was forwarded to another node
     restartable: bool = False  #: a command in slices that has changed nothing yet, and whose keys may move meanwhile
     #: the keys that a command in slices reads, each with whether its invalidation waits for the reply; None: all keys

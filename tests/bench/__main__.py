@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import Final
 
 from . import (
+    applications,
     beside,
     beside_fakeredis,
     bulk,
@@ -25,6 +26,7 @@ from . import (
     logged,
     memory,
     modules,
+    production,
     replicated,
     rest,
     retention,
@@ -47,6 +49,19 @@ from .workloads import QUICK, WORKLOADS
 # Requests per run by pipeline depth: about a second for redis-server.
 THOROUGH = {1: 100_000, 16: 800_000}
 BRIEF = {1: 30_000, 16: 240_000}
+
+
+def _production(chosen: argparse.Namespace) -> list[str]:
+    rows = production.compare(_plan(chosen), _progress, chosen.cases)
+    print(f"\n{production.as_table(rows)}")
+    return production.missed(rows)
+
+
+def _applications(chosen: argparse.Namespace) -> list[str]:
+    rounds, scale = chosen.rounds or (1 if chosen.quick else 3), 0.3 if chosen.quick or chosen.short else 1.0
+    rows = applications.compare(rounds, scale, _progress, chosen.cases)
+    print(f"\n{applications.as_table(rows)}")
+    return applications.missed(rows)
 
 
 def _logged(chosen: argparse.Namespace) -> list[str]:
@@ -218,6 +233,8 @@ def _watching(chosen: argparse.Namespace) -> list[str]:
 
 #: The tables other than throughput. Each function measures, prints and returns the missed targets.
 TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] = {
+    "production": ("CPU beside Redis 8.8 with ACL rules, TLS, caching, events and scripts", _production),
+    "applications": ("CPU per job of BullMQ, Celery, RQ and others; their rate on three shards", _applications),
     "sweep": ("CPU for a request of each of 160 kinds", _sweep),
     "conditions": ("with an AOF, a replica, a memory limit, expiry, large values, many clients", _conditions),
     "large-values": ("SET and GET of 100 KB to 1 MB in pipelines", _large_values),
@@ -267,7 +284,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument(
         "--cases",
         default="",
-        help="with --modules: a file of module_cases, or part of a row's name; with --sweep: commands, by commas",
+        help="part of a row's name; with --modules also a file of module_cases; with --sweep: commands, by commas",
     )
     parser.add_argument("--pin", action="store_true", help="servers on core 0, redis-benchmark on core 1")
     form = parser.add_mutually_exclusive_group()

@@ -121,12 +121,18 @@ def _row(workload: Workload, depth: int, ours: Sequence[Sample], theirs: Sequenc
 
 
 def run(
-    server: Server, workload: Workload, depth: int, plan: Plan, keyspace: int = KEYSPACE, clients: int = CLIENTS
+    server: Server,
+    workload: Workload,
+    depth: int,
+    plan: Plan,
+    keyspace: int = KEYSPACE,
+    clients: int = CLIENTS,
+    program: Sequence[str] = ("redis-benchmark",),
 ) -> Sample:
     """One run of redis-benchmark. Raises RuntimeError with its output if it fails."""
     count = plan.count(workload, depth)
     command = ["taskset", "-c", "1"] if plan.pin else []
-    command += ["redis-benchmark", "-h", server.host, "-p", str(server.port), "--csv"]
+    command += [program[0], "-h", server.host, "-p", str(server.port), *program[1:], "--csv"]
     command += ["-c", str(clients), "-P", str(depth), "-n", str(count), "-r", str(keyspace)]
     command += workload.words or ("-t", workload.name, "-d", str(workload.size))
     before = cpu_seconds(server)

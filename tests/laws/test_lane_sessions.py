@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import product
+from itertools import count, product
 
 import pytest
 
@@ -88,3 +88,14 @@ def test_commands_renamed_to_unusual_names_find_their_keys() -> None:
     config = Config()
     config.assign(config.options["rename-command"], (("SET", "my_set"), ("GET", "g" * 40)))
     assert LaneClient(config=config).pipeline(("my_set", "k", "v"), ("g" * 40, "k")) == b"+OK\r\n$1\r\nv\r\n"
+
+
+def test_a_path_enters_the_slow_log_if_its_threshold_is_low() -> None:
+    kv = LaneClient()
+    kv("CONFIG", "SET", "slowlog-log-slower-than", 100)
+    assert kv.engine.readiness.calm
+    kv("SET", "a", 1)
+    assert kv("SLOWLOG", "LEN") == 0
+    kv.engine.time.stopwatch = map((0.0002).__mul__, count(1000)).__next__
+    kv("GET", "a")
+    assert ["GET", "a"] in [entry[3] for entry in kv("SLOWLOG", "GET")]

@@ -5,13 +5,14 @@ CONFIG SET creates new contexts; existing connections keep theirs.
 
 from __future__ import annotations
 
+import errno
 import os
 import socket
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias
 
 import trio
 
@@ -63,6 +64,16 @@ def _scratch_context() -> ssl.SSLContext:
     return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
 
+class _Closed:
+    """In place of a TLS connection that has been closed."""
+
+    @staticmethod
+    def read(_: object) -> NoReturn:
+        raise OSError(errno.EBADF, os.strerror(errno.EBADF))
+
+    write = read
+
+
 class SecureSocket:
     """A non-blocking TLS socket with the few socket methods that the node uses.
 
@@ -70,10 +81,11 @@ class SecureSocket:
     failed handshake is an OSError.
     """
 
-    __slots__ = ("_log", "_secure", "fileno", "getpeername", "getsockname", "on_established", "setsockopt")
+    __slots__ = ("_log", "_records", "_secure", "fileno", "getpeername", "getsockname", "on_established", "setsockopt")
 
     def __init__(self, secure: ssl.SSLSocket, log: Say) -> None:
         self._secure = secure
+        self._records: Any = getattr(secure, "_sslobj", secure)  # the C object, without the checks in Python
         self._log = log
         self.fileno = secure.fileno
         self.getpeername = secure.getpeername
@@ -102,9 +114,11 @@ class SecureSocket:
     def read_record(self) -> bytes:
         """One whole record, because the poller could not see a rest that is buffered here."""
         try:
-            data = self._secure.read(RECORD)
+            data: bytes = self._records.read(RECORD)
         except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
             raise BlockingIOError from None
+        except ssl.SSLEOFError:
+            return b""
         except ssl.SSLError as error:
             self._log("verbose", f"Error accepting a client connection: {error.reason or error}")
             raise
@@ -121,7 +135,7 @@ class SecureSocket:
         sent, size = 0, len(data)
         while sent < size:
             try:
-                sent += self._secure.send(
+                sent += self._records.write(
                     data if size <= RECORD and not sent else memoryview(data)[sent : sent + RECORD]
                 )
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
@@ -135,6 +149,7 @@ class SecureSocket:
 
     def close(self) -> None:
         """Send close_notify if that does not block, and close."""
+        self._records = _Closed  # the descriptor may soon be another connection's
         try:
             self._secure.unwrap()
         except (ssl.SSLError, ValueError):

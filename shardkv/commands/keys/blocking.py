@@ -58,4 +58,4 @@ def now_or_later(
             return attempt(ctx)
         return None
 
-    return ctx.block(keys, deadline, again, NullArray)
+    return ctx.block(keys, deadline, again, NullArray, needs_key=True)

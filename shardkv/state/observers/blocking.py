@@ -211,9 +211,10 @@ class Waiting:
         while self.ready:
             place = next(iter(self.ready))
             del self.ready[place]
+            gone = False  # a client before has taken the key's last element
             for session in list(self._by_key.get(place, ())):
                 blocked = self._blocked.get(session)
-                if blocked is not None:
+                if blocked is not None and not (gone and blocked.needs_key):
                     blocked.woken_by = place[1]
                     if self._is_locked(blocked):
                         self.deferred[place] = None
@@ -222,6 +223,7 @@ class Waiting:
                         self._remember(session, blocked, self._time.now + _RETRY_MS)
                     else:
                         self._try(session, blocked)
+                        gone = blocked.db.get(place[1]) is None
 
     def serve_deferred(self) -> None:
         """Locks were released: try the keys that have waited for them."""

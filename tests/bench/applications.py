@@ -1,0 +1,107 @@
+"""What unchanged applications cost a node per job beside Redis 8.8, and their rate through one node of three shards.
+
+Each program in ``jobs`` runs ``JOBS`` jobs on ``PORT``, checks their results, and prints the seconds that it took.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from shardkv_testing.cluster import Cluster
+
+from tests.support.oracle import Redis88
+from tests.support.processes import Node, Server
+from tests.support.wire import Client
+
+from .measure import RUN_LIMIT, SETTINGS, Sample, cpu_seconds, in_turns, median
+
+#: A node's CPU time per job, as a multiple of Redis's; the jobs a second of three shards, as a share of one node's.
+CPU_MAX: Final = 1.25
+RATE_MIN: Final = 0.5
+#: The program of each application, and its number of jobs.
+APPLICATIONS: Final = {
+    "SET and GET": ("set_and_get.py", 3000),
+    "BullMQ": ("with_bullmq.py", 2000),
+    "Celery": ("with_celery.py", 1000),
+    "Django's cache": ("with_django.py", 2000),
+    "dramatiq": ("with_dramatiq.py", 1000),
+    "RQ": ("with_rq.py", 1000),
+    "Sidekiq": ("with_sidekiq.rb", 3000),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """Jobs a second and microseconds of CPU per job."""
+
+    application: str
+    ours: Sample
+    theirs: Sample
+    sharded: Sample
+
+
+def compare(rounds: int, scale: float, progress: Callable[[str], None], cases: str = "") -> list[Row]:
+    """Measure the applications whose names contain ``cases``."""
+    rows = []
+    cluster = Cluster(shards=3, replicas=0, single_endpoint=True, save="", cluster_node_timeout=15_000)
+    with Node(**SETTINGS) as node, Redis88(**SETTINGS) as redis, cluster:
+        for name, (program, jobs) in APPLICATIONS.items():
+            if cases not in name:
+                continue
+            if program.endswith(".rb") and not shutil.which("sidekiq"):
+                progress("Sidekiq is left out: it is not installed (Debian package: ruby-sidekiq)")
+                continue
+            progress(name)
+
+            def measure(server: Server, program: str = program, jobs: int = round(jobs * scale)) -> Sample:
+                return _run(server, program, jobs)
+
+            for server in (node, redis):
+                measure(server, jobs=20)
+            ours, theirs = in_turns(node, redis, rounds, measure, 0)
+            rows.append(Row(name, ours, theirs, median(measure(cluster.nodes[0]) for _ in range(rounds))))
+    return rows
+
+
+def _run(server: Server, program: str, jobs: int) -> Sample:
+    with Client(server.host, server.port) as client:
+        client.must("FLUSHALL")
+    command = ["ruby" if program.endswith(".rb") else sys.executable, program]
+    environment = os.environ | {"PORT": str(server.port), "JOBS": str(jobs), "C_FORCE_ROOT": "1"}
+    folder, before = Path(__file__).with_name("jobs"), cpu_seconds(server)
+    done = subprocess.run(
+        command, cwd=folder, env=environment, capture_output=True, text=True, timeout=RUN_LIMIT, check=False
+    )
+    if done.returncode:
+        raise RuntimeError(f"{program} ended with {done.returncode}: {done.stderr}")
+    return Sample(jobs / float(done.stdout.split()[-1]), (cpu_seconds(server) - before) / jobs * 1e6)
+
+
+def missed(rows: Sequence[Row]) -> list[str]:
+    """One sentence for each missed target."""
+    found = []
+    for row in rows:
+        if (cpu := row.ours.cpu_us / row.theirs.cpu_us) > CPU_MAX:
+            found.append(f"{row.application}: {cpu:.2f} times Redis 8.8's CPU per job, promised {CPU_MAX}")
+        if (rate := row.sharded.rps / row.ours.rps) < RATE_MIN:
+            found.append(f"{row.application}: three shards run {rate:.2f} of one node's jobs, promised {RATE_MIN}")
+    return found
+
+
+def as_table(rows: Sequence[Row]) -> str:
+    """All figures, a line for each application."""
+    head = f"{'':<16}{'µs a job':>9}{'Redis 8.8':>11}{'ratio':>7}{'jobs/s':>9}{'of Redis':>10}{'three shards':>14}"
+    lines = [
+        f"{row.application:<16}{row.ours.cpu_us:>9.0f}{row.theirs.cpu_us:>11.0f}"
+        f"{row.ours.cpu_us / row.theirs.cpu_us:>7.2f}{row.ours.rps:>9.0f}{row.ours.rps / row.theirs.rps:>10.2f}"
+        f"{row.sharded.rps / row.ours.rps:>14.2f}"
+        for row in rows
+    ]
+    return "\n".join([head, "-" * len(head), *lines])

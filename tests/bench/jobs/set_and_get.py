@@ -1,0 +1,11 @@
+# The control: a job is a SET and a GET. It shows what a busy machine adds to the other ratios.
+import os
+import time
+
+import redis
+
+n, client, began = int(os.environ["JOBS"]), redis.Redis(host="127.0.0.1", port=int(os.environ["PORT"])), time.time()
+for i in range(n):
+    assert client.set(f"key:{i}", i)
+    assert int(client.get(f"key:{i}")) == i
+print(time.time() - began)
