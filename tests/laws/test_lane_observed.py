@@ -60,6 +60,7 @@ class Scene:
         common.gate_transactions(client)
         self.client, self.admin, self.listener = client, client.other(), client.other()
         self.bystander = client.other(resp3=True)
+        self.workers = [type(client)(engine=client.engine) for _ in range(2)]
         self.sent = client.propagated()
         self.admin("ACL", "SETUSER", "app", "on", "nopass", "~*", "&*", "+@all", "-@dangerous")
         self.listener.raw("PSUBSCRIBE", "__key*")
@@ -76,7 +77,7 @@ class Scene:
         table.check()
         return (
             replies,
-            [client.taken() for client in (self.client, self.bystander, self.listener)],
+            [client.taken() for client in (self.client, self.bystander, self.listener, *self.workers)],
             common.state(self.client),
             common.broken(self.client),
             dict(engine.clients.access.denied),
@@ -96,6 +97,29 @@ def test_the_lane_refuses_and_reports_what_the_gates_do(steps, resp3, events):
     lane, plain = Scene(LaneClient(resp3=resp3)), Scene(EngineClient(resp3=resp3))
     for step in [("admin", [[b"CONFIG", b"SET", b"notify-keyspace-events", events]]), *steps]:
         assert lane.play(*step) == plain.play(*step), step
+    assert common.counted(lane.client) == common.counted(plain.client)
+
+
+WAIT = lines("""
+    BLPOP l 0 | BRPOP {l}2 l 0.004 | BRPOP l l 0 | BZPOPMIN z 0 | BLMOVE l l LEFT RIGHT 0 | BLMOVE l {l}2 left left 0.01
+    BRPOPLPUSH {l}2 l 0 | BRPOPLPUSH l a 0 | BLMOVE l l UP LEFT 0 | BLPOP z l 0 | BZPOPMAX z 0 | WATCH l {l}2 | HELLO 3
+""")
+WAKE = lines("""
+    RPUSH l a | LPUSH l a b c | RPUSH {l}2 x | ZADD z 1 a | ZADD z 2 b 3 c | DEL l z a | SET a 1 | SET l 1 | MULTI | EXEC
+    EVAL return(redis.call('rpush','l','e')) 0 | PEXPIRE l 1 | ACL SETUSER default -@blocking | ACL SETUSER default +@all
+""")
+
+
+@given(steps=st.lists(st.tuples(st.integers(0, 1), WAIT, st.lists(WAKE, max_size=3)), min_size=10, max_size=30))
+def test_the_lane_blocks_and_serves_clients_as_the_plain_commands_do(steps):
+    lane, plain = Scene(LaneClient()), Scene(EngineClient())
+    for scene in (lane, plain):
+        scene.admin("ACL", "SETUSER", "app", "+@all")
+    for number, wait, wakes in steps:
+        for scene in (lane, plain):
+            if not scene.workers[number].session.held:
+                scene.workers[number].send(*wait)
+        assert lane.play("client", wakes) == plain.play("client", wakes), (wait, wakes)
     assert common.counted(lane.client) == common.counted(plain.client)
 
 

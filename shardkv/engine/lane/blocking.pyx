@@ -1,16 +1,32 @@
-"""Paths for blocking commands that need not wait. Each runs the path of the command that it is propagated as."""
+"""Blocking pops and moves: their paths, how they begin to wait, and how a write ends the wait.
 
+Each path runs that of the command that it is propagated as.
+"""
+
+from functools import partial
+
+cimport cython
 from cpython.object cimport PyObject
+from libc.math cimport ceil
 from libc.string cimport memmove
 
+from ...commands.keys.blocking import run_again
 from ...keyspace.hash_slots cimport slot_of
-from .core cimport Lane
+from ...resp.replies import NO_REPLY, NullArray
+from ...state.session import Blocked
+from ...values.lists import ListValue
+from ...values.zsets import ZSetValue
+from .borrowed cimport PyList_GET_ITEM
+from .core cimport Known, Lane, Path
 from .keyspace cimport is_locked
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk
 from .requests cimport Request, Word, word
 
 cdef enum:
     KEYS_MAX = 16
+    SOON = 200  #: milliseconds; the reactor learns of a later deadline in time by itself
+
+cdef tuple SIDES = (b"LEFT", b"RIGHT")
 
 
 cdef bint is_timeout(Word *given) noexcept:
@@ -110,14 +126,136 @@ cdef int brpoplpush(Lane lane, Request *request) except -1:
     return move(lane, request, word(b"RPOPLPUSH", 9))
 
 
+@cython.final
+cdef class Blocker:
+    """The function of a blocking command: ``now_or_later`` for keys that do not exist."""
+
+    cdef Lane lane
+    cdef object plain, attempt
+    cdef bint moves
+
+    def __init__(self, Lane lane, plain, kind, bint moves):
+        self.lane, self.plain, self.attempt, self.moves = lane, plain, partial(run_again, kind), moves
+
+    def run(self, ctx, list words):
+        cdef Lane lane = self.lane
+        cdef list keys = words[1:2] if self.moves else words[1 : len(words) - 1]
+        cdef bytes timeout = words[len(words) - 1]
+        cdef Word given = word(timeout, len(timeout))
+        if lane.obeying or not is_timeout(&given) or not self.are_missing(keys) or not has_sides(words, self.moves):
+            lane.called_python = True
+            return self.plain(ctx, words)
+        cdef long long now = ctx.now, milliseconds = <long long>ceil(<double>float(timeout) * 1000)
+        lane.called_python |= 0 < milliseconds < SOON
+        deadline = now + milliseconds if milliseconds else None
+        blocked = Blocked(tuple(keys), deadline, self.attempt, NullArray, ctx.db, ctx.command, words, now)
+        blocked.needs_key = True
+        lane.waiting.add(ctx.session, blocked)
+        return NO_REPLY
+
+    cdef bint are_missing(self, list keys) except -1:
+        cdef Request other
+        cdef bytes key
+        for key in keys:
+            other.key, other.slot = <PyObject *>key, slot_of(key, len(key))
+            self.lane.locate(&other)
+            if other.value != NULL:
+                return False
+        return len(keys) == 1 or len(set(keys)) == len(keys)
+
+
+cdef bint has_sides(list words, bint moves) except -1:
+    """Whether a BLMOVE names valid ends."""
+    return not moves or len(words) == 4 or (words[3].upper() in SIDES and words[4].upper() in SIDES)
+
+
+@cython.final
+cdef class Unblocker:
+    """Serves a blocked client by its command's path, where nothing but watches is concerned."""
+
+    cdef Lane lane
+    cdef object readiness
+
+    def __init__(self, Lane lane):
+        self.lane, self.readiness = lane, lane.engine.readiness
+
+    def serve(self, session, blocked):
+        cdef Lane lane = self.lane
+        cdef Known known = lane.known_of(blocked.command)
+        cdef list words = blocked.words
+        accounting = blocked.db.accounting
+        cdef bint served = (
+            known.delegates
+            and len(words) <= KEYS_MAX + 2
+            and self.readiness.calm
+            and not (lane.obeying or lane.attended or lane.timed or lane.log_size)
+            and not (blocked.elsewhere or session.reply_off or session.no_touch)
+            and (accounting is None or accounting.used <= accounting.early_limit)  # otherwise ``open`` would evict
+            and self.try_path(session, blocked, known, words)
+        )
+        lane.called_python |= not served
+        return served
+
+    cdef bint try_path(self, session, blocked, Known known, list words) except -1:
+        cdef Lane lane = self.lane
+        cdef Word[KEYS_MAX + 2] texts
+        cdef Request request
+        cdef PyObject *outer = lane.session
+        cdef size_t before = lane.size
+        cdef bint logged = lane.logged, resp3 = lane.resp3
+        cdef int i
+        for i in range(len(words)):
+            texts[i] = word(<bytes>words[i], len(<bytes>words[i]))
+        request.known, request.word, request.count, request.turn = <PyObject *>known, texts, len(words), 0
+        request.key, request.slot = PyList_GET_ITEM(<PyObject *>words, 1), slot_of(texts[1].text, texts[1].size)
+        db = blocked.db
+        lane.stale = True
+        if not lane.permits(<PyObject *>session, known, &request) or not lane.open(<PyObject *>db):
+            return False
+        cdef double started = lane.time()
+        # The client's own wait is no reason to report the change.
+        own = blocked.woken_by if lane.observed.get(blocked.woken_by) == 1 else None
+        if own is not None:
+            del lane.observed[own]
+        lane.session, lane.resp3 = <PyObject *>session, session.resp3
+        try:
+            if not lane.take(&request):
+                return False
+            reply = lane.out[before : lane.size]
+        finally:
+            lane.session, lane.resp3, lane.size, lane.logged, lane.stale = outer, resp3, before, logged, True
+            if own is not None:
+                lane.observed[own] = 1
+        lane.waiting.remove(session)
+        if lane.log_size:
+            lane.flush_log()
+            session.written = lane.engine.replication.history.offset
+        cdef double seconds = lane.time() - started, spent = <double>blocked.spent + seconds
+        lane.count_calls(known, 1, spent * 1e6)
+        lane.book_calls()
+        if spent >= lane.slow:
+            lane.observer.held_up("command-unblocking", seconds)
+            lane.observer.note_slow(session, known.command, words, spent)
+        if len(reply) >= lane.large_reply:
+            lane.observer.answered(session, words, None, len(reply))
+        session.out.append(reply)
+        lane.engine.world.wake(session)
+        return True
+
+
+cdef int register(Lane lane, str name, Path path, kind, bint moves) except -1:
+    cdef Known known = lane.known_of(lane.engine.commands.names.table[name])
+    known.path, known.delegates, known.run = path, True, Blocker(lane, known.run, kind, moves).run
+    return 0
+
+
 def install(Lane lane):
     """Register the paths, unless the names that they run could be those of other commands."""
     if lane.engine.config.rename_command:
         return
-    lane.add_path("blpop", blpop)
-    lane.add_path("brpop", brpop)
-    lane.add_path("bzpopmin", bzpopmin)
-    lane.add_path("blmove", blmove)
-    lane.add_path("brpoplpush", brpoplpush)
-    for name in ("blpop", "brpop", "bzpopmin", "blmove", "brpoplpush"):
-        lane.known_of(lane.engine.commands.names.table[name]).delegates = True
+    register(lane, "blpop", blpop, ListValue, False)
+    register(lane, "brpop", brpop, ListValue, False)
+    register(lane, "bzpopmin", bzpopmin, ZSetValue, False)
+    register(lane, "blmove", blmove, ListValue, True)
+    register(lane, "brpoplpush", brpoplpush, ListValue, True)
+    lane.waiting.serve_on_lane = Unblocker(lane).serve

@@ -60,6 +60,7 @@ class Waiting:
         "after_fault",
         "deferred",
         "ready",
+        "serve_on_lane",
     )
 
     def __init__(
@@ -91,6 +92,8 @@ class Waiting:
         self._deadlines: list[tuple[int, int, Session, Blocked]] = []
         self.ready: dict[tuple[int, bytes], None] = {}
         self.deferred: dict[tuple[int, bytes], None] = {}  #: ready, but their next client waits for a locked key
+        #: ends a wait as ``_try`` would, or returns False
+        self.serve_on_lane: Callable[[Session, Blocked], bool] | None = None
         self.after_fault: Callable[[], None] = lambda: None  #: propagates what an attempt that raised has changed
 
     def __len__(self) -> int:
@@ -211,19 +214,21 @@ class Waiting:
         while self.ready:
             place = next(iter(self.ready))
             del self.ready[place]
-            gone = False  # a client before has taken the key's last element
+            gone = False  # the key does not exist, usually because a client before has taken its last element
             for session in list(self._by_key.get(place, ())):
                 blocked = self._blocked.get(session)
-                if blocked is not None and not (gone and blocked.needs_key):
-                    blocked.woken_by = place[1]
-                    if self._is_locked(blocked):
-                        self.deferred[place] = None
-                        break
-                    if self._must_wait(session, blocked):
-                        self._remember(session, blocked, self._time.now + _RETRY_MS)
-                    else:
-                        self._try(session, blocked)
-                        gone = blocked.db.get(place[1]) is None
+                if blocked is None or (blocked.needs_key and (gone := gone or blocked.db.get(place[1]) is None)):
+                    continue
+                blocked.woken_by, gone = place[1], False
+                if self.serve_on_lane is not None and self.serve_on_lane(session, blocked):
+                    continue
+                if self._is_locked(blocked):
+                    self.deferred[place] = None
+                    break
+                if self._must_wait(session, blocked):
+                    self._remember(session, blocked, self._time.now + _RETRY_MS)
+                else:
+                    self._try(session, blocked)
 
     def serve_deferred(self) -> None:
         """Locks were released: try the keys that have waited for them."""

@@ -74,7 +74,7 @@ cdef int deliver(Lane lane, Turn *turn) except -1:
     hand_over(lane, turn)
     close_run(lane)
     if PyDict_GET_SIZE(slot_get(<PyObject *>lane.waiting, READY)):
-        lane.stale = lane.busy = lane.called_python = True
+        lane.stale = lane.busy = True
         slot_set(<PyObject *>lane.context, CONTEXT.client, <object>turn.session)
         lane.waiting.serve()
     if slot_get(<PyObject *>lane.messages, MESSAGES.held) != Py_None:

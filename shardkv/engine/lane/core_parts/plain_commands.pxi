@@ -73,7 +73,7 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
     else:
         hand_over(lane, turn)
     lane.stale = True
-    lane.called_python |= not known.scripted and lane.ended is None  # those two say so themselves
+    lane.called_python |= not (known.scripted or known.delegates) and lane.ended is None  # those say so themselves
     db = slot_get(session, SESSION.db)
     slot_set(context, CONTEXT.session, <object>session)
     slot_set(context, CONTEXT.db, <object>db)
