@@ -106,7 +106,8 @@ WAIT = lines("""
 """)
 WAKE = lines("""
     RPUSH l a | LPUSH l a b c | RPUSH {l}2 x | ZADD z 1 a | ZADD z 2 b 3 c | DEL l z a | SET a 1 | SET l 1 | MULTI | EXEC
-    EVAL return(redis.call('rpush','l','e')) 0 | PEXPIRE l 1 | ACL SETUSER default -@blocking | ACL SETUSER default +@all
+    EVAL return(redis.call('rpush','l','e')) 0 | PEXPIRE l 1
+    ACL SETUSER default -@blocking | ACL SETUSER default +@all
 """)
 
 
