@@ -220,11 +220,11 @@ class Waiting:
                 if blocked is None or (blocked.needs_key and (gone := gone or blocked.db.get(place[1]) is None)):
                     continue
                 blocked.woken_by, gone = place[1], False
-                if self.serve_on_lane is not None and self.serve_on_lane(session, blocked):
-                    continue
                 if self._is_locked(blocked):
                     self.deferred[place] = None
                     break
+                if self.serve_on_lane is not None and self.serve_on_lane(session, blocked):
+                    continue
                 if self._must_wait(session, blocked):
                     self._remember(session, blocked, self._time.now + _RETRY_MS)
                 else:
