@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import csv
 import os
 import statistics
 import subprocess
@@ -140,8 +139,9 @@ def run(
     used = cpu_seconds(server) - before
     if done.returncode != 0 or not done.stdout:
         raise RuntimeError(f"{' '.join(command)} ended with {done.returncode}: {done.stdout}{done.stderr}")
-    [result] = csv.DictReader(done.stdout.splitlines())
-    return Sample(rps=float(result["rps"]), cpu_us=used / count * 1e6)
+    # The columns are read from the right: the first is the command, in which quotes are not escaped.
+    head, row = (line.strip('"').split('","')[::-1] for line in done.stdout.splitlines())
+    return Sample(rps=float(row[head.index("rps")]), cpu_us=used / count * 1e6)
 
 
 def cpu_seconds(server: Server) -> float:
