@@ -33,6 +33,19 @@ cdef int remember_read(Lane lane, Known known, Request *request) except -1:
     return 0
 
 
+cdef bint join_broadcasts(Lane lane, PyObject *table, bytes key) except -1:
+    """Add a changed key to this round's broadcasts. False if it is the first of one, which Python has to begin."""
+    cdef bytes prefix
+    cdef dict changed
+    for prefix, state in (<dict>slot_get(table, PREFIXES)).items():
+        if key.startswith(prefix):
+            changed = state.changed
+            if not changed:
+                return False
+            changed[key] = <object>slot_get(lane.session, SESSION.id)
+    return True
+
+
 cdef int run_reported(Lane lane, Known known, Request *request) except -1:
     """Run a write path, then do what ``Observers.attend`` does for other clients; see ``events.py``."""
     cdef long long dirty = slot_int(lane.db, DIRTY)
@@ -48,7 +61,7 @@ cdef int run_reported(Lane lane, Known known, Request *request) except -1:
         lane.waiting.touched(<object>lane.db, key)
     if not lane.attended:
         return DONE
-    if PyDict_GET_SIZE(slot_get(table, PREFIXES)) or PyDict_GetItemWithError(slot_get(table, READERS), request.key):
+    if PyDict_GetItemWithError(slot_get(table, READERS), request.key) or not join_broadcasts(lane, table, key):
         slot_set(<PyObject *>lane.context, CONTEXT.client, <object>lane.session)
         lane.messages.changed(key)
     if slot_get(<PyObject *>lane.messages, MESSAGES.wanted) == Py_None:
