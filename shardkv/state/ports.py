@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Protocol
 
 from ..cluster.migration_tasks import MigrationTask
-from ..cluster.nodes import NodeId
-from ..cluster.proxy.remote_requests import Plan
+from ..cluster.nodes import Node, NodeId
+from ..cluster.proxy.remote_requests import Plan, RemoteRequest
 from ..declaration.spec import Command
 from ..errors import ReplyError
 from ..scripting.port import FastPath
@@ -97,6 +97,11 @@ class ForwarderPort(Protocol):
 
     def carry(self, session: Session, plan: Plan, done: Callable[[bytes | None], None]) -> None:
         """Run a plan for a client. ``done`` gets the reply, or None if the outcome is unknown."""
+
+    def carry_one(
+        self, session: Session, remote: RemoteRequest, owner: Node, done: Callable[[bytes | None], None]
+    ) -> None:
+        """``carry`` for a single request to the owner of its slot."""
 
     def leave(self, session: Session) -> None:
         """Drop a disconnected client."""

@@ -73,7 +73,7 @@ class Bank:
 
 
 def fact(node: ClusterServer, name: str) -> int:
-    return int(node.request("INFO", "cluster").partition(f"{name}:")[2].split()[0])
+    return int(node.request("INFO").partition(f"{name}:")[2].split()[0])
 
 
 @pytest.mark.parametrize(
@@ -94,6 +94,9 @@ def test_transfers_keep_their_sum_through_kills(way: str, kills: int) -> None:
             for number in range(kills):
                 bank.await_progress()
                 victim = cluster.primary_of(dice.choice(ACCOUNTS))
+                if way == "quorum":  # a replica that is not in sync may not take over
+                    wait_for(lambda victim=victim: fact(victim, "durability_copies_in_sync") == 2, 30)
+                    bank.await_progress()
                 if number % 3 == 2:  # the ledger is then in the AOF's base
                     victim.request("BGREWRITEAOF")
                     wait_for(lambda victim=victim: "aof_rewrite_in_progress:0" in victim.request("INFO", "persistence"))

@@ -22,6 +22,7 @@ from shardkv_node.process.fibers import ThreadFiber
 
 from shardkv.cluster.in_sync import AwaitCopies, Copy
 from shardkv.cluster.nodes import MASTER, SLAVE, Node, bitmap_of_range
+from shardkv.cluster.proxy.plans import only
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, judge
 from shardkv.cluster.routing import served_bitmap
 from shardkv.cluster.settings import Settings
@@ -278,6 +279,9 @@ class Forwarder:
             process.link((session, node), node, shared=False).request(remote.requests, returned)
 
         advance(None)
+
+    def carry_one(self, session: Session, remote: RemoteRequest, owner: Node, done: Callable[..., None]) -> None:
+        self.carry(session, only(remote), done)
 
     def remembers(self, session: Session, node: str) -> int:
         link = self._process.links.get((session, node))

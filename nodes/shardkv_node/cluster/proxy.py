@@ -14,13 +14,14 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
+from shardkv.cluster.proxy.plans import only
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, is_refusal, judge, node_named
 
 from .proxy_links import Delivery, Link, LinkProtocol
 from .proxy_pool import Pool
 
 if TYPE_CHECKING:
-    from shardkv.cluster.nodes import NodeId
+    from shardkv.cluster.nodes import Node, NodeId
     from shardkv.cluster.view import ClusterView
     from shardkv.config import Config
     from shardkv.state.session import Session
@@ -38,6 +39,7 @@ ELECTIONS_SECONDS: Final = 10.0
 AT_ONCE: Final = 3
 _NOT_UNDERSTOOD: Final = b"-ERR cluster-proxy: unexpected reply from another node\r\n"
 _UNBLOCKED: Final = b"-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
+_ERROR: Final = ord("-")
 _DOWN: Final = b"-CLUSTERDOWN The cluster is down\r\n"
 
 
@@ -101,6 +103,33 @@ class RequestForwarder:
         job = self._jobs[session] = _Job(plan, session, LinkProtocol(session.resp3, session.db.index), done)
         self._advance(job, None)
         self._reactor.note_forwarded(session)
+
+    def carry_one(
+        self, session: Session, remote: RemoteRequest, owner: Node, done: Callable[[bytes | None], None]
+    ) -> None:
+        """``carry`` for a single request. It becomes a job only if it does not simply get its reply."""
+        link = None if owner.failing else self.pool.shared(owner, LinkProtocol(session.resp3, session.db.index))
+        if link is None or link.backlog > BACKLOG_MAX:
+            self.carry(session, only(remote), done)
+            return
+        if not remote.repeatable:
+            session.written_to[owner.id] = remote.slot
+        link.give(Delivery(remote, partial(self._returned_one, session, done), to=owner.id))
+        self._given[link] = None
+        self._reactor.note_forwarded(session)
+
+    def _returned_one(
+        self, session: Session, done: Callable[[bytes | None], None], sent: Delivery, replies: list[bytes] | None
+    ) -> None:
+        if replies is not None and replies[0][0] != _ERROR:
+            done(replies[0])
+        elif not session.closed:
+            protocol = LinkProtocol(session.resp3, session.db.index)
+            job = self._jobs[session] = _Job(only(sent.remote), session, protocol, done, [b""], open=1)
+            next(job.plan)
+            pending = _PendingRequest(sent.remote, self._returned, job=job, place=0, to=sent.to)
+            pending.left, pending.refused_for = sent.left, sent.refused_for
+            self._returned(pending, replies)
 
     def leave(self, session: Session) -> None:
         """Cancel a disconnected client's waits on other nodes."""

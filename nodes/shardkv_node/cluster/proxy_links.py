@@ -11,7 +11,7 @@ import socket
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import trio
 from hiredis import pack_command
@@ -48,14 +48,8 @@ class Delivery:
     refused_for: bytes = b""  #: why the peer refused the connection
     to: NodeId = ""
 
-    @property
-    def expects(self) -> int:
-        """How many replies there will be."""
-        return len(self.remote.requests) + self.asking
 
-
-@dataclass(frozen=True, slots=True)
-class LinkProtocol:
+class LinkProtocol(NamedTuple):
     """The RESP version and the database that a connection uses."""
 
     resp3: bool
@@ -107,7 +101,7 @@ class Link:
     def give(self, delivery: Delivery) -> None:
         """Queue a request for ``flush``."""
         delivery.start = self._given
-        packed = b"".join([pack_command(tuple(words)) for words in delivery.remote.requests])  # type: ignore[arg-type]  # stub: a tuple of one
+        packed = b"".join(map(pack_command, map(tuple, delivery.remote.requests)))  # type: ignore[arg-type]  # stub: a tuple of one
         if delivery.asking:
             packed = b"*1\r\n$6\r\nASKING\r\n" + packed
         self._given += len(packed)
@@ -173,7 +167,7 @@ class Link:
             return
         delivery = self._awaited[0]
         delivery.replies.append(reply)
-        if len(delivery.replies) == delivery.expects:
+        if len(delivery.replies) == len(delivery.remote.requests) + delivery.asking:
             self._awaited.popleft()
             delivery.returned(delivery, delivery.replies[delivery.asking :])
 

@@ -7,21 +7,41 @@ together, so they cannot be reordered.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from typing import NamedTuple
 
-from ...resp.reply_cutter import elements
+from ...resp.reply_cutter import ReplyCutter, elements
+from ..nodes import NodeId
 from .division import Words
-from .remote_requests import Plan, RemoteRequest
+from .remote_requests import Plan, RemoteRequest, is_refusal
 from .transactions import whole
 
 
-@dataclass(frozen=True, slots=True)
-class Piped:
+class Piped(NamedTuple):
     """A pipelined request and its position. ``repeatable``: it is read-only."""
 
     place: int
     words: Words
     repeatable: bool
+
+
+def reads(groups: Mapping[int, Sequence[Piped]], replies: list[bytes], owners: Sequence[NodeId | None]) -> Plan:
+    """``pipeline`` for reads only, which can simply be repeated: each node gets all of its at once."""
+    by_node: dict[NodeId | None, list[Piped]] = {}
+    for slot, group in groups.items():
+        by_node.setdefault(owners[slot], []).extend(group)
+    if None not in by_node:
+        answers = yield [
+            RemoteRequest([piped.words for piped in group], node=node, repeatable=True, all_replies=True)
+            for node, group in by_node.items()
+        ]
+        if not any(map(is_refusal, answers)):
+            if len(answers) == 1 and len(groups) == len(replies):  # one for each slot, so all are in their order
+                return answers[0]
+            for group, answer in zip(by_node.values(), answers, strict=True):
+                for piped, reply in zip(group, ReplyCutter().feed(answer), strict=True):
+                    replies[piped.place] = reply
+            return b"".join(replies)
+    return (yield from pipeline(groups, replies))
 
 
 def pipeline(groups: Mapping[int, Sequence[Piped]], replies: list[bytes]) -> Plan:

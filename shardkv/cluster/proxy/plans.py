@@ -53,7 +53,12 @@ _BY_BODY: Final = {b"EVALSHA": b"EVAL", b"EVALSHA_RO": b"EVAL_RO"}
 
 def one_slot(words: Words, slot: int, *, repeatable: bool = False, private: bool = False) -> Plan:
     """Forward the request to the slot's owner."""
-    (reply,) = yield (RemoteRequest((words,), slot, repeatable=repeatable, private=private),)
+    return only(RemoteRequest((words,), slot, repeatable=repeatable, private=private))
+
+
+def only(remote: RemoteRequest) -> Plan:
+    """One remote request, whose reply is the client's."""
+    (reply,) = yield (remote,)
     return reply
 
 

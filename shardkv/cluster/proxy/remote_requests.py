@@ -10,14 +10,13 @@ from __future__ import annotations
 from collections.abc import Generator, Sequence
 from dataclasses import dataclass
 from enum import Enum
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 from ..nodes import Node, NodeId
 from ..view import ClusterView
 
 
-@dataclass(frozen=True, slots=True)
-class RemoteRequest:
+class RemoteRequest(NamedTuple):
     """Commands that are pipelined to one node on one connection. The result is the last one's reply.
 
     They go to the current owner of ``slot``, or only to ``node``. If ``node`` refuses, redirects or is unreachable, the
@@ -90,8 +89,7 @@ def judge(remote: RemoteRequest, replies: Sequence[bytes]) -> tuple[Verdict, byt
     """The verdict on a remote request's replies, and the deciding reply. A transaction with a refused command was not
     executed."""
     for reply in replies:
-        verdict = _verdict(reply)
-        if verdict is not Verdict.DONE:
+        if reply[0] == _ERROR and (verdict := _verdict(reply)) is not Verdict.DONE:
             final = remote.node is not None or (remote.divided and verdict is Verdict.ASK)
             return Verdict.DONE if final and verdict is not Verdict.ALONE else verdict, reply
     return Verdict.DONE, b"".join(replies) if remote.all_replies else replies[-1]

@@ -11,10 +11,9 @@ from collections.abc import Iterable, Sequence
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
-from ...cluster.proxy import plans
-from ...cluster.proxy.pipelines import Piped, pipeline
+from ...cluster.proxy.pipelines import Piped, pipeline, reads
 from ...cluster.proxy.plans import ONLY_CROSS_SLOT
-from ...cluster.proxy.remote_requests import Plan
+from ...cluster.proxy.remote_requests import Plan, RemoteRequest
 from ...cluster.proxy.scan import own_keys, page
 from ...commands.keys.scan import options_of, parse_cursor
 from ...declaration.flags import Flags
@@ -99,9 +98,11 @@ class Proxying:
         if repeatable is None or ctx.sharding.served[slot] or not ctx.readiness.opens_lane:
             return False
         view = self._planner.view()
-        if view.state != "ok" or view.owners[slot] == view.myself or ctx.sharding.migrating_keys:
+        owner = view.owners[slot]
+        if view.state != "ok" or owner is None or owner == view.myself or ctx.sharding.migrating_keys:
             return False
-        self._forward(session, command, words, plans.one_slot(words, slot, repeatable=repeatable))
+        remote = RemoteRequest((words,), slot, None, repeatable)
+        self.forwarder.carry_one(session, remote, view.nodes[owner], self._block(session, command, words))
         return True
 
     def take(self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None) -> Any:
@@ -224,7 +225,7 @@ class Proxying:
         ctx, waiting = self._ctx, session.waiting
         replies: list[bytes] = []
         groups: dict[int, list[Piped]] = {}
-        end, size, first = len(requests), 0, at
+        end, size, first, writes = len(requests), 0, at, False
         last: tuple[Command, list[bytes]] | None = None  #: what the client blocks on, preferably a write
         while len(replies) < RUN_MAX and size < RUN_BYTES:
             words = requests[at] if at < end else waiting[0] if waiting else None
@@ -248,7 +249,9 @@ class Proxying:
                 if ctx.observers.messages.held is not None:
                     ctx.observers.messages.replied()
             else:
-                groups.setdefault(slot, []).append(Piped(len(replies), words, bool(_repeatable(command))))
+                repeatable = bool(_repeatable(command))
+                writes = writes or not repeatable
+                groups.setdefault(slot, []).append(Piped(len(replies), words, repeatable))
                 replies.append(b"")
                 if last is None:
                     last = (command, words)
@@ -263,7 +266,8 @@ class Proxying:
             else:
                 waiting.popleft()
         if last is not None:
-            self._forward(session, *last, pipeline(groups, replies))
+            plan = pipeline(groups, replies) if writes else reads(groups, replies, self._planner.view().owners)
+            self._forward(session, *last, plan)
         return at
 
     def _count(self, command: Command) -> None:
