@@ -11,7 +11,7 @@ from collections import Counter
 import pytest
 
 from tests.sim.transaction_histories import History
-from tests.sim.transaction_mutations import MUTATIONS, Mutation
+from tests.sim.transaction_mutations import MUTATIONS, Mutation, grants_on_demand_are_not_logged
 from tests.sim.transaction_world import TransactionWorld
 
 #: The chance of a fault after each event.
@@ -69,6 +69,23 @@ def test_without_a_rule_a_guarantee_breaks(seed: int, mutation: Mutation, monkey
                 print(f"seed {number}: {found}")
                 return
     pytest.fail(f"no history has noticed (seed {seed})")
+
+
+@pytest.mark.parametrize(("mutated", "count"), [(False, b"1"), (True, b"2")])
+def test_a_deposed_coordinator_cannot_use_a_new_grant(
+    seed: int, mutated: bool, count: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It is cut off after the script's first write, and goes on when its successor has long finished the script."""
+    if mutated:
+        grants_on_demand_are_not_logged(monkeypatch)
+    with TransactionWorld(seed) as world:
+        script = b"redis.call('incr', KEYS[2]) return redis.call('incr', 'a')"
+        world.connect(world.owner(3300)).request([[b"EVAL", script, b"2", b"b", b"c"]], lambda replies: None)
+        world.run(5000, lambda: world.owner(7365).engine.keys.databases.open(0).size)
+        world.isolate(0, 5000)
+        world.fail_over(0, kill=False)
+        world.run(10_000)
+        assert world.ask(world.connect(world.owner(15495)), "GET a") == [b"$1\r\n%b\r\n" % count], f"seed {seed}"
 
 
 @pytest.mark.parametrize("shards", [3, 6, 12])

@@ -75,7 +75,10 @@ class History:
             return
         self._faults_left -= 1
         what, shard = dice.random(), dice.randrange(world.shards)
-        if what < 0.45:
+        if what < 0.15:  # a partition that leads to a failover
+            world.isolate(shard, dice.randrange(500, 2500))
+            world.fail_over(shard, kill=False)
+        elif what < 0.45:
             world.fail_over(shard, kill=dice.random() < 0.5)
         elif what < 0.6:
             world.cut_link()

@@ -84,11 +84,10 @@ def slots_move_with_their_locks(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Locks, "obstacles", lambda locks, claim: obstacles(locks, claim) if claim.keys else [])
 
 
-#: Each with whether only rare histories detect it.
+#: Each with whether only rare histories detect it. ``grants_on_demand_are_not_logged`` has a scenario of its own.
 MUTATIONS: dict[Mutation, bool] = {
     locks_are_not_logged: False,
     steps_leave_before_the_record_is_logged: False,
-    grants_on_demand_are_not_logged: True,
     replies_of_steps_are_not_logged: False,
     locks_are_released_before_the_end_is_logged: True,
     old_locks_are_released_without_the_home: False,

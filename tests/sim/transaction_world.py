@@ -372,9 +372,14 @@ class TransactionWorld:
 
     # ---- faults
 
+    def _cut_off_for(self, process: Process) -> int:
+        """Until it hears from the bus again, which takes longer than its connections take to resume."""
+        left = self.isolated.get(process, 0) - self.now
+        return left + 300 if left > 0 else 0
+
     def _spread_news(self) -> None:
         for process in self.processes.values():
-            self.later(self.dice.randrange(1, 200), process.handle, process.learn)
+            self.later(self._cut_off_for(process) + self.dice.randrange(1, 200), process.handle, process.learn)
 
     def fail_over(self, shard: int, *, kill: bool) -> None:
         """Replace a shard's primary by a node with a part of its log."""
@@ -385,7 +390,7 @@ class TransactionWorld:
         new.handle(new.learn)
         if self.quorum:
             old.answers.obey(AwaitCopies((REPLICA,), 1, self.now / 1000))
-        self.later(0 if kill else self.dice.randrange(200, 3000), old.kill)
+        self.later(0 if kill else self._cut_off_for(old) + self.dice.randrange(200, 3000), old.kill)
         self._spread_news()
 
     def cut_link(self) -> None:
