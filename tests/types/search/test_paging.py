@@ -62,7 +62,7 @@ def test_pages_from_any_nodes_add_up_to_the_result_of_a_single_node(seed):
 
 
 def test_the_replica_of_an_only_shard_orders_ties_as_its_primary_does() -> None:
-    """It answers by itself in a transaction, and if the primary refuses."""
+    """It answers by itself in a transaction, after READONLY, and if the primary refuses."""
     requests = ["FT.SEARCH i * NOCONTENT SORTBY n LIMIT 5 20", "FT.AGGREGATE i * LOAD 1 @__key SORTBY 1 @n LIMIT 5 20"]
     with Cluster(shards=1, replicas=1, enable_debug_command="yes") as cluster:
         primary = cluster.primary_of("a")
@@ -78,5 +78,15 @@ def test_the_replica_of_an_only_shard_orders_ties_as_its_primary_does() -> None:
             own = second.pipeline().execute_command(*requests[0].split()).execute()[0]
             assert own[0] == SIZE
             assert own != expected[0]
+            with replica.client(protocol=2, single_connection_client=True) as reader:
+                ask(reader, "READONLY")
+                ask(first, "CONFIG RESETSTAT")
+                pages = [ask(reader, f"FT.SEARCH i * NOCONTENT SORTBY n LIMIT {at} 20") for at in range(0, SIZE, 20)]
+                assert sorted(key for page in pages for key in page[1:]) == sorted(b"doc:%d" % n for n in range(SIZE))
+                assert ask(reader, requests[0]) == own
+                assert ask(reader, requests[1]) != expected[1]
+                assert not [name for name in first.info("commandstats") if "ft." in name.lower()]
+                ask(reader, "READWRITE")
+                assert ask(reader, requests[0]) == expected[0]
             ask(first, "ACL SETUSER default -ft.search")
             assert ask(second, requests[0]) == own
