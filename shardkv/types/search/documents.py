@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from shardkv.errors import ReplyError
 from shardkv.types.json.api import MAX_REPLY_DEPTH, Document, compile_path, dumps, select, select_each, select_texts
 from shardkv.values.corruption import DamagedValue
 from shardkv.values.hashes import HashValue
 
-from .arguments import to_number, to_numbers
+from .arguments import Steps, to_number, to_numbers
 from .fields.field_index import scalars
+from .slicing import in_slices
 from .tables import loops
 
 if TYPE_CHECKING:
@@ -21,6 +22,12 @@ if TYPE_CHECKING:
 
 #: From this dialect on a JSONPath loads all of its matches, as a JSON array.
 MULTI_VALUE_DIALECT: Final = 3
+#: A row with more fields than this is read in slices.
+WIDE_ROW: Final = 256
+#: Copying this many fields of a hash takes about as long as reading one.
+_COPIES_PER_READ: Final = 4
+
+T = TypeVar("T")
 
 
 class Source(ABC):
@@ -42,6 +49,16 @@ class Source(ABC):
     @abstractmethod
     def load_all(self, dialect: int = 1) -> dict[bytes, bytes]:
         """The whole document."""
+
+    @abstractmethod
+    def _copy(self, reads: int) -> Source | None:
+        """A copy that later writes do not change; None if making it would take longer than that many reads."""
+
+    def read_each(self, read: Callable[[Source, T], Any], fields: Sequence[T]) -> Steps[list[Any]]:
+        """``read`` of each field, in slices, and all from the value as it is now."""
+        if (copy := self._copy(len(fields))) is None:
+            return [read(self, field) for field in fields]
+        return (yield from in_slices((read(copy, field) for field in fields), WIDE_ROW))
 
     def expanded(self, name: bytes) -> Any:
         """The same as ``load`` for FORMAT EXPAND: JSON values as nested replies."""
@@ -85,6 +102,11 @@ class HashSource(Source):
         self._hash = value
         self._now = now
         self._fields = value.as_dict() if value.rests else value.fields
+
+    def _copy(self, reads: int) -> Source | None:
+        if len(self._fields) > _COPIES_PER_READ * reads:
+            return None
+        return HashSource(self.schema, self.key, self._hash.copy(), self._now)
 
     def next_expiry(self) -> int | None:
         return self._hash.next_expiry
@@ -144,6 +166,9 @@ class JsonSource(Source):
         self.schema = schema
         self.key = key
         self._document = document
+
+    def _copy(self, reads: int) -> Source:
+        return JsonSource(self.schema, self.key, self._document.copy())
 
     def values(self, path: bytes) -> list[Any]:
         try:

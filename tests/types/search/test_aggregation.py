@@ -6,6 +6,7 @@ import inspect
 import math
 import shlex
 import statistics
+from collections import Counter
 from collections.abc import Iterator
 from itertools import count
 from random import Random
@@ -16,7 +17,7 @@ from redis import ResponseError
 
 import shardkv
 from shardkv.module import Keyspace
-from shardkv.types.search.aggregate import loops, plain_kernels
+from shardkv.types.search.aggregate import grouping, loops, plain_kernels
 from tests.types.search.shop import CREATE, NEAR, ORDERED_REQUESTS, ask, fill, items, paged, pairs, rows
 
 ITEMS = items(2300)
@@ -74,6 +75,21 @@ def test_sorting_by_several_keys_puts_missing_values_last(large: Any, offset: in
 def test_collect_keeps_the_first_rows_of_a_group(large: Any) -> None:
     found = rows(large, "* GROUPBY 0 REDUCE COLLECT 11 FIELDS 2 @id @price SORTBY 2 @id DESC LIMIT 2 2 AS last")
     assert found == [{"last": [["id", "2297", "price", str(ITEMS[2297]["price"])], ["id", "2296"]]}]
+
+
+@pytest.mark.parametrize("keys", ["2 @a ASC", "2 @a DESC", "4 @a DESC @b ASC", "4 @b ASC @a DESC"])
+def test_the_first_rows_with_ties_are_the_start_of_the_whole_order(large: Any, keys: str) -> None:
+    steps = f"* APPLY floor(@id/700) AS a APPLY \"format('%s',@id%3)\" AS b SORTBY {keys}"
+    assert rows(large, f"{steps} LIMIT 3 20") == rows(large, f"{steps} LIMIT 0 {len(ITEMS)}")[3:23]
+
+
+@pytest.mark.parametrize("few_groups", [0, 1 << 16])
+def test_groups_of_two_properties_come_in_order_of_appearance(large: Any, few_groups: int, monkeypatch: Any) -> None:
+    monkeypatch.setattr(grouping, "_FEW_GROUPS", few_groups)
+    steps = "* LOAD 1 @id APPLY floor(@id/9) AS a APPLY \"format('%s',@id%2)\" AS b"
+    counts = Counter((row["a"], row["b"]) for row in rows(large, steps))
+    groups = rows(large, f"{steps} GROUPBY 2 @a @b REDUCE COUNT 0 AS n")
+    assert [((row["a"], row["b"]), int(row["n"])) for row in groups] == list(counts.items())
 
 
 def test_compiled_and_plain_loops_give_the_same_replies(large: Any, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -49,6 +49,7 @@ def test_the_chosen_loops_of_replies_equal_the_plain_ones() -> None:
     hashes = [{rng.choice([b"a", b"b"]): rng.choice([b"", b"1.50", b"x" * 200])} for _ in numbers]
     picks: list[tuple[bytes, Any, bool]] = [(b"d", dict(enumerate(numbers, 1)), True)]
     picks += [(b"a", b"a", True), (b"c", b"b", False)]
+    assert loops.number_texts(numbers) == plain_kernels.number_texts(numbers)
     for flag in (False, True):
         replies = []
         for kernels in (loops, plain_kernels):

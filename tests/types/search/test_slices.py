@@ -11,7 +11,7 @@ import pytest
 
 from shardkv.errors import ReplyError
 from shardkv.state.modules import stepped_command
-from shardkv.types.search import backlog
+from shardkv.types.search import backlog, documents
 from shardkv.types.search.commands import definitions
 from shardkv.types.search.query import hits
 from shardkv.types.search.results import info
@@ -72,6 +72,29 @@ def test_many_arguments_are_read_in_slices(client: EngineClient, words: list[Any
     client.send(*words)
     assert _slices_until(client, lambda: client.session.out) > 10
     assert ending in client.taken()
+
+
+@pytest.mark.parametrize("on_json", [False, True], ids=["hash", "json"])
+@pytest.mark.parametrize(("command", "clause"), [("FT.SEARCH", "RETURN"), ("FT.AGGREGATE", "LOAD")])
+def test_a_wide_row_is_read_in_slices_from_one_version(client, monkeypatch, command, clause, on_json):
+    names = [f"$.f{number}" for number in range(3000)]
+    other = client.other()
+    client("FT.CREATE", "w", "ON", "JSON" if on_json else "HASH", "PREFIX", 1, "wide", "SCHEMA", "$.n", "NUMERIC")
+    if on_json:
+        other.send("JSON.SET", "wide", "$", json.dumps({name[2:]: "old" for name in names[::2]}))
+    else:
+        other.send("HSET", "wide", *(word for name in names[::2] for word in (name, "old")))
+    _slices_until(other, other.taken)
+    kind, reads = documents.JsonSource if on_json else documents.HashSource, []
+    load = kind.load
+    monkeypatch.setattr(kind, "load", lambda *arguments: reads.append(1) or load(*arguments))
+    client.send(command, "w", "*", clause, len(names), *names, "TIMEOUT", 0)
+    _slices_until(client, lambda: reads)
+    assert len(reads) <= documents.WIDE_ROW
+    other("JSON.SET" if on_json else "HSET", "wide", names[-2], '"new"')
+    _slices_until(client, lambda: client.session.out)
+    fields = b"".join(b"$%d\r\n%b\r\n$3\r\nold\r\n" % (len(name), name.encode()) for name in names[::2])
+    assert client.taken().endswith(b"*3000\r\n" + fields)
 
 
 def test_a_score_is_explained_in_slices(client: EngineClient) -> None:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from itertools import repeat
+from math import isnan
 from typing import Final, TypeAlias
 
 from ..expressions.values import Value
+from . import loops
 
 #: Properties have names in bytes. Columns for internal use have names in str, which no request can refer to.
 Name: TypeAlias = bytes | str
@@ -21,6 +23,11 @@ ALL_FIELDS: Final = "all"
 def displayed(name: bytes) -> str:
     """The column that replies show instead of a property: JSON with all values, where stages see only the first."""
     return "=" + name.hex()
+
+
+def are_plain(values: Sequence[Value]) -> bool:
+    """Whether all are strings, or all are numbers other than NaN."""
+    return loops.all_of_type(values, bytes) or (loops.all_of_type(values, float) and not isnan(sum(values)))
 
 
 class Batch:

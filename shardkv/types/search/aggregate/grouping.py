@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 from itertools import islice, product
-from typing import Final
+from typing import Any, Final
 
 from ....errors import ReplyError
 from ..arguments import Steps
@@ -14,7 +14,7 @@ from ..slicing import in_slices, release
 from ..tables.loops import untracked
 from ..tables.split_dict import SplitDict
 from . import loops
-from .batches import BATCH, Batch, Name, displayed
+from .batches import BATCH, Batch, Name, are_plain, displayed
 from .nesting import Nesting
 from .reducers import Reducer, items
 from .stages import Collector
@@ -23,17 +23,14 @@ from .stages import Collector
 MAX_COMBINATIONS: Final = 10_000
 #: Consecutive numbers fill the parts of the table evenly, so that a few dozen new groups can make all of them double.
 _NEW_GROUPS_PER_SLICE: Final = 8
+#: Up to this many groups, even that takes only a few milliseconds.
+_FEW_GROUPS: Final = 1 << 16
 _VALUES_PER_SLICE: Final = 4 * BATCH
 
 
 def _canonical(value: Value) -> Value:
     """Missing values group with NULL, and every NaN with the others."""
     return NULL if value is None else value if value == value else math.nan
-
-
-def _are_plain(values: Sequence[Value]) -> bool:
-    """Whether all are strings, or all are numbers other than NaN."""
-    return loops.all_of_type(values, bytes) or (loops.all_of_type(values, float) and not math.isnan(sum(values)))
 
 
 class Group(Collector):
@@ -76,15 +73,9 @@ class Group(Collector):
         known = loops.look_up(self._numbers.parts, keys)
         if not loops.has_none(known):
             yield from self._reduce(known, batch)
-        elif len(self.names) == 1 and displayed(self.names[0]) not in batch.columns and _are_plain(keys):
-            fresh = dict.fromkeys(key for key, number in zip(keys, known, strict=True) if number is None)
-            for number, key in enumerate(fresh, self._count):
-                self._numbers[key] = number
-                if number % _NEW_GROUPS_PER_SLICE == 0:
-                    yield
-            self._columns[self.names[0]] += fresh
-            self._count += len(fresh)
-            yield from self._reduce(loops.look_up(self._numbers.parts, keys), batch)
+        elif all(displayed(name) not in batch.columns and are_plain(batch.column(name)) for name in self.names):
+            yield from self._number_plain(keys, known)
+            yield from self._reduce(known, batch)
         elif self._reads_states or not any(tuple in map(type, batch.column(name)) for name in self.names):
             new: dict[Value, int] = {}
             for at, key in enumerate(keys):
@@ -99,6 +90,18 @@ class Group(Collector):
                 numbering = (self._group_of(key, batch, at) for at, key in some)
                 groups = yield from in_slices(numbering, _NEW_GROUPS_PER_SLICE)
                 yield from self._reduce(groups, batch.select([at for at, _ in some]))
+
+    def _number_plain(self, keys: Sequence[Value], known: list[Any]) -> Iterator[None]:
+        """Fill the gaps in ``known``, for keys that are grouped and displayed as they are."""
+        step = BATCH if self._count < _FEW_GROUPS else _NEW_GROUPS_PER_SLICE
+        fresh: list[Any] = []
+        at = 0
+        while at < len(keys):
+            at = loops.number_keys(self._numbers.parts, keys, known, at, fresh, self._count, len(fresh) + step)
+            yield
+        self._count += len(fresh)
+        for name, values in zip(self.names, [fresh] if len(self.names) == 1 else zip(*fresh, strict=True), strict=True):
+            self._columns[name] += values
 
     def _group_of(self, given: tuple[Value, ...], batch: Batch, at: int) -> int:
         """The number of the group with these values. A new one is displayed like the row at ``at``."""

@@ -38,6 +38,18 @@ def look_up(list tables not None, keys):
     return found
 
 
+def number_keys(list tables, keys, list known, Py_ssize_t at, list fresh, Py_ssize_t first, Py_ssize_t most):
+    cdef object number
+    while at < len(keys) and len(fresh) < most:
+        if known[at] is None:
+            key, number = keys[at], first + len(fresh)
+            known[at] = (<dict?>tables[hash(key) % len(tables)]).setdefault(key, number)
+            if known[at] == number:
+                fresh.append(key)
+        at += 1
+    return at
+
+
 def has_none(values):
     values = _listed(values)
     cdef PyObject** items = PySequence_Fast_ITEMS(values)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from operator import attrgetter, methodcaller
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from pyroaring import BitMap
 
 from ..arguments import Steps
-from ..documents import MULTI_VALUE_DIALECT, Source, load_columns
+from ..documents import MULTI_VALUE_DIALECT, WIDE_ROW, Source, load_columns
 from ..expressions.parser import MATCHED_TERMS
 from ..expressions.values import Value
 from ..index import Index
@@ -21,13 +21,16 @@ from ..schema import Field
 from ..slicing import in_slices
 from ..text.words import fold
 from . import loops
-from .batches import ALL_FIELDS, DOCUMENT, Batch, Name, displayed
+from .batches import ALL_FIELDS, BATCH, DOCUMENT, Batch, Name, displayed
 from .stages import Origin, Transform
 
 KEY: Final = b"__key"
 SCORE: Final = b"__score"
 _FEW_FIELDS: Final = 16
 _LOADS_PER_SLICE: Final = 128
+_VALUES_PER_BATCH: Final = 64 * BATCH
+
+_Reader: TypeAlias = Callable[[Source], Any]
 
 
 class Matching(Origin):
@@ -82,6 +85,18 @@ class Load(Transform):
         self.fields: dict[bytes, bytes] = {}
         self.everything = False
         self._index, self._options = index, options
+        self._readers: dict[Name, _Reader] = {}  #: made for the first batch
+
+    def take_apart(self) -> Iterator[None]:
+        """See Stage."""
+        while len(self._readers) > WIDE_ROW:
+            for _ in range(WIDE_ROW):
+                self._readers.popitem()
+            yield
+        self._readers.clear()
+
+    def _next(self, wanted: int) -> Steps[Batch | None]:
+        return super()._next(min(wanted, 1 + _VALUES_PER_BATCH // (1 + len(self.fields))))
 
     def _transform(self, batch: Batch) -> Steps[Batch]:
         index, docs = self._index, batch.columns[DOCUMENT]
@@ -91,17 +106,30 @@ class Load(Transform):
             index.keys.values(docs)
         ):
             batch = batch.select([at for at, doc in enumerate(docs) if doc in index.keys or doc in index.retired])
-        readers = dict(self._readers())
-        if not readers or self._load_columns(batch):
+        for count, (column, reader) in enumerate(() if self._readers else self._new_readers(), 1):
+            self._readers[column] = reader
+            if count % WIDE_ROW == 0:
+                yield
+        if not self._readers or self._load_columns(batch):
             yield
             return batch
-        sources = map(index.open, batch.columns[DOCUMENT])
-        loading = (None if source is None else [read(source) for read in readers.values()] for source in sources)
-        rows = yield from in_slices(loading, _LOADS_PER_SLICE // len(readers))
+        rows = yield from self._rows(map(index.open, batch.columns[DOCUMENT]))
         if None in rows:
             batch = batch.select([at for at, row in enumerate(rows) if row])
-        batch.columns |= Batch.of_rows(list(readers), list(filter(None, rows))).columns
+        batch.columns |= Batch.of_rows(list(self._readers), list(filter(None, rows))).columns
+        yield
         return batch
+
+    def _rows(self, sources: Iterator[Source | None]) -> Steps[list[list[Value] | None]]:
+        readers = list(self._readers.values())
+        if len(readers) <= WIDE_ROW:
+            loading = (None if source is None else [read(source) for read in readers] for source in sources)
+            return (yield from in_slices(loading, _LOADS_PER_SLICE // len(readers)))
+        rows = []
+        for source in sources:
+            rows.append(None if source is None else (yield from source.read_each(_read, readers)))
+            yield
+        return rows
 
     def _load_columns(self, batch: Batch) -> bool:
         """The common case, column by column: a few plain fields, shown as they are. False if it is another."""
@@ -117,7 +145,7 @@ class Load(Transform):
             batch.columns |= {name: loaded.get(name, keys) for name in self.fields}
         return columns is not None
 
-    def _readers(self) -> Iterator[tuple[Name, Callable[[Source], Any]]]:
+    def _new_readers(self) -> Iterator[tuple[Name, _Reader]]:
         options = self._options
         if self.everything and options.expand:
             yield ALL_FIELDS, lambda source: {b"$": source.expanded(b"$")}
@@ -135,6 +163,10 @@ class Load(Transform):
                 yield displayed(name), methodcaller("expanded", path)
             elif options.dialect >= MULTI_VALUE_DIALECT and self._index.schema.on_json:
                 yield displayed(name), methodcaller("load", path, options.dialect)
+
+
+def _read(source: Source, reader: _Reader) -> Any:
+    return reader(source)
 
 
 def _all_sortable_values(field: Field, source: Source) -> Value:

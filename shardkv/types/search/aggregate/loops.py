@@ -15,3 +15,4 @@ has_none = _chosen.has_none
 keep_least = _chosen.keep_least
 look_up = _chosen.look_up
 not_beyond = _chosen.not_beyond
+number_keys = _chosen.number_keys

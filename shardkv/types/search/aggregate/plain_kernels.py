@@ -12,6 +12,21 @@ def look_up(tables: list[dict[Any, Any]], keys: Iterable[Any]) -> list[Any]:
     return [tables[hash(key) % len(tables)].get(key) for key in keys]
 
 
+def number_keys(
+    tables: list[Any], keys: Sequence[Any], known: list[Any], at: int, fresh: list[Any], first: int, most: int
+) -> int:
+    """From ``at`` on, replace each None in ``known`` with the number of its key. A key without one is added to
+    ``fresh``, whose numbers begin at ``first``. Returns where it stopped: at the end, or with ``most`` fresh keys."""
+    while at < len(keys) and len(fresh) < most:
+        if known[at] is None:
+            key, number = keys[at], first + len(fresh)
+            known[at] = tables[hash(key) % len(tables)].setdefault(key, number)
+            if known[at] == number:
+                fresh.append(key)
+        at += 1
+    return at
+
+
 def has_none(values: Sequence[Any]) -> bool:
     """Whether a value is missing."""
     return None in values

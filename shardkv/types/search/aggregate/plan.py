@@ -75,11 +75,13 @@ class Plan:
         if step.fields is None:
             self._loads_all = self._loader().everything = True
             return
-        for name, path in step.fields.items():
-            if name not in self.names or name in self._from_index:
-                self._from_index.discard(name)
-                self.names[name] = None
-                self._loader().fields[name] = path
+        new = step.fields.copy()
+        for name in (new.keys() & self.names.keys()) - self._from_index:
+            del new[name]
+        if new:
+            self._from_index = {name for name in self._from_index if name not in new}
+            self.names |= dict.fromkeys(new)
+            self._loader().fields |= new
 
     def _require(self, names: Iterable[bytes], error: str, *, in_expression: bool = False) -> None:
         """Make sure that rows have these properties. Expressions only see what is sortable or loaded."""

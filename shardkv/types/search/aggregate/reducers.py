@@ -129,11 +129,12 @@ class _Totals(Reducer):
     def states_of(self, groups: slice) -> list[Any]:
         return list(zip(self._sums[groups], self._counts[groups], strict=True))
 
-    def result(self, state: tuple[float, float]) -> float:
-        total, count = state
+    def results(self, states: list[Any]) -> Steps[list[Value]]:
+        yield
         if self.name == "COUNT":
-            return count
-        return total / (count if self.name == "AVG" else 1) if count else math.nan
+            return [count for _, count in states]
+        averages = self.name == "AVG"
+        return [total / (count if averages else 1) if count else math.nan for total, count in states]
 
 
 class _Extreme(Reducer):

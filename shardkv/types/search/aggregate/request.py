@@ -100,6 +100,7 @@ def hybrid_request(
                 plan.names[name] = None
             else:
                 plan.add(Loading({name: path}))
+            yield
         if load.fields is None:
             plan.add(load)
     plan.names |= dict.fromkeys(aliases)

@@ -13,7 +13,7 @@ from ..expressions.values import Value, sort_key
 from ..slicing import MERGED_PER_SLICE, drained, in_slices, release
 from ..tables.loops import untracked
 from . import loops
-from .batches import BATCH, Batch, Name
+from .batches import BATCH, Batch, Name, are_plain
 from .stages import Collector
 
 _INVERTED: Final = bytes(range(255, -1, -1))
@@ -91,7 +91,7 @@ class Sort(Collector):
             return
         batch.columns |= {copy: batch.column(name) for copy, name in self._copies.items()}
         self._names = self._names or list(batch.columns)
-        batch = self._contenders(batch)
+        batch = self._best(self._contenders(batch))
         keys = []
         for name, ascends in self._keys:
             values = batch.column(name)
@@ -114,6 +114,15 @@ class Sort(Collector):
         if type(bound) not in (float, bytes):
             return batch
         return batch.select(loops.not_beyond(batch.column(name), bound, ascends))
+
+    def _best(self, batch: Batch) -> Batch:
+        """The batch without the rows that enough of its other rows precede, if its values can be compared directly."""
+        if batch.size <= 2 * self._end or not all(are_plain(batch.column(name)) for name, _ in self._keys):
+            return batch
+        order = list(range(batch.size)[:: self._step])
+        for name, ascends in reversed(self._keys):
+            order.sort(key=batch.column(name).__getitem__, reverse=not ascends)
+        return batch.select(sorted(order[: self._end]))
 
     def _emit(self, wanted: int) -> Steps[Batch | None]:
         if self._merged is None:

@@ -53,6 +53,10 @@ cdef bytes _number_text(double number):
     return text[at:DIGITS]
 
 
+def number_texts(numbers):
+    return [_number_text(number) for number in numbers]
+
+
 cdef int _fetch(list hashes) except -1:
     """The results lie all over memory: wait for their cache misses together instead of one by one."""
     cdef dict fields

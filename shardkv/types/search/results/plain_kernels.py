@@ -10,6 +10,11 @@ from shardkv.resp.encoder import encode
 from ..arguments import number_text, to_number
 
 
+def number_texts(numbers: Sequence[float]) -> list[bytes]:
+    """``number_text`` of each."""
+    return list(map(number_text, numbers))
+
+
 def pick_fields(
     docs: Sequence[int], hashes: list[dict[bytes, bytes]], picks: list[tuple[bytes, Any, bool]], whole: bool
 ) -> list[dict[bytes, bytes]]:

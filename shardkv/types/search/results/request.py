@@ -53,7 +53,10 @@ class SearchRequest:
         args, pause_at = self._args, _WORDS_PER_SLICE
         while args:
             if not self.options.take(args):
-                self._take(args)
+                if args.accept(b"RETURN"):
+                    yield from self._take_return(Arguments(args.counted("RETURN")))
+                else:
+                    self._take(args)
             if args.at >= pause_at:
                 pause_at = args.at + _WORDS_PER_SLICE
                 yield
@@ -81,8 +84,6 @@ class SearchRequest:
                 self.descending = not args.accept(b"ASC") and args.accept(b"DESC")
                 if args.peek() == b"MAX":
                     raise ReplyError("SORTBY MAX is not supported by FT.SEARCH")
-            case b"RETURN":
-                self._take_return(Arguments(args.counted("RETURN")))
             case b"FILTER":
                 self._filters.append(_numeric_filter(args))
             case b"GEOFILTER":
@@ -105,14 +106,17 @@ class SearchRequest:
             raise ReplyError(f"{'LIMIT' if count > most else 'OFFSET'} exceeds maximum of {most}")
         self.count = min(count, most - self.offset)
 
-    def _take_return(self, args: Arguments) -> None:
-        self.returned = {}
+    def _take_return(self, args: Arguments) -> Steps[None]:
+        self.returned, pause_at = {}, _WORDS_PER_SLICE
         while args:
             path = args.word()
             name = args.required("RETURN path AS name - must be accompanied with NAME") if args.accept(b"AS") else path
             if name is not path and name.upper() == b"AS":
                 raise ReplyError("Alias for RETURN cannot be `AS`")
             self.returned.setdefault(name, path)
+            if args.at >= pause_at:
+                pause_at += _WORDS_PER_SLICE
+                yield
 
     def _filtered(self, root: nodes.Node) -> nodes.Node:
         if not self._filters:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from math import log2
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 from shardkv.errors import ReplyError
 
 from ..arguments import Steps, number_text
-from ..documents import MULTI_VALUE_DIALECT, Source, plain_hashes
+from ..documents import MULTI_VALUE_DIALECT, WIDE_ROW, Source, plain_hashes
 from ..query.nodes import Knn
 from ..slicing import release
 from . import loops
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
     from ..index import Index
     from ..query.running import Matches
     from .request import SearchRequest
+
+_ABSENT: Final = object()
 
 
 class Row(NamedTuple):
@@ -65,7 +68,9 @@ class RowLoader:
             name: self._returned[name] for name in self._leading if name in self._returned
         } | self._returned
         self._sorts_by_normalized_alias = request.returned is None and _is_normalized_alias(index, request.sort_by)
-        self._picks = self._plain_picks()
+        #: Whether results are loaded by ``wide_page``.
+        self.wide = len(self._returned) > WIDE_ROW and not request.no_content
+        self._picks = None if self.wide else self._plain_picks()
         self._markup_bytes = 0
 
     def _plain_picks(self) -> list[tuple[bytes, Any, bool]] | None:
@@ -100,6 +105,17 @@ class RowLoader:
         payloads = index.payloads.values(docs) if self._request.with_payloads else nothing
         return keys, scores, sort_values, list(map(self._nearest.get, docs)), payloads, nothing, fields, docs
 
+    def wide_page(self, docs: Sequence[int], scores: Sequence[float], sort_values: Sequence[Any]) -> Steps[Page]:
+        """``page`` for a RETURN of many fields, in slices."""
+        rows, paths = [], list(self._returned.values())
+        for doc, score, sort_value in zip(docs, scores, sort_values, strict=True):
+            if (source := self._index.open(doc)) is not None:
+                row = self._row_of(doc, source.key, score, sort_value, {})
+                values = yield from source.read_each(partial(self._returned_value, doc), paths)
+                row.fields.update(pair for pair in zip(self._returned, values, strict=True) if pair[1] is not _ABSENT)
+                rows.append(row)
+        return page_of(rows)
+
     def _plain_fields(self, docs: Sequence[int], keys: list[bytes]) -> list[dict[bytes, bytes]] | None:
         if self._request.no_content:
             return [{}] * len(docs)
@@ -116,7 +132,10 @@ class RowLoader:
             if (source := index.source(key)) is None:
                 return None
             fields = self._chosen(doc, source) if self._returned else self._all(doc, source)
-        return Row(key, score, sort_value, self._nearest.get(doc), index.payloads.get(doc), None, fields, doc)
+        return self._row_of(doc, key, score, sort_value, fields)
+
+    def _row_of(self, doc: int, key: bytes, score: float, sort_value: Any, fields: dict[bytes, Any]) -> Row:
+        return Row(key, score, sort_value, self._nearest.get(doc), self._index.payloads.get(doc), None, fields, doc)
 
     def _all(self, doc: int, source: Source) -> dict[bytes, Any]:
         options = self._request.options
@@ -126,12 +145,15 @@ class RowLoader:
         return {name: value for name in self._leading if (value := self._value(doc, source, name)) is not None} | whole
 
     def _chosen(self, doc: int, source: Source) -> dict[bytes, Any]:
-        fields = {}
-        for name, path in self._returned.items():
-            value = self._value(doc, source, path)
-            if value is not None or source.is_null(path):
-                fields[name] = value
-        return fields
+        return {
+            name: value
+            for name, path in self._returned.items()
+            if (value := self._returned_value(doc, source, path)) is not _ABSENT
+        }
+
+    def _returned_value(self, doc: int, source: Source, path: bytes) -> Any:
+        value = self._value(doc, source, path)
+        return value if value is not None or source.is_null(path) else _ABSENT
 
     def _value(self, doc: int, source: Source, name: bytes) -> Any:
         options = self._request.options

@@ -124,11 +124,12 @@ def _find(
             yield
         docs, values = zip(*ranking[start : start + size], strict=True)
         explanation = (yield from matches.scorer.explain(docs[0])) if request.explain_score else None
+        scores: Sequence[float]
         if request.sort_by is None:
-            page = loader.page(docs, values, [None] * len(docs))
+            scores, values = values, (None,) * len(docs)
         else:
             scores = (yield from _scores(matches, docs)) if request.with_scores else [0.0] * len(docs)
-            page = loader.page(docs, scores, values)
+        page = (yield from loader.wide_page(docs, scores, values)) if loader.wide else loader.page(docs, scores, values)
         if request.marks and page[0]:
             yield from loader.mark(docs[0], Row(*(column[0] for column in page)).fields)
         if request.explain_score and page[0]:

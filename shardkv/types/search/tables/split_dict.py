@@ -44,8 +44,12 @@ class SplitDict(Generic[V]):
         """Remove all entries, in slices."""
         freed = 0
         for part in self.parts:
-            while part:
-                part.popitem()
-                if (freed := freed + 1) % _FREED_PER_SLICE == 0:
-                    yield
+            while len(part) > _FREED_PER_SLICE:
+                for _ in range(_FREED_PER_SLICE):
+                    part.popitem()
+                yield
+            freed += len(part)
             part.clear()
+            if freed >= _FREED_PER_SLICE:
+                freed = 0
+                yield
