@@ -16,7 +16,7 @@ cdef extern from "Python.h":
 cdef inline Py_ssize_t append(bytearray out, Py_ssize_t at, const char *text, Py_ssize_t size) except -1:
     """Returns the position after the text."""
     if at + size > len(out):
-        PyByteArray_Resize(out, 2 * (at + size) + 400)
+        PyByteArray_Resize(out, 2 * (at + size) + 2048)
     memcpy(PyByteArray_AS_STRING(out) + at, text, size)
     return at + size
 
@@ -33,10 +33,12 @@ cdef Py_ssize_t append_text(bytearray out, Py_ssize_t at, const char *text, Py_s
 
 cdef Py_ssize_t append_value(bytearray out, Py_ssize_t at, object value, bint is_name) except -1:
     cdef char[20] digits
-    cdef int overflow, first = 20
+    cdef int overflow = 0, first = 20
     if type(value) is str and PyUnicode_IS_ASCII(value):
         return append_text(out, at, <char *>PyUnicode_DATA(value), len(<str>value), is_name)
-    cdef long long number = PyLong_AsLongLongAndOverflow(value, &overflow) if type(value) is int else -1
+    cdef long long number = PyLong_AsLongLongAndOverflow(value, &overflow) if type(value) is int else -2
+    if number == -1 and not overflow:  # the usual value of a time that does not apply
+        return append(out, at, b"-1", 2)
     if number < 0:
         text = SEPARATORS.sub("_", f"{value}").encode("utf-8", "surrogatepass")
         return append_text(out, at, text, len(text), is_name)

@@ -51,9 +51,13 @@ class Allocations:
 
     def grown(self, resident: int) -> int:
         """Between two measurements it follows ``resident``, the resident memory now."""
-        now, started = clock.stopwatch(), thread_time()
-        if now >= self._due and self._at_start is not None and (allocated := _allocated_bytes()) is not None:
+        if (now := clock.stopwatch()) >= self._due:
+            self._measure(now, resident)
+        return self._grown + resident - self._resident
+
+    def _measure(self, now: float, resident: int) -> None:
+        started = thread_time()
+        if self._at_start is not None and (allocated := _allocated_bytes()) is not None:
             self._grown, self._resident = allocated - self._at_start, resident
             seconds = thread_time() - started
             self._due = now + seconds * _PAUSE_FACTOR * (10 if seconds > _SLOW_SECONDS else 1)
-        return self._grown + resident - self._resident

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import Any
-
 from ....state.context import Context
 from ....state.world import Facts
+from .fields import Fields
 
 
-def clients(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
+def clients(ctx: Context, facts: Facts) -> Fields:
     """The fields of the section."""
     connected = held = tracking = subscribed = watching = timed = longest_input = longest_output = 0
     waiting: dict[tuple[int, bytes], bool] = {}  #: blocking keys; True if deleting one unblocks a client
@@ -34,16 +32,18 @@ def clients(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
             for key in blocked.keys:
                 place = (blocked.db.index, key)
                 waiting[place] = minds or waiting.get(place, False)
-    yield "connected_clients", connected
-    yield "cluster_connections", 0 if ctx.sharding.cluster is None else len(ctx.sharding.cluster.links())
-    yield "maxclients", ctx.config.maxclients
-    yield "client_recent_max_input_buffer", longest_input
-    yield "client_recent_max_output_buffer", longest_output
-    yield "blocked_clients", held
-    yield "tracking_clients", tracking
-    yield "pubsub_clients", subscribed
-    yield "watching_clients", watching
-    yield "clients_in_timeout_table", timed
-    yield "total_watched_keys", len(ctx.observers.watches)
-    yield "total_blocking_keys", len(waiting)
-    yield "total_blocking_keys_on_nokey", sum(waiting.values())
+    return [
+        ("connected_clients", connected),
+        ("cluster_connections", 0 if ctx.sharding.cluster is None else len(ctx.sharding.cluster.links())),
+        ("maxclients", ctx.config.maxclients),
+        ("client_recent_max_input_buffer", longest_input),
+        ("client_recent_max_output_buffer", longest_output),
+        ("blocked_clients", held),
+        ("tracking_clients", tracking),
+        ("pubsub_clients", subscribed),
+        ("watching_clients", watching),
+        ("clients_in_timeout_table", timed),
+        ("total_watched_keys", len(ctx.observers.watches)),
+        ("total_blocking_keys", len(waiting)),
+        ("total_blocking_keys_on_nokey", sum(waiting.values())),
+    ]

@@ -1,9 +1,10 @@
-"""INFO. Each section is a function that yields its fields."""
+"""INFO. Each section is a function that gives its fields."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any, Final, TypeAlias
+from collections.abc import Callable, Iterable
+from functools import lru_cache
+from typing import Final, TypeAlias
 
 from ....acl.selector import Reason
 from ....pubsub.channels import Way
@@ -14,11 +15,11 @@ from ....state.world import Facts
 from ...clients.connection import mode_of
 from ...hashes.expired_fields import hashes_that_expire
 from .clients import clients
+from .fields import Fields, two_decimals
 from .memory import memory
 from .persistence import persistence
 from .replication import replication
 
-Fields: TypeAlias = Iterator[tuple[str, Any]]
 Section: TypeAlias = "Callable[[Context, Facts], Fields]"
 
 _DAY: Final = 86400
@@ -27,134 +28,134 @@ _LRU_MASK: Final = 2**24 - 1
 
 def _server(ctx: Context, facts: Facts) -> Fields:
     uptime = max(0, ctx.now - facts["started"]) // 1000
-    yield "redis_version", REDIS_VERSION
-    yield "redis_git_sha1", "00000000"
-    yield "redis_git_dirty", 0
-    yield "redis_build_id", "0"
-    yield "redis_mode", mode_of(ctx)
-    yield "shardkv_version", SHARDKV_VERSION
-    yield "shardkv_data_plane", "pure" if ctx.readiness.lane is None else "compiled"
-    yield "python_version", facts["python"]
-    yield "os", facts["os"]
-    yield "arch_bits", 64
-    yield "monotonic_clock", "POSIX clock_gettime"
-    yield "multiplexing_api", facts["multiplexing"]
-    yield "atomicvar_api", "gil"  # one thread at a time runs Python
-    yield "gcc_version", facts["compiler"]
-    yield "process_id", facts["pid"]
-    yield "process_supervised", facts["supervised"]
-    yield "run_id", facts["run_id"]
-    yield "tcp_port", facts["tcp_port"]
-    yield "server_time_usec", ctx.world.microseconds()
-    yield "uptime_in_seconds", uptime
-    yield "uptime_in_days", uptime // _DAY
-    yield "hz", ctx.config.hz
-    yield "configured_hz", ctx.config.hz
-    yield "lru_clock", ctx.now // 1000 & _LRU_MASK
-    yield "executable", facts["executable"]
-    yield "config_file", facts["config_file"]
-    yield "io_threads_active", int(facts.get("io_threads_active", False))
-    if ctx.config.availability_zone:
-        yield "availability_zone", ctx.config.availability_zone
-    yield from _listeners(ctx)
-    if ctx.replication.stopping.waiting:
-        yield "shutdown_in_milliseconds", ctx.replication.stopping.left
+    config, stopping = ctx.config, ctx.replication.stopping
+    return [
+        ("redis_version", REDIS_VERSION),
+        ("redis_git_sha1", "00000000"),
+        ("redis_git_dirty", 0),
+        ("redis_build_id", "0"),
+        ("redis_mode", mode_of(ctx)),
+        ("shardkv_version", SHARDKV_VERSION),
+        ("shardkv_data_plane", "pure" if ctx.readiness.lane is None else "compiled"),
+        ("python_version", facts["python"]),
+        ("os", facts["os"]),
+        ("arch_bits", 64),
+        ("monotonic_clock", "POSIX clock_gettime"),
+        ("multiplexing_api", facts["multiplexing"]),
+        ("atomicvar_api", "gil"),  # one thread at a time runs Python
+        ("gcc_version", facts["compiler"]),
+        ("process_id", facts["pid"]),
+        ("process_supervised", facts["supervised"]),
+        ("run_id", facts["run_id"]),
+        ("tcp_port", facts["tcp_port"]),
+        ("server_time_usec", ctx.world.microseconds()),
+        ("uptime_in_seconds", uptime),
+        ("uptime_in_days", uptime // _DAY),
+        ("hz", config.hz),
+        ("configured_hz", config.hz),
+        ("lru_clock", ctx.now // 1000 & _LRU_MASK),
+        ("executable", facts["executable"]),
+        ("config_file", facts["config_file"]),
+        ("io_threads_active", int(facts.get("io_threads_active", False))),
+        *([("availability_zone", config.availability_zone)] if config.availability_zone else ()),
+        *_listeners(config.bind, config.port, config.tls_port, config.unixsocket),
+        *([("shutdown_in_milliseconds", stopping.left)] if stopping.waiting else ()),
+    ]
 
 
-def _listeners(ctx: Context) -> Fields:
+@lru_cache(maxsize=1)
+def _listeners(bind: tuple[str, ...], tcp_port: int, tls_port: int, unixsocket: str) -> Fields:
     """The addresses that the node listens on."""
-    config = ctx.config
     listeners: list[tuple[str, tuple[str, ...], str]] = []
-    for name, port in (("tcp", config.port), ("tls", config.tls_port)):
+    for name, port in (("tcp", tcp_port), ("tls", tls_port)):
         if port:
-            listeners.append((name, config.bind, f",port={port}"))
-    if config.unixsocket:
-        listeners.append(("unix", (config.unixsocket,), ""))
+            listeners.append((name, bind, f",port={port}"))
+    if unixsocket:
+        listeners.append(("unix", (unixsocket,), ""))
+    fields = []
     for number, (name, addresses, port_shown) in enumerate(listeners):
         where = "".join(f",bind={one_word(address)}" for address in addresses)
-        yield f"listener{number}", f"name={name}{where}{port_shown}"
+        fields.append((f"listener{number}", f"name={name}{where}{port_shown}"))
+    return tuple(fields)
 
 
-_REASONS: Final = {
-    Reason.AUTH: "auth",
-    Reason.COMMAND: "cmd",
-    Reason.KEY: "key",
-    Reason.CHANNEL: "channel",
-    Reason.TLS_CERT: "tls_cert",
+_DENIALS: Final = {
+    Reason.AUTH: "acl_access_denied_auth",
+    Reason.COMMAND: "acl_access_denied_cmd",
+    Reason.KEY: "acl_access_denied_key",
+    Reason.CHANNEL: "acl_access_denied_channel",
+    Reason.TLS_CERT: "acl_access_denied_tls_cert",
 }
 
 
 def _stats(ctx: Context, facts: Facts) -> Fields:
     stats = ctx.statistics.stats
-    hits, misses = ctx.statistics.stats.hits, ctx.statistics.stats.misses
-    yield "total_connections_received", stats.connections
-    yield "total_commands_processed", stats.commands
-    yield "instantaneous_ops_per_sec", round(stats.commands_rate.per_second)
-    yield "total_net_input_bytes", stats.bytes_in
-    yield "total_net_output_bytes", stats.bytes_out
-    yield "total_net_repl_input_bytes", stats.replication_bytes_in
-    yield "total_net_repl_output_bytes", stats.replication_bytes_out
-    yield "instantaneous_input_kbps", f"{stats.input_rate.per_second / 1024:.2f}"
-    yield "instantaneous_output_kbps", f"{stats.output_rate.per_second / 1024:.2f}"
-    yield "instantaneous_input_repl_kbps", f"{stats.replication_input_rate.per_second / 1024:.2f}"
-    yield "instantaneous_output_repl_kbps", f"{stats.replication_output_rate.per_second / 1024:.2f}"
-    yield "rejected_connections", stats.rejected_connections
-    yield "sync_full", ctx.replication.syncs.full
-    yield "sync_partial_ok", ctx.replication.syncs.partial
-    yield "sync_partial_err", ctx.replication.syncs.refused
-    yield "expired_subkeys", stats.expired_fields
-    yield "expired_keys", stats.expired
-    yield "expired_stale_perc", f"{stats.expired_stale_percent:.2f}"
-    yield "expired_time_cap_reached_count", stats.expire_time_cap_reached
-    yield "expire_cycle_cpu_milliseconds", int(stats.expire_cycle_cpu_ms)
-    yield "evicted_keys", stats.evicted
-    yield "evicted_clients", stats.evicted_clients
-    yield "evicted_scripts", ctx.scripts.cache.evicted
     exceeded, exceeded_now = ctx.keys.memory.exceeded_ms
-    yield "total_eviction_exceeded_time", exceeded
-    yield "current_eviction_exceeded_time", exceeded_now
-    yield "keyspace_hits", hits
-    yield "keyspace_misses", misses
     channels = ctx.observers.messages.channels
-    yield "pubsub_channels", channels.total()
-    yield "pubsub_patterns", channels.total(Way.PATTERN)
-    yield "pubsubshard_channels", channels.total(Way.SHARD)
-    yield "latest_fork_usec", round(facts["fork_seconds"] * 1e6)
-    yield "total_forks", facts["forks"]
-    yield "migrate_cached_sockets", facts["migrate_connections"]
-    yield "slave_expires_tracked_keys", len(ctx.keys.expiring.remembered)
-    for name in (
-        "active_defrag_hits",
-        "active_defrag_misses",
-        "active_defrag_key_hits",
-        "active_defrag_key_misses",
-        "total_active_defrag_time",
-        "current_active_defrag_time",
-    ):
-        yield name, 0
     table = ctx.observers.messages.tracking
-    yield "tracking_total_keys", table.keys
-    yield "tracking_total_items", table.items
-    yield "tracking_total_prefixes", table.prefixes
-    yield "unexpected_error_replies", stats.unexpected_errors
-    yield "total_error_replies", stats.error_replies
-    yield "dump_payload_sanitizations", 0
-    yield "total_reads_processed", stats.reads
-    yield "total_writes_processed", stats.writes
-    yield "io_threaded_reads_processed", stats.threaded_reads
-    yield "io_threaded_writes_processed", stats.threaded_writes
-    yield "client_query_buffer_limit_disconnections", stats.query_limit_disconnections
-    yield "client_output_buffer_limit_disconnections", stats.output_limit_disconnections
-    yield "reply_buffer_shrinks", 0
-    yield "reply_buffer_expands", 0
-    for reason, count in ctx.clients.access.denied.items():
-        yield f"acl_access_denied_{_REASONS[reason]}", count
-    counts, totals, longest = zip((0, 0.0, 0.0), *ctx.statistics.stats.slow_commands.values(), strict=True)
-    yield "slowlog_commands_count", sum(counts)
-    yield "slowlog_commands_time_ms_max", f"{max(longest):.2f}"
-    yield "slowlog_commands_time_ms_sum", f"{sum(totals):.2f}"
-    yield "hash_templates", 0  # hashes never share their field names here
-    yield "hash_template_keys", 0
+    counts, totals, longest = zip((0, 0.0, 0.0), *stats.slow_commands.values(), strict=True)
+    return [
+        ("total_connections_received", stats.connections),
+        ("total_commands_processed", stats.commands),
+        ("instantaneous_ops_per_sec", round(stats.commands_rate.per_second)),
+        ("total_net_input_bytes", stats.bytes_in),
+        ("total_net_output_bytes", stats.bytes_out),
+        ("total_net_repl_input_bytes", stats.replication_bytes_in),
+        ("total_net_repl_output_bytes", stats.replication_bytes_out),
+        ("instantaneous_input_kbps", two_decimals(stats.input_rate.per_second / 1024)),
+        ("instantaneous_output_kbps", two_decimals(stats.output_rate.per_second / 1024)),
+        ("instantaneous_input_repl_kbps", two_decimals(stats.replication_input_rate.per_second / 1024)),
+        ("instantaneous_output_repl_kbps", two_decimals(stats.replication_output_rate.per_second / 1024)),
+        ("rejected_connections", stats.rejected_connections),
+        ("sync_full", ctx.replication.syncs.full),
+        ("sync_partial_ok", ctx.replication.syncs.partial),
+        ("sync_partial_err", ctx.replication.syncs.refused),
+        ("expired_subkeys", stats.expired_fields),
+        ("expired_keys", stats.expired),
+        ("expired_stale_perc", two_decimals(stats.expired_stale_percent)),
+        ("expired_time_cap_reached_count", stats.expire_time_cap_reached),
+        ("expire_cycle_cpu_milliseconds", int(stats.expire_cycle_cpu_ms)),
+        ("evicted_keys", stats.evicted),
+        ("evicted_clients", stats.evicted_clients),
+        ("evicted_scripts", ctx.scripts.cache.evicted),
+        ("total_eviction_exceeded_time", exceeded),
+        ("current_eviction_exceeded_time", exceeded_now),
+        ("keyspace_hits", stats.hits),
+        ("keyspace_misses", stats.misses),
+        ("pubsub_channels", channels.total()),
+        ("pubsub_patterns", channels.total(Way.PATTERN)),
+        ("pubsubshard_channels", channels.total(Way.SHARD)),
+        ("latest_fork_usec", round(facts["fork_seconds"] * 1e6)),
+        ("total_forks", facts["forks"]),
+        ("migrate_cached_sockets", facts["migrate_connections"]),
+        ("slave_expires_tracked_keys", len(ctx.keys.expiring.remembered)),
+        ("active_defrag_hits", 0),
+        ("active_defrag_misses", 0),
+        ("active_defrag_key_hits", 0),
+        ("active_defrag_key_misses", 0),
+        ("total_active_defrag_time", 0),
+        ("current_active_defrag_time", 0),
+        ("tracking_total_keys", table.keys),
+        ("tracking_total_items", table.items),
+        ("tracking_total_prefixes", table.prefixes),
+        ("unexpected_error_replies", stats.unexpected_errors),
+        ("total_error_replies", stats.error_replies),
+        ("dump_payload_sanitizations", 0),
+        ("total_reads_processed", stats.reads),
+        ("total_writes_processed", stats.writes),
+        ("io_threaded_reads_processed", stats.threaded_reads),
+        ("io_threaded_writes_processed", stats.threaded_writes),
+        ("client_query_buffer_limit_disconnections", stats.query_limit_disconnections),
+        ("client_output_buffer_limit_disconnections", stats.output_limit_disconnections),
+        ("reply_buffer_shrinks", 0),
+        ("reply_buffer_expands", 0),
+        *[(_DENIALS[reason], count) for reason, count in ctx.clients.access.denied.items()],
+        ("slowlog_commands_count", sum(counts)),
+        ("slowlog_commands_time_ms_max", two_decimals(max(longest))),
+        ("slowlog_commands_time_ms_sum", two_decimals(sum(totals))),
+        ("hash_templates", 0),  # hashes never share their field names here
+        ("hash_template_keys", 0),
+    ]
 
 
 def _cpu(ctx: Context, facts: Facts) -> Fields:
@@ -168,9 +169,13 @@ def _cpu(ctx: Context, facts: Facts) -> Fields:
 
 def _modules(ctx: Context, facts: Facts) -> Fields:
     for module in ctx.modules.listing():
-        name = module[b"name"].decode()
-        yield "module", f"name={name},ver={module[b'ver']},api=1,filters=0,usedby=[],using=[],options=[]"
+        yield "module", _module_line(module[b"name"], module[b"ver"])
     yield from ctx.keys.services.info()
+
+
+@lru_cache(maxsize=64)
+def _module_line(name: bytes, version: int) -> str:
+    return f"name={name.decode()},ver={version},api=1,filters=0,usedby=[],using=[],options=[]"
 
 
 def _commandstats(ctx: Context, facts: Facts) -> Fields:
@@ -262,39 +267,37 @@ SECTIONS: Final[dict[str, Section]] = {
 }
 #: Sections that are not in the default output.
 _EXTRA: Final = ("commandstats", "latencystats", "keysizes")
-_ALL: Final = tuple(title.lower() for title in SECTIONS)
-_GROUPS: Final = {
-    "default": tuple(name for name in _ALL if name not in _EXTRA),
-    "all": _ALL,
-    "everything": _ALL,
-}
+_TITLES: Final = {title.lower(): title for title in SECTIONS}
+_ALL: Final = frozenset(_TITLES)
+_GROUPS: Final = {"default": _ALL.difference(_EXTRA), "all": _ALL, "everything": _ALL}
 
 
-def _text(title: str, fields: Iterable[tuple[str, object]]) -> str:
-    return f"# {one_word(title)}\r\n" + field_lines(fields)
-
-
-def _module_text(title: str, fields: Iterable[tuple[str, object]]) -> str:
+def _module_text(title: str, fields: Fields) -> str:
     """A module's field whose value is a dict is a section of its own."""
-    fields = list(fields)
-    sections = (_text(name, value.items()) for name, value in fields if isinstance(value, dict))
-    return "\r\n".join((_text(title, [field for field in fields if not isinstance(field[1], dict)]), *sections))
+    own, sections = [], ""
+    for name, value in fields:
+        if isinstance(value, dict):
+            sections += f"\r\n# {one_word(name)}\r\n{field_lines(value.items())}"
+        else:
+            own.append((name, value))
+    return f"# {one_word(title)}\r\n{field_lines(own)}{sections}"
 
 
 def render(ctx: Context, sections: Iterable[str]) -> str:
     """The text of INFO. ``sections`` are lower-case section or module names, ``default``, ``all`` or ``everything``.
     Unknown names are ignored."""
-    wanted: dict[str, None] = {}
+    wanted: set[str] = set()
     for name in list(sections) or ["default"]:
-        wanted.update(dict.fromkeys(_GROUPS.get(name, (name,))))
+        wanted.update(_GROUPS.get(name, (name,)))
+    if ctx.statistics.instruments.hot_keys.latest is None:
+        wanted.discard("hotkeys")
     facts = ctx.world.facts()
     texts = []
-    for title, section in SECTIONS.items():
-        if title.lower() in wanted and (
-            section is not _hotkeys or ctx.statistics.instruments.hot_keys.latest is not None
-        ):
-            texts.append((_module_text if section is _modules else _text)(title, section(ctx, facts)))
-    for module in ctx.modules.listing() if wanted.keys() - _ALL else ():
+    for name, title in _TITLES.items():
+        if name in wanted:
+            fields = SECTIONS[title](ctx, facts)
+            texts.append(_module_text(title, fields) if name == "modules" else f"# {title}\r\n{field_lines(fields)}")
+    for module in ctx.modules.listing() if wanted - _ALL else ():
         name = module[b"name"].decode()
         if name.lower() in wanted:
             fields = [

@@ -6,79 +6,68 @@ memory accounting while that is on, and otherwise from what the process has allo
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from ....keyspace.size_estimate import ENTRY, EXPIRY
 from ....state.context import Context
 from ....state.keys.footprint import STARTUP
 from ....state.world import Facts
+from .fields import Fields, human, two_decimals
 
 if TYPE_CHECKING:
     from ....state.scripting.scripts import Scripts
 
-_UNITS: Final = ((1 << 40, "T"), (1 << 30, "G"), (1 << 20, "M"), (1 << 10, "K"))
 
-
-def human(size: int) -> str:
-    """Bytes in the largest fitting unit: ``1.19M``."""
-    for unit, letter in _UNITS:
-        if size >= unit:
-            return f"{size / unit:.2f}{letter}"
-    return f"{size}B"
-
-
-def memory(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
+def memory(ctx: Context, facts: Facts) -> Fields:
     """The fields of the section."""
     rss, startup = facts["rss"], facts["rss_startup"]
     used, dataset, overhead = in_use(ctx, facts)
     peak = max(facts["rss_peak"] - startup, used)
-    yield "used_memory", used
-    yield "used_memory_human", human(used)
-    yield "used_memory_rss", rss
-    yield "used_memory_rss_human", human(rss)
-    yield "used_memory_peak", peak
-    yield "used_memory_peak_human", human(peak)
-    yield "used_memory_peak_time", facts["rss_peak_at"] // 1000
-    yield "used_memory_peak_perc", f"{100 * used / peak if peak else 0:.2f}%"
-    yield "used_memory_overhead", overhead
-    yield "used_memory_startup", STARTUP
-    yield "used_memory_dataset", dataset
-    yield "used_memory_dataset_perc", f"{100 * dataset / max(1, used - STARTUP):.2f}%"
-    for name in ("allocator_allocated", "allocator_active", "allocator_resident"):
-        yield name, used
-    yield "total_system_memory", facts["memory_total"]
-    yield "total_system_memory_human", human(facts["memory_total"])
-    yield from _scripts(ctx.scripts)
     limit = ctx.config.maxmemory
-    yield "used_memory_hash_templates", 0  # hashes never share their field names here
-    yield "maxmemory", limit
-    yield "maxmemory_human", human(limit)
-    yield "maxmemory_policy", ctx.config.maxmemory_policy
-    for name in ("allocator_frag", "allocator_rss", "rss_overhead"):
-        yield f"{name}_ratio", "1.00"
-        yield f"{name}_bytes", 0
-    yield "mem_fragmentation_ratio", f"{rss / used:.2f}"
-    yield "mem_fragmentation_bytes", rss - used
-    backlog = ctx.replication.history.backlog
-    kept = 0 if backlog is None else backlog.length
-    replicas = [
-        session for session in ctx.clients.sessions.values() if session.replica is not None and session.is_replica
+    pending = freed = 0
+    for database in ctx.keys.databases.opened:
+        pending += database.freeing.pending
+        freed += database.freeing.freed
+    return [
+        ("used_memory", used),
+        ("used_memory_human", human(used)),
+        ("used_memory_rss", rss),
+        ("used_memory_rss_human", human(rss)),
+        ("used_memory_peak", peak),
+        ("used_memory_peak_human", human(peak)),
+        ("used_memory_peak_time", facts["rss_peak_at"] // 1000),
+        ("used_memory_peak_perc", two_decimals(100 * used / peak if peak else 0) + "%"),
+        ("used_memory_overhead", overhead),
+        ("used_memory_startup", STARTUP),
+        ("used_memory_dataset", dataset),
+        ("used_memory_dataset_perc", two_decimals(100 * dataset / max(1, used - STARTUP)) + "%"),
+        ("allocator_allocated", used),
+        ("allocator_active", used),
+        ("allocator_resident", used),
+        ("total_system_memory", facts["memory_total"]),
+        ("total_system_memory_human", human(facts["memory_total"])),
+        *_scripts(ctx.scripts),
+        ("used_memory_hash_templates", 0),  # hashes never share their field names here
+        ("maxmemory", limit),
+        ("maxmemory_human", human(limit)),
+        ("maxmemory_policy", ctx.config.maxmemory_policy),
+        ("allocator_frag_ratio", "1.00"),
+        ("allocator_frag_bytes", 0),
+        ("allocator_rss_ratio", "1.00"),
+        ("allocator_rss_bytes", 0),
+        ("rss_overhead_ratio", "1.00"),
+        ("rss_overhead_bytes", 0),
+        ("mem_fragmentation_ratio", two_decimals(rss / used)),
+        ("mem_fragmentation_bytes", rss - used),
+        *_buffers(ctx),
+        *_slot_migrations(ctx),
+        ("mem_cluster_links", 0),
+        ("mem_aof_buffer", ctx.readiness.aof.buffered),
+        ("mem_allocator", "pymalloc"),
+        ("active_defrag_running", 0),
+        ("lazyfree_pending_objects", pending),
+        ("lazyfreed_objects", freed),
     ]
-    held = [session.unsent + session.replica.queued for session in replicas if session.replica is not None]
-    yield "mem_not_counted_for_evict", ctx.keys.memory.footprint.uncounted
-    yield "mem_replication_backlog", kept
-    yield "mem_total_replication_buffers", kept + max(held, default=0)  # replicas share their buffers
-    yield "mem_clients_slaves", sum(held)
-    normal = [session for session in ctx.clients.sessions.values() if not session.is_replica]
-    yield "mem_clients_normal", sum(session.unsent + session.query_pending for session in normal)
-    yield from _slot_migrations(ctx)
-    yield "mem_cluster_links", 0
-    yield "mem_aof_buffer", ctx.readiness.aof.buffered
-    yield "mem_allocator", "pymalloc"
-    yield "active_defrag_running", 0
-    yield "lazyfree_pending_objects", sum(database.freeing.pending for database in ctx.keys.databases.opened)
-    yield "lazyfreed_objects", sum(database.freeing.freed for database in ctx.keys.databases.opened)
 
 
 def in_use(ctx: Context, facts: Facts) -> tuple[int, int, int]:
@@ -95,33 +84,59 @@ def in_use(ctx: Context, facts: Facts) -> tuple[int, int, int]:
     return used, used - overhead, overhead
 
 
-def _slot_migrations(ctx: Context) -> Iterator[tuple[str, int]]:
+def _buffers(ctx: Context) -> Fields:
+    """The backlog, and the buffers of replicas and of other clients."""
+    backlog = ctx.replication.history.backlog
+    kept = 0 if backlog is None else backlog.length
+    normal, held = 0, [0]
+    for session in ctx.clients.sessions.values():
+        if not session.is_replica:
+            normal += session.unsent + session.query_pending
+        elif session.replica is not None:
+            held.append(session.unsent + session.replica.queued)
+    return [
+        ("mem_not_counted_for_evict", ctx.keys.memory.footprint.uncounted),
+        ("mem_replication_backlog", kept),
+        ("mem_total_replication_buffers", kept + max(held)),  # replicas share their buffers
+        ("mem_clients_slaves", sum(held)),
+        ("mem_clients_normal", normal),
+    ]
+
+
+def _slot_migrations(ctx: Context) -> Fields:
     """Bytes in transit in atomic migrations. A target applies each request as it arrives."""
-    jobs = ctx.sharding.cluster.slot_migrations() if ctx.sharding.cluster else []
-    running = [job for job in jobs if not job.over]
-    received = sum(job.session.query_pending for job in running if job.session is not None)
-    yield "mem_cluster_slot_migration_output_buffer", sum(job.unanswered_bytes for job in running)
-    yield "mem_cluster_slot_migration_input_buffer", received
-    yield "mem_cluster_slot_migration_input_buffer_peak", max([received, *(job.largest_request for job in jobs)])
+    sent = received = largest = 0
+    for job in ctx.sharding.cluster.slot_migrations() if ctx.sharding.cluster else ():
+        largest = max(largest, job.largest_request)
+        if not job.over:
+            sent += job.unanswered_bytes
+            received += 0 if job.session is None else job.session.query_pending
+    return [
+        ("mem_cluster_slot_migration_output_buffer", sent),
+        ("mem_cluster_slot_migration_input_buffer", received),
+        ("mem_cluster_slot_migration_input_buffer_peak", max(received, largest)),
+    ]
 
 
-def _scripts(scripts: Scripts) -> Iterator[tuple[str, Any]]:
+def _scripts(scripts: Scripts) -> Fields:
     """The memory of the Lua interpreters (``vm``) and of the source texts."""
     for_eval, for_functions = scripts.eval_memory, scripts.function_memory
     cached, libraries = scripts.cache.bytes, scripts.store.registry.bytes
-    yield "used_memory_lua", for_eval
-    yield "used_memory_vm_eval", for_eval
-    yield "used_memory_lua_human", human(for_eval)
-    yield "used_memory_scripts_eval", cached
-    yield "number_of_cached_scripts", len(scripts.cache)
-    yield "number_of_functions", len(scripts.store.registry.functions)
-    yield "number_of_libraries", len(scripts.store.registry.libraries)
-    yield "used_memory_vm_functions", for_functions
-    yield "used_memory_vm_total", for_eval + for_functions
-    yield "used_memory_vm_total_human", human(for_eval + for_functions)
-    yield "used_memory_functions", libraries
-    yield "used_memory_scripts", cached + libraries
-    yield "used_memory_scripts_human", human(cached + libraries)
+    return [
+        ("used_memory_lua", for_eval),
+        ("used_memory_vm_eval", for_eval),
+        ("used_memory_lua_human", human(for_eval)),
+        ("used_memory_scripts_eval", cached),
+        ("number_of_cached_scripts", len(scripts.cache)),
+        ("number_of_functions", len(scripts.store.registry.functions)),
+        ("number_of_libraries", len(scripts.store.registry.libraries)),
+        ("used_memory_vm_functions", for_functions),
+        ("used_memory_vm_total", for_eval + for_functions),
+        ("used_memory_vm_total_human", human(for_eval + for_functions)),
+        ("used_memory_functions", libraries),
+        ("used_memory_scripts", cached + libraries),
+        ("used_memory_scripts_human", human(cached + libraries)),
+    ]
 
 
 def memory_report(ctx: Context) -> dict[bytes, Any]:

@@ -2,70 +2,67 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING
 
 from ....persist.aof.state import REWRITING_CHILD
 from ....persist.snapshots import SNAPSHOT_CHILDREN
 from ....state.context import Context
 from ....state.world import Facts
+from .fields import Fields, two_decimals
 
 if TYPE_CHECKING:
     from ....persist.loading import LoadProgress
 
-Fields: TypeAlias = Iterator[tuple[str, Any]]
-
 
 def persistence(ctx: Context, facts: Facts) -> Fields:
     """The section. Times in seconds, sizes in bytes."""
-    yield "loading", int(ctx.readiness.loading)
-    yield "async_loading", int(ctx.readiness.loading_aside)
     state, child = ctx.readiness.snapshots, facts["child"]
     saving = child is not None and child["kind"] in SNAPSHOT_CHILDREN
-    yield "current_cow_peak", child["copied_peak"] if child else 0
-    yield "current_cow_size", child["copied"] if child else 0
-    yield "current_cow_size_age", int(child["copied_age"]) if child else 0
     keys, total = (child["keys"], child["keys_total"]) if child else (0, 0)
-    yield "current_fork_perc", f"{100 * keys / total if total else 0:.2f}"
-    yield "current_save_keys_processed", keys
-    yield "current_save_keys_total", total
-    yield "rdb_changes_since_last_save", ctx.keys.databases.changes - state.settled
-    yield "rdb_bgsave_in_progress", int(saving)
-    yield "rdb_last_save_time", state.last_save
-    yield "rdb_last_bgsave_status", "ok" if state.ok else "err"
-    yield "rdb_last_bgsave_time_sec", state.last_seconds
-    yield "rdb_current_bgsave_time_sec", int(child["seconds"]) if child and saving else -1
-    yield "rdb_saves", state.saves
-    yield "rdb_last_cow_size", state.last_copied
-    yield "rdb_last_load_keys_expired", state.expired_keys
-    yield "rdb_last_load_keys_loaded", state.loaded_keys
-    yield from _log(ctx, facts)
-    yield "module_fork_in_progress", 0
-    yield "module_fork_last_cow_size", 0
-    if ctx.readiness.aof.enabled:
-        yield from _log_sizes(ctx)
-    if ctx.readiness.progress is not None:
-        yield from _loading(ctx.readiness.progress, ctx.now // 1000)
+    return [
+        ("loading", int(ctx.readiness.loading)),
+        ("async_loading", int(ctx.readiness.loading_aside)),
+        ("current_cow_peak", child["copied_peak"] if child else 0),
+        ("current_cow_size", child["copied"] if child else 0),
+        ("current_cow_size_age", int(child["copied_age"]) if child else 0),
+        ("current_fork_perc", two_decimals(100 * keys / total if total else 0)),
+        ("current_save_keys_processed", keys),
+        ("current_save_keys_total", total),
+        ("rdb_changes_since_last_save", ctx.keys.databases.changes - state.settled),
+        ("rdb_bgsave_in_progress", int(saving)),
+        ("rdb_last_save_time", state.last_save),
+        ("rdb_last_bgsave_status", "ok" if state.ok else "err"),
+        ("rdb_last_bgsave_time_sec", state.last_seconds),
+        ("rdb_current_bgsave_time_sec", int(child["seconds"]) if child and saving else -1),
+        ("rdb_saves", state.saves),
+        ("rdb_last_cow_size", state.last_copied),
+        ("rdb_last_load_keys_expired", state.expired_keys),
+        ("rdb_last_load_keys_loaded", state.loaded_keys),
+        *_log(ctx, facts),
+        ("module_fork_in_progress", 0),
+        ("module_fork_last_cow_size", 0),
+        *(_log_sizes(ctx) if ctx.readiness.aof.enabled else ()),
+        *(() if ctx.readiness.progress is None else _loading(ctx.readiness.progress, ctx.now // 1000)),
+    ]
 
 
 def _log(ctx: Context, facts: Facts) -> Fields:
     """The state of the AOF and its rewrites. Times in seconds."""
     state, child = ctx.readiness.aof, facts["child"]
     rewriting = child is not None and child["kind"] == REWRITING_CHILD
-    yield (
-        "backup_in_progress",
-        int(ctx.readiness.aof.backup is not None and ctx.readiness.aof.backup.status.in_progress),
-    )
-    yield "aof_enabled", int(state.enabled)
-    yield "aof_rewrite_in_progress", int(rewriting)
-    yield "aof_rewrite_scheduled", int(state.scheduled)
-    yield "aof_last_rewrite_time_sec", state.last_seconds
-    yield "aof_current_rewrite_time_sec", int(child["seconds"]) if child and rewriting else -1
-    yield "aof_last_bgrewrite_status", "ok" if state.rewrite_ok else "err"
-    yield "aof_rewrites", state.rewrites
-    yield "aof_rewrites_consecutive_failures", state.failures
-    yield "aof_last_write_status", "err" if state.write_fault or state.sync_fault else "ok"
-    yield "aof_last_cow_size", state.last_copied
+    return [
+        ("backup_in_progress", int(state.backup is not None and state.backup.status.in_progress)),
+        ("aof_enabled", int(state.enabled)),
+        ("aof_rewrite_in_progress", int(rewriting)),
+        ("aof_rewrite_scheduled", int(state.scheduled)),
+        ("aof_last_rewrite_time_sec", state.last_seconds),
+        ("aof_current_rewrite_time_sec", int(child["seconds"]) if child and rewriting else -1),
+        ("aof_last_bgrewrite_status", "ok" if state.rewrite_ok else "err"),
+        ("aof_rewrites", state.rewrites),
+        ("aof_rewrites_consecutive_failures", state.failures),
+        ("aof_last_write_status", "err" if state.write_fault or state.sync_fault else "ok"),
+        ("aof_last_cow_size", state.last_copied),
+    ]
 
 
 def _log_sizes(ctx: Context) -> Fields:
@@ -85,5 +82,5 @@ def _loading(progress: LoadProgress, now: int) -> Fields:
     yield "loading_total_bytes", progress.total
     yield "loading_rdb_used_mem", progress.used_memory
     yield "loading_loaded_bytes", progress.loaded
-    yield "loading_loaded_perc", f"{progress.percent:.2f}"
+    yield "loading_loaded_perc", two_decimals(progress.percent)
     yield "loading_eta_seconds", progress.seconds_left(now)

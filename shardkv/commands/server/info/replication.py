@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import Any
-
 from ....replication.primary import Phase
 from ....replication.replica import ReplicaLink, State
 from ....resp.info_text import one_word
 from ....state.context import Context
 from ....state.world import Facts
+from .fields import Fields, two_decimals
 
 
-def replication(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
+def replication(ctx: Context, facts: Facts) -> Fields:
     """The fields of the section."""
     state = ctx.replication
     state.flush()
@@ -46,7 +44,7 @@ def replication(ctx: Context, facts: Facts) -> Iterator[tuple[str, Any]]:
     yield "repl_backlog_histlen", 0 if backlog is None else backlog.length
 
 
-def _durability(ctx: Context) -> Iterator[tuple[str, Any]]:
+def _durability(ctx: Context) -> Fields:
     """The in-sync replicas and their acknowledged offsets."""
     state, answers = ctx.replication, ctx.replication.answers
     order = answers.order
@@ -60,7 +58,7 @@ def _durability(ctx: Context) -> Iterator[tuple[str, Any]]:
         yield f"durability_copy{number}", f"node={copy.node},offset={answers.acknowledged_by(copy)}"
 
 
-def _primary(ctx: Context) -> Iterator[tuple[str, Any]]:
+def _primary(ctx: Context) -> Fields:
     """A replica's fields about its primary."""
     state = ctx.replication
     assert state.address is not None
@@ -88,11 +86,11 @@ def _primary(ctx: Context) -> Iterator[tuple[str, Any]]:
     yield "replica_announced", int(config.replica_announced)
 
 
-def _transfer(link: ReplicaLink, now: float) -> Iterator[tuple[str, Any]]:
+def _transfer(link: ReplicaLink, now: float) -> Fields:
     """The progress of the snapshot transfer. A diskless transfer reports a size of 0, as in Redis."""
     size, read = link.transfer_size or 0, link.transfer_read
     yield "master_sync_total_bytes", size
     yield "master_sync_read_bytes", read
     yield "master_sync_left_bytes", size - read
-    yield "master_sync_perc", f"{100 * read / size if size else 0:.2f}"
+    yield "master_sync_perc", two_decimals(100 * read / size if size else 0)
     yield "master_sync_last_io_seconds_ago", int(now - link.last_io)
