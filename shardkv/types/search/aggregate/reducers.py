@@ -114,7 +114,7 @@ class _Totals(Reducer):
 
     def grow(self, count: int) -> None:
         for totals in (self._sums, self._counts) if count > len(self._sums) else ():
-            totals.extend([self.initial()] * (count - len(totals)))
+            totals.extend(array("d", [self.initial()]) * (count - len(totals)))
 
     def add(self, groups: Sequence[int], batch: Batch) -> None:
         if self.properties:
@@ -133,8 +133,9 @@ class _Totals(Reducer):
         yield
         if self.name == "COUNT":
             return [count for _, count in states]
-        averages = self.name == "AVG"
-        return [total / (count if averages else 1) if count else math.nan for total, count in states]
+        if self.name == "SUM":
+            return [total if count else math.nan for total, count in states]
+        return [total / count if count else math.nan for total, count in states]
 
 
 class _Extreme(Reducer):
