@@ -11,6 +11,7 @@ import redis
 from redis.sentinel import Sentinel
 from shardkv_testing.cluster import Cluster
 
+from tests.support.forks import run_admin
 from tests.support.processes import wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import NULL_ARRAY, Push, Refusal
@@ -134,6 +135,17 @@ def test_a_script_that_does_not_end_leaves_other_keys_alone_and_can_be_killed(
     wait_for(lambda: other("SCRIPT", "KILL") == "OK")
     assert "killed" in text_of(looping.reply())
     assert locked_out.reply() == b"1"
+
+
+@pytest.mark.long
+def test_check_reports_keys_that_stay_locked(cluster: Cluster, connect: Connect) -> None:
+    looping, other = connect(0), connect(1)
+    looping.send("EVAL", "redis.call('set', KEYS[2], 1) while true do end", 2, B, A)
+    wait_for(lambda: fact(cluster, 2, "cross_shard_oldest_lock_ms") >= 3000)
+    checked = run_admin("check", f"127.0.0.1:{cluster.nodes[1].port}", "--password", PASSWORD)
+    other.must("SCRIPT", "KILL")
+    assert checked.returncode == 1
+    assert f"it waits for 127.0.0.1:{cluster.nodes[2].port}, which has slot 15495" in " ".join(checked.stdout.split())
 
 
 def test_blocked_clients_are_served_in_order_of_arrival(cluster: Cluster, connect: Connect) -> None:
