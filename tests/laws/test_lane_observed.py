@@ -105,8 +105,8 @@ WAIT = lines("""
     BRPOPLPUSH {l}2 l 0 | BRPOPLPUSH l a 0 | BLMOVE l l UP LEFT 0 | BLPOP z l 0 | BZPOPMAX z 0 | WATCH l {l}2 | HELLO 3
 """)
 WAKE = lines("""
-    RPUSH l a | LPUSH l a b c | RPUSH {l}2 x | ZADD z 1 a | ZADD z 2 b 3 c | DEL l z a | SET a 1 | SET l 1 | MULTI | EXEC
-    EVAL return(redis.call('rpush','l','e')) 0 | PEXPIRE l 1
+    RPUSH l a | LPUSH l a b c | RPUSH {l}2 x | ZADD z 1 a | ZADD z 2 b 3 c | DEL l z a | SET a 1 | SET l 1
+    MULTI | EXEC | EVAL return(redis.call('rpush','l','e')) 0 | PEXPIRE l 1
     ACL SETUSER default -@blocking | ACL SETUSER default +@all
 """)
 

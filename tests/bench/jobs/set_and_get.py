@@ -1,4 +1,5 @@
-# The control: a job is a SET and a GET. It shows what a busy machine adds to the other ratios.
+"""The control: a job is a SET and a GET. It shows what a busy machine adds to the other ratios."""
+
 import os
 import time
 

@@ -1,3 +1,5 @@
+"""Jobs through Celery, with a worker in another process."""
+
 import os
 import subprocess
 import sys

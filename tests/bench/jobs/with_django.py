@@ -1,4 +1,5 @@
-# A job is a page: a session, a view counter, five fragments (a miss stores them), sometimes an invalidation.
+"""A job is a page: a session, a view counter, five fragments (a miss stores them), sometimes an invalidation."""
+
 import os
 import random
 import time

@@ -1,3 +1,5 @@
+"""Jobs through dramatiq."""
+
 import os
 import time
 

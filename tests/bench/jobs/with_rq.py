@@ -1,3 +1,5 @@
+"""Jobs through RQ."""
+
 import operator
 import os
 import time
