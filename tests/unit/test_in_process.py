@@ -182,9 +182,13 @@ def test_a_reply_makes_the_descriptor_readable() -> None:
     """This is how kombu's loop waits for BRPOP."""
     server: Any = shardkv.InProcess()
     connection = server.client().connection_pool.get_connection()
-    connection.send_command("BRPOP", "jobs", 0.2)
+    connection.send_command("BRPOP", "jobs", 0)
     sock = connection._sock
     assert not select.select([sock], [], [], 0)[0]
+    server.client().lpush("jobs", "one")
+    assert select.select([sock], [], [], SOON)[0]
+    assert connection.read_response() == [b"jobs", b"one"]
+    connection.send_command("BRPOP", "jobs", 0.05)
     assert select.select([sock], [], [], SOON)[0]
     assert connection.read_response() is None
     assert not select.select([sock], [], [], 0)[0]

@@ -23,7 +23,7 @@ from shardkv.replication.replica_effects import (
 )
 
 ID = "a" * 40
-MARK = b"e" * 40
+MARK = b"f" + b"e" * 39  # like a random mark, it cannot overlap itself
 GREETED = b"+PONG\r\n+OK\r\n+OK\r\n-ERR Unrecognized REPLCONF option: version\r\n"
 
 
