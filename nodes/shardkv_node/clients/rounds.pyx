@@ -16,7 +16,7 @@ from posix.time cimport CLOCK_MONOTONIC, CLOCK_REALTIME
 
 from shardkv.engine.lane.borrowed cimport (
     Py_SIZE, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_GET_SIZE,
-    slot_add, slot_get, slot_int, slot_offset, slot_set,
+    field_add, field_get, field_int, field_offset, field_set,
 )
 from shardkv.engine.lane.core cimport Lane
 from shardkv.engine.lane.requests cimport KEPT_MOST, Turn
@@ -44,22 +44,22 @@ cdef enum:
 
 assert ROUND == ROUND_MAX
 
-cdef Py_ssize_t ON_LANE = slot_offset(Session, b"on_lane")
-cdef Py_ssize_t WAITING = slot_offset(Session, b"waiting"), LAST_SEEN = slot_offset(Session, b"last_seen")
-cdef Py_ssize_t OUT = slot_offset(Session, b"out")
-cdef Py_ssize_t QUERY_PENDING = slot_offset(Session, b"query_pending")
-cdef Py_ssize_t FD = slot_offset(Session, b"fd")
-cdef Py_ssize_t UNSENT = slot_offset(Connection, b"unsent")
-cdef Py_ssize_t SESSION = slot_offset(Connection, b"session")
-cdef Py_ssize_t KEPT = slot_offset(Connection, b"kept")
-cdef Py_ssize_t PREFETCHED = slot_offset(Connection, b"prefetched")
-cdef Py_ssize_t SETTLED = slot_offset(RequestParser, b"settled")
-cdef Py_ssize_t BYTES_IN = slot_offset(Stats, b"bytes_in")
-cdef Py_ssize_t BYTES_OUT = slot_offset(Stats, b"bytes_out")
-cdef Py_ssize_t READS = slot_offset(Stats, b"reads")
-cdef Py_ssize_t WRITES = slot_offset(Stats, b"writes")
-cdef Py_ssize_t THREADED_READS = slot_offset(Stats, b"threaded_reads")
-cdef Py_ssize_t THREADED_WRITES = slot_offset(Stats, b"threaded_writes")
+cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane")
+cdef Py_ssize_t WAITING = field_offset(Session, b"waiting"), LAST_SEEN = field_offset(Session, b"last_seen")
+cdef Py_ssize_t OUT = field_offset(Session, b"out")
+cdef Py_ssize_t QUERY_PENDING = field_offset(Session, b"query_pending")
+cdef Py_ssize_t FD = field_offset(Session, b"fd")
+cdef Py_ssize_t UNSENT = field_offset(Connection, b"unsent")
+cdef Py_ssize_t SESSION = field_offset(Connection, b"session")
+cdef Py_ssize_t KEPT = field_offset(Connection, b"kept")
+cdef Py_ssize_t PREFETCHED = field_offset(Connection, b"prefetched")
+cdef Py_ssize_t SETTLED = field_offset(RequestParser, b"settled")
+cdef Py_ssize_t BYTES_IN = field_offset(Stats, b"bytes_in")
+cdef Py_ssize_t BYTES_OUT = field_offset(Stats, b"bytes_out")
+cdef Py_ssize_t READS = field_offset(Stats, b"reads")
+cdef Py_ssize_t WRITES = field_offset(Stats, b"writes")
+cdef Py_ssize_t THREADED_READS = field_offset(Stats, b"threaded_reads")
+cdef Py_ssize_t THREADED_WRITES = field_offset(Stats, b"threaded_writes")
 cdef object EMPTY = b""
 
 
@@ -177,15 +177,15 @@ cdef class Rounds(ClientTable):
     cdef int flush_stats(self) except -1:
         cdef PyObject *stats = <PyObject *>self.stats
         if self.reads or self.bytes_out:
-            slot_add(stats, BYTES_IN, self.bytes_in)
-            slot_add(stats, BYTES_OUT, self.bytes_out)
-            slot_add(stats, READS, self.reads)
-            slot_add(stats, WRITES, self.writes)
+            field_add(stats, BYTES_IN, self.bytes_in)
+            field_add(stats, BYTES_OUT, self.bytes_out)
+            field_add(stats, READS, self.reads)
+            field_add(stats, WRITES, self.writes)
             self.received += self.bytes_in
             self.bytes_in = self.bytes_out = self.reads = self.writes = 0
         if self.threaded_reads or self.threaded_writes:
-            slot_add(stats, THREADED_READS, self.threaded_reads)
-            slot_add(stats, THREADED_WRITES, self.threaded_writes)
+            field_add(stats, THREADED_READS, self.threaded_reads)
+            field_add(stats, THREADED_WRITES, self.threaded_writes)
             self.threaded_reads = self.threaded_writes = 0
         return 0
 
@@ -241,7 +241,7 @@ cdef class Rounds(ClientTable):
                 return 0
         if self.woken:
             self.lane.messages.end_round()
-        cdef list sessions = [<object>slot_get(<PyObject *>connection, SESSION) for connection in self.answered]
+        cdef list sessions = [<object>field_get(<PyObject *>connection, SESSION) for connection in self.answered]
         sessions += self.woken
         for session in sessions:
             if not self.only_has_output(<PyObject *>session):
@@ -254,15 +254,15 @@ cdef class Rounds(ClientTable):
 
     cdef bint only_has_output(self, PyObject *session) noexcept:
         """Whether a client has no request to continue with, and its socket is the main thread's."""
-        cdef int fd = slot_int(session, FD)
+        cdef int fd = field_int(session, FD)
         cdef Client *client = &self.clients[fd] if 0 <= fd < self.capacity else NULL
-        if client == NULL or client.session != session or client.place != MAIN or Py_SIZE(slot_get(session, WAITING)):
+        if client == NULL or client.session != session or client.place != MAIN or Py_SIZE(field_get(session, WAITING)):
             return False
-        return slot_get(session, ON_LANE) == Py_True and slot_get(client.parser, SETTLED) == Py_True
+        return field_get(session, ON_LANE) == Py_True and field_get(client.parser, SETTLED) == Py_True
 
     cdef int send_session(self, PyObject *session) except -1:
-        cdef int fd = slot_int(session, FD)
-        cdef list out = <list>slot_get(session, OUT)
+        cdef int fd = field_int(session, FD)
+        cdef list out = <list>field_get(session, OUT)
         cdef Py_ssize_t size = 0, sent
         if not out or self.clients[fd].session != session:
             return 0
@@ -272,7 +272,7 @@ cdef class Rounds(ClientTable):
             data = b"".join(out)
             sent = self.write(fd, <bytes>data, size)
             out.clear()
-            slot_set(session, LAST_SEEN, self.lane.engine.time.now)
+            field_set(session, LAST_SEEN, self.lane.engine.time.now)
             if sent == size:
                 return 0
             out.append(data[sent:])
@@ -285,14 +285,14 @@ cdef class Rounds(ClientTable):
         """Whether the lane accepts a client, and Python has none of its input or output buffered."""
         return (
             self.lane.accepts(<object>client.session)
-            and slot_get(client.parser, SETTLED) == Py_True
-            and not Py_SIZE(slot_get(client.connection, UNSENT))
-            and not PyBytes_GET_SIZE(slot_get(client.connection, PREFETCHED))
+            and field_get(client.parser, SETTLED) == Py_True
+            and not Py_SIZE(field_get(client.connection, UNSENT))
+            and not PyBytes_GET_SIZE(field_get(client.connection, PREFETCHED))
         )
 
     cdef inline size_t copy_kept(self, int fd, char *room) noexcept:
         """Copy a client's incomplete request to ``room``; returns its size."""
-        cdef PyObject *kept = slot_get(self.clients[fd].connection, KEPT)
+        cdef PyObject *kept = field_get(self.clients[fd].connection, KEPT)
         if PyBytes_GET_SIZE(kept):
             memcpy(room, PyBytes_AS_STRING(kept), PyBytes_GET_SIZE(kept))
         return PyBytes_GET_SIZE(kept)
@@ -391,9 +391,9 @@ cdef class Rounds(ClientTable):
     cdef inline int add_turn(self, int fd, const char *start, size_t size) except -1:
         cdef Client *client = &self.clients[fd]
         cdef Turn *turn = &self.turns[self.count]
-        if PyBytes_GET_SIZE(slot_get(client.connection, KEPT)):
-            slot_set(client.connection, KEPT, EMPTY)
-            slot_set(client.session, QUERY_PENDING, 0)
+        if PyBytes_GET_SIZE(field_get(client.connection, KEPT)):
+            field_set(client.connection, KEPT, EMPTY)
+            field_set(client.session, QUERY_PENDING, 0)
         Py_INCREF(<object>client.session)  # another client's command may close this one
         Py_INCREF(<object>client.connection)
         turn.session = client.session
@@ -422,8 +422,8 @@ cdef class Rounds(ClientTable):
             for i in range(self.count):
                 turn = &self.turns[i]
                 if turn.rest != NULL:
-                    slot_set(turn.owner, KEPT, PyBytes_FromStringAndSize(turn.rest, turn.end - turn.rest))
-                    slot_set(turn.session, QUERY_PENDING, turn.end - turn.rest)
+                    field_set(turn.owner, KEPT, PyBytes_FromStringAndSize(turn.rest, turn.end - turn.rest))
+                    field_set(turn.session, QUERY_PENDING, turn.end - turn.rest)
             if PyDict_GET_SIZE(<PyObject *>self.woken):
                 self.queue_replies()
             self.end_round()
@@ -445,7 +445,7 @@ cdef class Rounds(ClientTable):
         for i in range(self.count):
             turn = &self.turns[i]
             if turn.last > turn.first and self.is_connected(i):
-                (<object>slot_get(turn.session, OUT)).insert(0, self.lane.out[turn.first:turn.last])
+                (<object>field_get(turn.session, OUT)).insert(0, self.lane.out[turn.first:turn.last])
                 self.answered.append(<object>turn.owner)
                 turn.last = turn.first
         return 0
@@ -466,11 +466,11 @@ cdef class Rounds(ClientTable):
             if size < self.lane.long_output:
                 if held is None:
                     sent = self.write(self.fds[i], reply, size)
-                elif not PyList_GET_SIZE(slot_get(turn.session, OUT)):
+                elif not PyList_GET_SIZE(field_get(turn.session, OUT)):
                     held.append((<object>turn.owner, reply[:size]))
                     continue
             if sent < size:
-                (<object>slot_get(turn.session, OUT)).append(reply[sent:size])
+                (<object>field_get(turn.session, OUT)).append(reply[sent:size])
                 self.sender.send(<object>turn.owner)
         if held:
             self.sender.hold(held)
@@ -480,7 +480,7 @@ cdef class Rounds(ClientTable):
         """Send, or pass the reply to the client's I/O thread. Returns the bytes accepted."""
         cdef Client *client = &self.clients[fd]
         cdef ssize_t sent
-        if Py_SIZE(slot_get(client.connection, UNSENT)) or client.place == SENDING:
+        if Py_SIZE(field_get(client.connection, UNSENT)) or client.place == SENDING:
             return 0
         if client.place == RUNNING:
             client.place = SENDING
@@ -519,14 +519,14 @@ cdef class Rounds(ClientTable):
 
     def send_held(self, connection, bytes data):
         """Send a reply that was held for a quorum. Returns what is left for the sender."""
-        cdef int fd = slot_int(slot_get(<PyObject *>connection, SESSION), FD)
+        cdef int fd = field_int(field_get(<PyObject *>connection, SESSION), FD)
         cdef Client *client = &self.clients[fd] if fd < self.capacity else NULL
         if (
             client == NULL
             or client.connection != <PyObject *>connection
             or client.place == RUNNING  # the channel is needed for the next reply
-            or slot_get(client.session, ON_LANE) != Py_True
-            or PyList_GET_SIZE(slot_get(client.session, OUT))
+            or field_get(client.session, ON_LANE) != Py_True
+            or PyList_GET_SIZE(field_get(client.session, OUT))
             or len(data) >= self.lane.long_output
         ):
             return data

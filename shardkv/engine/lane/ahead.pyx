@@ -8,7 +8,7 @@ from ...values.hashes import HashValue
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
 from ...keyspace.table.compact cimport AS_OBJECT, Entry, KeyTable, find_entry, object_of
-from .borrowed cimport slot_get, slot_offset, type_of
+from .borrowed cimport field_get, field_offset, type_of
 from .buckets cimport as_text, is_buckets
 from .core cimport Known, Lane
 from .keyspace cimport first_key
@@ -17,9 +17,9 @@ from .requests cimport Request
 cdef PyObject *HASH = <PyObject *>HashValue
 cdef PyObject *SET = <PyObject *>SetValue
 cdef PyObject *ZSET = <PyObject *>ZSetValue
-cdef Py_ssize_t FIELDS = slot_offset(HashValue, b"_data")
-cdef Py_ssize_t MEMBERS = slot_offset(SetValue, b"_data")
-cdef Py_ssize_t SCORES = slot_offset(ZSetValue, b"_scores")
+cdef Py_ssize_t FIELDS = field_offset(HashValue, b"_data")
+cdef Py_ssize_t MEMBERS = field_offset(SetValue, b"_data")
+cdef Py_ssize_t SCORES = field_offset(ZSetValue, b"_scores")
 
 cdef enum:
     WINDOW = 32  #: requests that the lane parses at once
@@ -42,11 +42,11 @@ cdef PyObject *buckets_at(Request *request) except? NULL:
     value = object_of(entry)
     kind = type_of(value)
     if kind == SET:
-        data = slot_get(value, MEMBERS)
+        data = field_get(value, MEMBERS)
     elif kind == HASH:
-        data = slot_get(value, FIELDS)
+        data = field_get(value, FIELDS)
     elif kind == ZSET:
-        data = slot_get(value, SCORES)
+        data = field_get(value, SCORES)
     else:
         return NULL
     return data if is_buckets(data) else NULL

@@ -9,7 +9,7 @@ from libc.string cimport memcmp
 
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
-from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, slot_get, slot_offset, type_of
+from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, field_get, field_offset, type_of
 from .core cimport Lane
 from .doubles cimport add_reply_double, parse_short_double
 from .elements cimport THERE, UNKNOWN, Found, count_of, find_element
@@ -45,7 +45,7 @@ cdef struct Entry:
 
 cdef PyObject *SET = <PyObject *>SetValue
 cdef PyObject *ZSET = <PyObject *>ZSetValue
-cdef Py_ssize_t DATA = slot_offset(SetValue, b"_data")
+cdef Py_ssize_t DATA = field_offset(SetValue, b"_data")
 
 
 cdef int combine(Lane lane, Word *names, Query *query, PyObject *kind) except -1:
@@ -63,7 +63,7 @@ cdef int combine(Lane lane, Word *names, Query *query, PyObject *kind) except -1
             value = query.operands[i].value = keys[i].value
             if value == NULL or type_of(value) != kind:
                 return LEFT
-            query.operands[i].size = count_of(slot_get(value, DATA)) if kind == SET else len(<object>value)
+            query.operands[i].size = count_of(field_get(value, DATA)) if kind == SET else len(<object>value)
             walked += query.operands[i].size
         if query.operation != DIFFERENCE and (kind == ZSET or query.operation != UNION):
             sort_by_size(query)
@@ -120,7 +120,7 @@ cdef bint contains(PyObject *held, object probe, bytes member) except -1:
     if type(probe) is dict:
         return member in <dict>probe
     cdef Word text = word(member, len(member))
-    cdef Found found = find_element(slot_get(held, DATA), &text, NULL, False)
+    cdef Found found = find_element(field_get(held, DATA), &text, NULL, False)
     return member in probe if found == UNKNOWN else found == THERE
 
 

@@ -11,8 +11,8 @@ from ...errors import ReplyError
 from ...values.arrays import CHUNK, ArrayValue
 from ...values.regex_search import regex
 from .borrowed cimport (
-    Py_SIZE, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, slot_add, slot_get, slot_int,
-    slot_offset, slot_set, type_of,
+    Py_SIZE, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, field_add, field_get, field_int,
+    field_offset, field_set, type_of,
 )
 from .core cimport Lane
 from .keyspace cimport used
@@ -29,12 +29,12 @@ cdef enum:
     REPLY_MOST = 1 << 20  #: bytes
 
 cdef PyObject *ARRAY = <PyObject *>ArrayValue
-cdef Py_ssize_t FIRSTS = slot_offset(ArrayValue, b"firsts")
-cdef Py_ssize_t INDEXES = slot_offset(ArrayValue, b"indexes")
-cdef Py_ssize_t CHUNKS = slot_offset(ArrayValue, b"values")
-cdef Py_ssize_t COUNT = slot_offset(ArrayValue, b"count")
-cdef Py_ssize_t SIZE = slot_offset(ArrayValue, b"size")
-cdef Py_ssize_t CURSOR = slot_offset(ArrayValue, b"cursor")
+cdef Py_ssize_t FIRSTS = field_offset(ArrayValue, b"firsts")
+cdef Py_ssize_t INDEXES = field_offset(ArrayValue, b"indexes")
+cdef Py_ssize_t CHUNKS = field_offset(ArrayValue, b"values")
+cdef Py_ssize_t COUNT = field_offset(ArrayValue, b"count")
+cdef Py_ssize_t SIZE = field_offset(ArrayValue, b"size")
+cdef Py_ssize_t CURSOR = field_offset(ArrayValue, b"cursor")
 cdef Py_ssize_t CHUNK_MOST = CHUNK
 cdef object CURSOR_MOST = LLONG_MAX // 2
 #: Sums below this are exact, and printed without an exponent.
@@ -69,14 +69,14 @@ cdef Place place_of(PyObject *held, unsigned long long index) noexcept:
     """Where the element of this index is or would be."""
     cdef Place place
     place.held = held
-    place.chunk = max(count_below(slot_get(held, FIRSTS), index + 1) - 1, 0)
-    place.at = count_below(PyList_GET_ITEM(slot_get(held, INDEXES), place.chunk), index)
+    place.chunk = max(count_below(field_get(held, FIRSTS), index + 1) - 1, 0)
+    place.at = count_below(PyList_GET_ITEM(field_get(held, INDEXES), place.chunk), index)
     return place
 
 
 cdef inline bint step(Place *place, unsigned long long end) noexcept:
     """Take the next element, unless its index is above ``end``."""
-    cdef PyObject *indexes = slot_get(place.held, INDEXES)
+    cdef PyObject *indexes = field_get(place.held, INDEXES)
     if place.at == Py_SIZE(PyList_GET_ITEM(indexes, place.chunk)):
         if place.chunk + 1 == PyList_GET_SIZE(indexes):
             return False
@@ -85,21 +85,21 @@ cdef inline bint step(Place *place, unsigned long long end) noexcept:
     place.index = numbers(PyList_GET_ITEM(indexes, place.chunk))[place.at]
     if place.index > end:
         return False
-    place.value = PyList_GET_ITEM(PyList_GET_ITEM(slot_get(place.held, CHUNKS), place.chunk), place.at)
+    place.value = PyList_GET_ITEM(PyList_GET_ITEM(field_get(place.held, CHUNKS), place.chunk), place.at)
     place.at += 1
     return True
 
 
 cdef long long length_of(PyObject *held) noexcept:
     """Negative from 2**63 on."""
-    cdef PyObject *indexes = slot_get(held, INDEXES)
+    cdef PyObject *indexes = field_get(held, INDEXES)
     cdef PyObject *last = PyList_GET_ITEM(indexes, PyList_GET_SIZE(indexes) - 1)
     return <long long>(numbers(last)[Py_SIZE(last) - 1] + 1)
 
 
 cdef long long cursor_of(PyObject *held) except? -1:
     """-1 if it is too large for these paths."""
-    return slot_int(held, CURSOR) if <object>slot_get(held, CURSOR) < CURSOR_MOST else -1
+    return field_int(held, CURSOR) if <object>field_get(held, CURSOR) < CURSOR_MOST else -1
 
 
 cdef inline bint is_array(Request *request) noexcept:
@@ -190,7 +190,7 @@ cdef int arlen(Lane lane, Request *request) except -1:
 
 
 cdef int arcount(Lane lane, Request *request) except -1:
-    return is_array(request) and add_reply_figure(lane, request, slot_int(request.value, COUNT))
+    return is_array(request) and add_reply_figure(lane, request, field_int(request.value, COUNT))
 
 
 cdef int arnext(Lane lane, Request *request) except -1:
@@ -212,7 +212,7 @@ cdef int arlastitems(Lane lane, Request *request) except -1:
     cdef bint backwards = request.count == 4 and is_word(&request.word[3], b"REV", 3)
     if not is_array(request) or request.count != 3 + backwards or not index_at(request, 2, &count):
         return LEFT
-    count = min(count, slot_int(request.value, COUNT))
+    count = min(count, field_int(request.value, COUNT))
     cursor = cursor_of(request.value)
     length = length_of(request.value)
     if not 0 < count <= MANY or cursor < 0 or length < 0:
@@ -330,19 +330,19 @@ cdef int arop(Lane lane, Request *request) except -1:
 cdef int put(PyObject *held, unsigned long long index, Word *given) except -1:
     """``ArrayValue.set``, which is called where a chunk is full or gets a new first index."""
     cdef Place place = place_of(held, index)
-    cdef PyObject *indexes = PyList_GET_ITEM(slot_get(held, INDEXES), place.chunk)
-    cdef list values = <list>PyList_GET_ITEM(slot_get(held, CHUNKS), place.chunk)
+    cdef PyObject *indexes = PyList_GET_ITEM(field_get(held, INDEXES), place.chunk)
+    cdef list values = <list>PyList_GET_ITEM(field_get(held, CHUNKS), place.chunk)
     cdef bytes value = given.text[: given.size]
     if place.at < Py_SIZE(indexes) and numbers(indexes)[place.at] == index:
-        slot_add(held, SIZE, given.size - len(<bytes>values[place.at]))
+        field_add(held, SIZE, given.size - len(<bytes>values[place.at]))
         values[place.at] = value
         return 0
     if not place.at or Py_SIZE(indexes) == CHUNK_MOST:
         return (<object>held).set(index, value)
     (<object>indexes).insert(place.at, index)
     values.insert(place.at, value)
-    slot_add(held, SIZE, given.size)
-    slot_add(held, COUNT, 1)
+    field_add(held, SIZE, given.size)
+    field_add(held, COUNT, 1)
     return 1
 
 
@@ -377,7 +377,7 @@ cdef int write_at_cursor(Lane lane, Request *request, int first, long long size)
     for at in range(first, request.count):
         cursor = cursor % size + 1
         put(request.value, cursor - 1, &request.word[at])
-    slot_set(request.value, CURSOR, cursor)
+    field_set(request.value, CURSOR, cursor)
     lane.changed(request, request.count - first)
     return add_reply_integer(lane, cursor - 1)
 
@@ -401,7 +401,7 @@ cdef int arseek(Lane lane, Request *request) except -1:
     cdef long long index
     if not is_array(request) or not index_at(request, 2, &index):
         return LEFT
-    slot_set(request.value, CURSOR, index)
+    field_set(request.value, CURSOR, index)
     lane.changed(request, 1)
     return add_reply_integer(lane, 1)
 
@@ -411,17 +411,17 @@ cdef long long delete_range(PyObject *held, long long start, long long end) exce
     cdef Place place = place_of(held, start)
     if not step(&place, end):
         return 0
-    cdef PyObject *indexes = PyList_GET_ITEM(slot_get(held, INDEXES), place.chunk)
-    cdef list values = <list>PyList_GET_ITEM(slot_get(held, CHUNKS), place.chunk)
+    cdef PyObject *indexes = PyList_GET_ITEM(field_get(held, INDEXES), place.chunk)
+    cdef list values = <list>PyList_GET_ITEM(field_get(held, CHUNKS), place.chunk)
     cdef Py_ssize_t at, size = 0, first = place.at - 1, after = count_below(indexes, end + 1)
     if after == len(values):
         return (<object>held).delete(start, end)
     for at in range(first, after):
         size += len(<bytes>values[at])
     del (<object>indexes)[first:after], values[first:after]
-    numbers(slot_get(held, FIRSTS))[place.chunk] = numbers(indexes)[0]
-    slot_add(held, SIZE, -size)
-    slot_add(held, COUNT, first - after)
+    numbers(field_get(held, FIRSTS))[place.chunk] = numbers(indexes)[0]
+    field_add(held, SIZE, -size)
+    field_add(held, COUNT, first - after)
     return after - first
 
 
@@ -430,7 +430,7 @@ cdef int ardel(Lane lane, Request *request) except -1:
     cdef PyObject *held = request.value
     cdef long long index = 0
     cdef int at, deleted = 0
-    if not are_indexes(request, 1) or slot_int(held, COUNT) <= request.count - 2:
+    if not are_indexes(request, 1) or field_int(held, COUNT) <= request.count - 2:
         return LEFT
     for at in range(2, request.count):
         index_at(request, at, &index)
@@ -447,7 +447,7 @@ cdef int ardelrange(Lane lane, Request *request) except -1:
     cdef long long start = 0, end = 0, deleted = 0
     if request.count != 4 or not forward_range(request, &start, &end):
         return LEFT
-    if end - start >= slot_int(request.value, COUNT) - 1:
+    if end - start >= field_int(request.value, COUNT) - 1:
         return LEFT
     deleted = delete_range(request.value, start, end)
     if deleted:
@@ -473,7 +473,7 @@ cdef int arinfo(Lane lane, Request *request) except -1:
         place = place_of(request.value, (place.index // size + 1) * size)
     while directory * size < length:
         directory *= 2
-    figures = (slot_int(request.value, COUNT), length, cursor, slices, directory, 0, size)
+    figures = (field_int(request.value, COUNT), length, cursor, slices, directory, 0, size)
     add_reply_number(lane, c"%" if lane.resp3 else c"*", len(INFO_FIELDS) * (1 if lane.resp3 else 2))
     for name, figure in zip(INFO_FIELDS, figures):
         add_reply_bulk(lane, name, len(name))

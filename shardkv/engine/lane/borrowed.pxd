@@ -34,9 +34,9 @@ cdef extern from "cpython.h":
     bint PyDict_Next(PyObject *, Py_ssize_t *, PyObject **, PyObject **) noexcept
 
     # ---- ours (cpython.h)
-    Py_ssize_t slot_offset(object type, const char *name) except -1
-    PyObject *slot_get(PyObject *, Py_ssize_t) noexcept
-    void slot_set(PyObject *, Py_ssize_t, object) noexcept
-    int slot_add(PyObject *, Py_ssize_t, long long) except -1
-    long long slot_int(PyObject *, Py_ssize_t) noexcept
+    Py_ssize_t field_offset(object type, const char *name) except -1
+    PyObject *field_get(PyObject *, Py_ssize_t) noexcept
+    void field_set(PyObject *, Py_ssize_t, object) noexcept
+    int field_add(PyObject *, Py_ssize_t, long long) except -1
+    long long field_int(PyObject *, Py_ssize_t) noexcept
     void list_set(PyObject *, Py_ssize_t, PyObject *) noexcept

@@ -20,7 +20,7 @@ from ...keyspace.key_usage import Modification
 from .borrowed cimport (
     PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyDict_GetItemWithError,
     PyDict_Next, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact, Py_None, Py_SIZE,
-    Py_True, Py_XDECREF, slot_add, slot_get, slot_int, slot_offset, slot_set,
+    Py_True, Py_XDECREF, field_add, field_get, field_int, field_offset, field_set,
 )
 from .keyspace cimport DIRTY, VALUES, Keyspace, is_locked, is_reported, table_at
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
@@ -85,7 +85,7 @@ ctypedef int (*UncheckedPath)(Lane lane, Request *request) noexcept
 
 
 cdef inline bint has_much_output(Lane lane, Turn *turn) noexcept:
-    if turn.spilled and PyList_GET_SIZE(slot_get(turn.session, SESSION.out)) > PIECES_MOST:
+    if turn.spilled and PyList_GET_SIZE(field_get(turn.session, SESSION.out)) > PIECES_MOST:
         return True
     return lane.size - turn.first > OUTPUT_MOST
 
@@ -105,7 +105,7 @@ cdef inline int run_path(Lane lane, Known known, Request *request) except -1:
         PyErr_Clear()
         lane.size = before
         return LEFT
-    if outcome > 0 and known.tracked and slot_get(lane.session, SESSION.tracking) != Py_None:
+    if outcome > 0 and known.tracked and field_get(lane.session, SESSION.tracking) != Py_None:
         remember_read(lane, known, request)
     return outcome
 
@@ -299,7 +299,7 @@ cdef class Lane(Keyspace):
                         before = request.key = keys[objects] = <PyObject *>text
                         objects += 1
                         request.slot = slot_of(request.word[1].text, request.word[1].size)
-                        held = table_at(slot_get(slot_get(turn.session, SESSION.db), VALUES), request.slot)
+                        held = table_at(field_get(field_get(turn.session, SESSION.db), VALUES), request.slot)
                         request.table = held
                         lookups[seen].table = held
                         lookups[seen].key = Key(request.word[1].text, request.word[1].size)
@@ -360,7 +360,7 @@ cdef class Lane(Keyspace):
             written = self.engine.replication.history.offset
             for i in range(count):
                 if turns[i].wrote:
-                    slot_set(turns[i].session, SESSION.written, written)
+                    field_set(turns[i].session, SESSION.written, written)
         return 0
 
     cdef bint cut(self, Turn *turn, Request *request, int room) noexcept:
@@ -382,7 +382,7 @@ cdef class Lane(Keyspace):
 
     cpdef bint accepts(self, object session) noexcept:
         """Whether the lane can run any of this session's requests now."""
-        if slot_get(<PyObject *>session, SESSION.on_lane) == Py_True:
+        if field_get(<PyObject *>session, SESSION.on_lane) == Py_True:
             return self.calm or self.readable_slots is not None
         return self.queueing(<PyObject *>session)
 
@@ -394,19 +394,19 @@ cdef class Lane(Keyspace):
         session = self.session = turn.session
         slots = None
         if not self.obeying:
-            if slot_get(session, SESSION.on_lane) != Py_True or Py_SIZE(slot_get(session, SESSION.waiting)):
+            if field_get(session, SESSION.on_lane) != Py_True or Py_SIZE(field_get(session, SESSION.waiting)):
                 return False
-            self.reads_only = not self.calm or slot_get(session, SESSION.readonly) == Py_True
+            self.reads_only = not self.calm or field_get(session, SESSION.readonly) == Py_True
             if not self.calm:
                 if self.readable_slots is not None:
                     slots = self.readable_slots(<object>session)
                 if slots is None:
                     return False
-        if PyList_GET_SIZE(slot_get(session, SESSION.out)):
+        if PyList_GET_SIZE(field_get(session, SESSION.out)):
             turn.spilled = True
-        self.resp3 = slot_get(session, SESSION.resp3) == Py_True
+        self.resp3 = field_get(session, SESSION.resp3) == Py_True
         self.stale = False
-        if not self.open(slot_get(session, SESSION.db)):
+        if not self.open(field_get(session, SESSION.db)):
             self.stale = True
             return False
         if slots is not None:
@@ -417,11 +417,11 @@ cdef class Lane(Keyspace):
         """Whether a client is in MULTI, and no gate could reject what it queues."""
         return (
             self.calm
-            and slot_get(session, SESSION.queue) != Py_None
-            and slot_get(session, SESSION.queues_on_lane) == Py_True
-            and slot_get(session, SESSION.queue_broken) != Py_True
-            and slot_get(session, SESSION.watch_broken) != Py_True
-            and not Py_SIZE(slot_get(session, SESSION.waiting))
+            and field_get(session, SESSION.queue) != Py_None
+            and field_get(session, SESSION.queues_on_lane) == Py_True
+            and field_get(session, SESSION.queue_broken) != Py_True
+            and field_get(session, SESSION.watch_broken) != Py_True
+            and not Py_SIZE(field_get(session, SESSION.waiting))
         )
 
     cdef int execute(self, Turn *turn, Request *request) except -1:

@@ -10,8 +10,8 @@ from ...resp.long_doubles import sum_of
 from ...values.hashes import RECORD_BYTES_MAX, RECORD_FIELDS_MAX, HashValue
 from ...values.packing import WIDE_MAP
 from .borrowed cimport (
-    Py_None, Py_True, PyBytes_CheckExact, PyDict_CheckExact, PyDict_GET_SIZE, slot_get, slot_offset,
-    Py_XDECREF, slot_set, type_of,
+    Py_None, Py_True, PyBytes_CheckExact, PyDict_CheckExact, PyDict_GET_SIZE, field_get, field_offset,
+    Py_XDECREF, field_set, type_of,
 )
 from .buckets cimport as_text, is_buckets, put_element, take_element
 from .core cimport Lane
@@ -24,9 +24,9 @@ from .elements cimport (
 )
 
 cdef PyObject *HASH = <PyObject *>HashValue
-cdef Py_ssize_t DATA = slot_offset(HashValue, b"_data")
-cdef Py_ssize_t TABLE = slot_offset(HashValue, b"_table")
-cdef Py_ssize_t TIMES = slot_offset(HashValue, b"times")
+cdef Py_ssize_t DATA = field_offset(HashValue, b"_data")
+cdef Py_ssize_t TABLE = field_offset(HashValue, b"_table")
+cdef Py_ssize_t TIMES = field_offset(HashValue, b"times")
 cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
 cdef unsigned char HASHTABLE = WIDE_MAP
 
@@ -48,9 +48,9 @@ cdef inline PyObject *fields_of(Lane lane, Request *request) except? NULL:
         return lane.keep_alive(PyBytes_FromStringAndSize(value_of(request.entry), request.entry.value_size))
     lane.load(request)
     cdef PyObject *value = request.value
-    if type_of(value) != HASH or slot_get(value, TIMES) != Py_None:
+    if type_of(value) != HASH or field_get(value, TIMES) != Py_None:
         return NULL
-    return slot_get(value, DATA)
+    return field_get(value, DATA)
 
 
 # ---- reading
@@ -183,7 +183,7 @@ cdef PyObject *unpacked_fields(Lane lane, Request *request) except? NULL:
     if data == NULL or not PyBytes_CheckExact(data):
         return data
     (<object>request.value).fields  # unpacks it
-    return slot_get(request.value, DATA)
+    return field_get(request.value, DATA)
 
 
 cdef PyObject *live_fields(Lane lane, Request *request) except? NULL:
@@ -193,16 +193,16 @@ cdef PyObject *live_fields(Lane lane, Request *request) except? NULL:
         return NULL
     if PyDict_CheckExact(data):
         return data if PyDict_GET_SIZE(data) < LIVE else NULL
-    return data if is_buckets(data) and slot_get(request.value, TABLE) == Py_True else NULL
+    return data if is_buckets(data) and field_get(request.value, TABLE) == Py_True else NULL
 
 
 cdef inline int put_field(Lane lane, Request *request, PyObject *data, Word *field, Word *value) except -1:
     """Set a field; whether it is new."""
     cdef int new = put_element(data, field, value)
-    if slot_get(request.value, TABLE) != Py_True and (
+    if field_get(request.value, TABLE) != Py_True and (
         field.size > lane.hash_longest or value.size > lane.hash_longest or PyDict_GET_SIZE(data) > lane.hash_most
     ):
-        slot_set(request.value, TABLE, True)
+        field_set(request.value, TABLE, True)
     return new
 
 
@@ -247,11 +247,11 @@ cdef bint make_of(Lane lane, Request *request, Word *pairs, int count) except -1
         size += pairs[i].size
     made = HashValue.__new__(HashValue)
     if size <= RECORD_BYTES:
-        slot_set(<PyObject *>made, DATA, pack_pairs(pairs, count, table))
+        field_set(<PyObject *>made, DATA, pack_pairs(pairs, count, table))
     else:
-        slot_set(<PyObject *>made, DATA, {text_of(&pairs[i]): text_of(&pairs[i + 1]) for i in range(0, count, 2)})
-    slot_set(<PyObject *>made, TABLE, table)
-    slot_set(<PyObject *>made, TIMES, None)
+        field_set(<PyObject *>made, DATA, {text_of(&pairs[i]): text_of(&pairs[i + 1]) for i in range(0, count, 2)})
+    field_set(<PyObject *>made, TABLE, table)
+    field_set(<PyObject *>made, TIMES, None)
     add_collection(lane, request, made)
     return True
 

@@ -10,7 +10,7 @@ from cpython.object cimport PyObject
 from libc.string cimport memchr
 
 from .borrowed cimport (
-    Py_None, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, slot_add, slot_offset,
+    Py_None, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, field_add, field_offset,
 )
 from .core cimport Known, Lane
 from .lua cimport *
@@ -34,7 +34,7 @@ cdef enum:
 cdef double PLAIN = 1e18
 cdef double EXACT = EXACT_SECONDS
 
-cdef Py_ssize_t ASKED = slot_offset(Session, b"commands")
+cdef Py_ssize_t ASKED = field_offset(Session, b"commands")
 
 
 cdef class Inside:
@@ -156,7 +156,7 @@ cdef class Inside:
         if not self.count:
             return 0
         self.lane.count_calls(self.last, self.count, self.seconds * 1e6 / self.samples * self.count)
-        slot_add(self.lane.session, ASKED, self.count)
+        field_add(self.lane.session, ASKED, self.count)
         self.count = self.samples = 0
         self.seconds = 0
         return 0

@@ -13,7 +13,7 @@ from ...keyspace.table.compact cimport (
 from ...persist.rdb.payload import SHORT_STRING, dump_short_string
 from ...values.stored import type_name
 from ..cluster.restore_asking import ordinary_value
-from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyDict_GET_SIZE, slot_get, slot_offset
+from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyDict_GET_SIZE, field_get, field_offset
 from .core cimport Lane
 from .keyspace cimport KEYS_MAX, is_reported, table_at, used
 from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
@@ -22,8 +22,8 @@ from .requests cimport Request, Word, integer, is_word, word
 
 cdef Py_ssize_t FOOTER = 10  #: the version and the checksum of a DUMP payload
 cdef long long LATEST = LLONG_MAX // 4
-cdef Py_ssize_t OCCUPIED = slot_offset(Database, b"occupied")
-cdef Py_ssize_t HIDDEN = slot_offset(Database, b"hidden")
+cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied")
+cdef Py_ssize_t HIDDEN = field_offset(Database, b"hidden")
 
 cdef enum:
     SLOTS = 16384
@@ -198,7 +198,7 @@ cdef bint none_due(Lane lane, Bucket *bucket) noexcept:
 
 cdef int scan(Lane lane, Request *request) except -1:
     """SCAN of whole slots, without filters."""
-    cdef char *occupied = PyByteArray_AS_STRING(slot_get(lane.db, OCCUPIED))
+    cdef char *occupied = PyByteArray_AS_STRING(field_get(lane.db, OCCUPIED))
     cdef Bucket *buckets[PASSED]
     cdef int i, passed = 0
     cdef long long slot, wanted = 10
@@ -207,7 +207,7 @@ cdef int scan(Lane lane, Request *request) except -1:
     cdef KeyTable table
     cdef Entry *entry
     cdef char[24] cursor
-    if lane.routing or PyDict_GET_SIZE(slot_get(lane.db, HIDDEN)):
+    if lane.routing or PyDict_GET_SIZE(field_get(lane.db, HIDDEN)):
         return LEFT
     if request.count != 2 and (request.count != 4 or not is_word(&request.word[2], b"COUNT", 5)):
         return LEFT
@@ -249,7 +249,7 @@ cdef int randomkey(Lane lane, Request *request) except -1:
     cdef KeyTable table
     cdef int attempt
     live = (<object>lane.db).live
-    if lane.routing or not live or PyDict_GET_SIZE(slot_get(lane.db, HIDDEN)):
+    if lane.routing or not live or PyDict_GET_SIZE(field_get(lane.db, HIDDEN)):
         return LEFT
     rng = lane.engine.rng
     random = rng.random

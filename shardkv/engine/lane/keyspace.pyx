@@ -11,8 +11,8 @@ from ...keyspace.table.compact cimport (
     set_expiry, store_bytes, store_value, value_of,
 )
 from .borrowed cimport (
-    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, PyDict_GET_SIZE, PyLong_CheckExact, slot_add,
-    slot_get, slot_int, slot_offset, slot_set,
+    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, PyDict_GET_SIZE, PyLong_CheckExact, field_add,
+    field_get, field_int, field_offset, field_set,
 )
 
 from ...keyspace.database import Database
@@ -27,25 +27,25 @@ from ...values.lists import ListValue
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
 
-VALUES = slot_offset(Database, b"values")
-DIRTY = slot_offset(Database, b"dirty")
-cdef Py_ssize_t VOLATILE = slot_offset(Database, b"volatile")
-cdef Py_ssize_t ACCESS = slot_offset(Database, b"access")
-cdef Py_ssize_t SERVED = slot_offset(Database, b"served")
-cdef Py_ssize_t CLOCK = slot_offset(Database, b"clock")
-cdef Py_ssize_t NOW = slot_offset(Database, b"now")
-cdef Py_ssize_t EXPIRING = slot_offset(Database, b"expiring")
-cdef Py_ssize_t ACCOUNTING = slot_offset(Database, b"accounting")
-cdef Py_ssize_t USAGE = slot_offset(Database, b"usage")
-cdef Py_ssize_t SIZE = slot_offset(Database, b"size")
-cdef Py_ssize_t FILLED = slot_offset(Database, b"filled")
-cdef Py_ssize_t PLACE = slot_offset(Database, b"place")
-cdef Py_ssize_t LIVE = slot_offset(Database, b"live")
-cdef Py_ssize_t OCCUPIED = slot_offset(Database, b"occupied")
-cdef Py_ssize_t USED = slot_offset(MemoryAccounting, b"used")
-cdef Py_ssize_t LIMIT = slot_offset(MemoryAccounting, b"limit")
-cdef Py_ssize_t EARLY_LIMIT = slot_offset(MemoryAccounting, b"early_limit")
-cdef Py_ssize_t UNCOUNTED = slot_offset(MemoryAccounting, b"_uncounted")
+VALUES = field_offset(Database, b"values")
+DIRTY = field_offset(Database, b"dirty")
+cdef Py_ssize_t VOLATILE = field_offset(Database, b"volatile")
+cdef Py_ssize_t ACCESS = field_offset(Database, b"access")
+cdef Py_ssize_t SERVED = field_offset(Database, b"served")
+cdef Py_ssize_t CLOCK = field_offset(Database, b"clock")
+cdef Py_ssize_t NOW = field_offset(Database, b"now")
+cdef Py_ssize_t EXPIRING = field_offset(Database, b"expiring")
+cdef Py_ssize_t ACCOUNTING = field_offset(Database, b"accounting")
+cdef Py_ssize_t USAGE = field_offset(Database, b"usage")
+cdef Py_ssize_t SIZE = field_offset(Database, b"size")
+cdef Py_ssize_t FILLED = field_offset(Database, b"filled")
+cdef Py_ssize_t PLACE = field_offset(Database, b"place")
+cdef Py_ssize_t LIVE = field_offset(Database, b"live")
+cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied")
+cdef Py_ssize_t USED = field_offset(MemoryAccounting, b"used")
+cdef Py_ssize_t LIMIT = field_offset(MemoryAccounting, b"limit")
+cdef Py_ssize_t EARLY_LIMIT = field_offset(MemoryAccounting, b"early_limit")
+cdef Py_ssize_t UNCOUNTED = field_offset(MemoryAccounting, b"_uncounted")
 
 cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
 cdef long long ENTRY_WEIGHT = ENTRY, EXPIRY_WEIGHT = EXPIRY, TEXT_WEIGHT = TEXT
@@ -100,22 +100,22 @@ cdef class Keyspace(Output):
     cdef bint open(self, PyObject *db) except -1:
         """Select a database. False if Python must handle its memory accounting."""
         self.db = db
-        self.accounting = slot_get(db, ACCOUNTING)
+        self.accounting = field_get(db, ACCOUNTING)
         if self.accounting == Py_None:
             self.accounting = NULL
-        elif PyDict_GET_SIZE(slot_get(self.accounting, UNCOUNTED)):
+        elif PyDict_GET_SIZE(field_get(self.accounting, UNCOUNTED)):
             return False  # the initial count is still running
-        elif slot_int(self.accounting, USED) > <object>slot_get(self.accounting, EARLY_LIMIT) and not self.make_room():
+        elif field_int(self.accounting, USED) > <object>field_get(self.accounting, EARLY_LIMIT) and not self.make_room():
             return False
         else:
-            self.limit = <object>slot_get(self.accounting, LIMIT)
-        self.values = slot_get(db, VALUES)
-        self.access = slot_get(db, ACCESS)
-        self.clock = slot_get(db, CLOCK)
-        self.served = PyByteArray_AS_STRING(slot_get(db, SERVED))
-        self.now = slot_int(db, NOW)
-        self.filled = slot_int(db, FILLED)
-        self.usage = slot_get(db, USAGE)
+            self.limit = <object>field_get(self.accounting, LIMIT)
+        self.values = field_get(db, VALUES)
+        self.access = field_get(db, ACCESS)
+        self.clock = field_get(db, CLOCK)
+        self.served = PyByteArray_AS_STRING(field_get(db, SERVED))
+        self.now = field_int(db, NOW)
+        self.filled = field_int(db, FILLED)
+        self.usage = field_get(db, USAGE)
         if self.usage == Py_None:
             self.usage = NULL
         else:
@@ -230,24 +230,24 @@ cdef class Keyspace(Output):
 
     cdef int count_expiring(self, Request *request, int change) except -1:
         if change:
-            PyByteArray_AS_STRING(slot_get(self.db, VOLATILE))[request.slot] = 1
-            slot_add(self.db, EXPIRING, change)
+            PyByteArray_AS_STRING(field_get(self.db, VOLATILE))[request.slot] = 1
+            field_add(self.db, EXPIRING, change)
             self.weigh(change * EXPIRY_WEIGHT)
         return 0
 
     cdef int grown(self, Request *request) except -1:
         """Record that the first key is new."""
         cdef Py_ssize_t count = (<KeyTable>request.table).count
-        slot_add(self.db, SIZE, 1)
+        field_add(self.db, SIZE, 1)
         if count > self.filled:
             self.filled = count
-            slot_set(self.db, FILLED, count)
+            field_set(self.db, FILLED, count)
         if count == 1:  # as SlotTables.grown
-            if slot_get(self.db, OCCUPIED) == UNALLOCATED:
+            if field_get(self.db, OCCUPIED) == UNALLOCATED:
                 (<object>self.db).allocate_maps()
-            (<object>slot_get(self.db, PLACE))[request.slot] = len(<list>slot_get(self.db, LIVE))
-            (<list>slot_get(self.db, LIVE)).append(request.slot)
-            PyByteArray_AS_STRING(slot_get(self.db, OCCUPIED))[request.slot] = 1
+            (<object>field_get(self.db, PLACE))[request.slot] = len(<list>field_get(self.db, LIVE))
+            (<list>field_get(self.db, LIVE)).append(request.slot)
+            PyByteArray_AS_STRING(field_get(self.db, OCCUPIED))[request.slot] = 1
         return 0
 
     cdef int remove(self, Request *request) except -1:
@@ -261,7 +261,7 @@ cdef class Keyspace(Output):
         if self.accounting != NULL:
             self.weigh(-entry_weight(request, entry))
         delete_entry(<KeyTable>request.table, first_key(request))
-        slot_add(self.db, SIZE, -1)
+        field_add(self.db, SIZE, -1)
         if not (<KeyTable>request.table).count:
             mark_empty(<object>self.db, request.slot)
         return 0
@@ -269,7 +269,7 @@ cdef class Keyspace(Output):
     cdef int changed(self, Request *request, long changes) except -1:
         """Record a change of the first key, and propagate the request verbatim."""
         used(self, request)
-        slot_add(self.db, DIRTY, changes)
+        field_add(self.db, DIRTY, changes)
         return self.propagate(request.start, request.end - request.start)
 
     cdef int feed_key(self, Request *request) except -1:
@@ -284,7 +284,7 @@ cdef class Keyspace(Output):
 
     cdef int add_dirty(self, long changes) except -1:
         """Add to the dirty counter."""
-        return slot_add(self.db, DIRTY, changes)
+        return field_add(self.db, DIRTY, changes)
 
     cdef int use(self, Request *request) except -1:
         """Update the LRU or LFU stamp of a key, which may be new."""
@@ -317,8 +317,8 @@ cdef class Keyspace(Output):
     cdef int weigh(self, long long more) except -1:
         """Add to the accounted memory."""
         if self.accounting != NULL and more:
-            slot_add(self.accounting, USED, more)
-            if slot_int(self.accounting, USED) > self.limit:
+            field_add(self.accounting, USED, more)
+            if field_int(self.accounting, USED) > self.limit:
                 (<object>self.accounting).alarm()
                 self.stale = True
         return 0

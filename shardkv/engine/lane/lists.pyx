@@ -8,7 +8,7 @@ from ...values.lists import HEADER, SAFETY, SIZES, ListValue
 from ...values.quicklist import EMPTY, LIVE, NODE, PACKED_MAX
 from .borrowed cimport (
     Py_None, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_CheckExact, PyList_GET_ITEM,
-    PyList_GET_SIZE, slot_add, slot_get, slot_int, slot_offset, slot_set, type_of,
+    PyList_GET_SIZE, field_add, field_get, field_int, field_offset, field_set, type_of,
 )
 from .core cimport Lane
 from .keyspace cimport miss, used
@@ -18,15 +18,15 @@ from .elements cimport next_element, packed_elements
 from .packing cimport AT_ONCE, add_collection, pack_words
 
 cdef PyObject *LIST = <PyObject *>ListValue
-cdef Py_ssize_t FRONT = slot_offset(ListValue, b"_front")
-cdef Py_ssize_t BACK = slot_offset(ListValue, b"_back")
-cdef Py_ssize_t INNER = slot_offset(ListValue, b"_inner")
-cdef Py_ssize_t NODES = slot_offset(ListValue, b"_nodes")
-cdef Py_ssize_t COUNTS = slot_offset(ListValue, b"_counts")
-cdef Py_ssize_t SUMS = slot_offset(ListValue, b"_sums")
-cdef Py_ssize_t PACKED = slot_offset(ListValue, b"_packed")
-cdef Py_ssize_t WHOLE = slot_offset(ListValue, b"_whole")
-cdef Py_ssize_t SIZE = slot_offset(ListValue, b"_size")
+cdef Py_ssize_t FRONT = field_offset(ListValue, b"_front")
+cdef Py_ssize_t BACK = field_offset(ListValue, b"_back")
+cdef Py_ssize_t INNER = field_offset(ListValue, b"_inner")
+cdef Py_ssize_t NODES = field_offset(ListValue, b"_nodes")
+cdef Py_ssize_t COUNTS = field_offset(ListValue, b"_counts")
+cdef Py_ssize_t SUMS = field_offset(ListValue, b"_sums")
+cdef Py_ssize_t PACKED = field_offset(ListValue, b"_packed")
+cdef Py_ssize_t WHOLE = field_offset(ListValue, b"_whole")
+cdef Py_ssize_t SIZE = field_offset(ListValue, b"_size")
 
 cdef enum:
     MANY = 4096  #: maximum elements per reply; larger ones are left to Python
@@ -51,21 +51,21 @@ cdef object new_list():
     """``ListValue()``."""
     made = ListValue.__new__(ListValue)
     cdef PyObject *held = <PyObject *>made
-    slot_set(held, FRONT, [])
-    slot_set(held, BACK, [])
-    slot_set(held, INNER, 0)
-    slot_set(held, NODES, None)
-    slot_set(held, COUNTS, None)
-    slot_set(held, SUMS, None)
-    slot_set(held, PACKED, None)
-    slot_set(held, WHOLE, True)
-    slot_set(held, SIZE, HEAD)
+    field_set(held, FRONT, [])
+    field_set(held, BACK, [])
+    field_set(held, INNER, 0)
+    field_set(held, NODES, None)
+    field_set(held, COUNTS, None)
+    field_set(held, SUMS, None)
+    field_set(held, PACKED, None)
+    field_set(held, WHOLE, True)
+    field_set(held, SIZE, HEAD)
     return made
 
 
 cdef int wake(PyObject *held) except -1:
     """``Quicklist._wake``. Raises DamagedValue."""
-    cdef PyObject *packed = slot_get(held, PACKED)
+    cdef PyObject *packed = field_get(held, PACKED)
     cdef Py_ssize_t count
     cdef Word element
     if packed == Py_None:
@@ -78,16 +78,16 @@ cdef int wake(PyObject *held) except -1:
     for _ in range(count):
         at = next_element(at, &element)
         elements.append(element.text[: element.size])
-    slot_set(held, FRONT, [])
-    slot_set(held, BACK, elements)
-    slot_set(held, INNER, 0)
-    slot_set(held, PACKED, None)
+    field_set(held, FRONT, [])
+    field_set(held, BACK, elements)
+    field_set(held, INNER, 0)
+    field_set(held, PACKED, None)
     return 0
 
 
 cdef inline long length(PyObject *value) noexcept:
     return (
-        PyList_GET_SIZE(slot_get(value, FRONT)) + slot_int(value, INNER) + PyList_GET_SIZE(slot_get(value, BACK))
+        PyList_GET_SIZE(field_get(value, FRONT)) + field_int(value, INNER) + PyList_GET_SIZE(field_get(value, BACK))
     )
 
 
@@ -151,21 +151,21 @@ cdef int push(Lane lane, Request *request, bint left) except -1:
     if new:
         add_collection(lane, request, made)
     wake(held)
-    size = slot_int(held, SIZE)
-    if slot_get(held, NODES) == Py_None and size >= 0:
-        if slot_get(held, WHOLE) == Py_True and not fits(lane, size + added, length(held) + request.count - 2):
-            slot_set(held, WHOLE, False)
-        slot_add(held, SIZE, entries)
-    end = slot_get(held, FRONT if left else BACK)
+    size = field_int(held, SIZE)
+    if field_get(held, NODES) == Py_None and size >= 0:
+        if field_get(held, WHOLE) == Py_True and not fits(lane, size + added, length(held) + request.count - 2):
+            field_set(held, WHOLE, False)
+        field_add(held, SIZE, entries)
+    end = field_get(held, FRONT if left else BACK)
     for i in range(2, request.count):
         (<list>end).append(PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size))
     size = PyList_GET_SIZE(end)
-    if size > LIVE_MOST and slot_get(held, WHOLE) != Py_True:
+    if size > LIVE_MOST and field_get(held, WHOLE) != Py_True:
         if left:
             (<object>held)._give_left(size - NODE_SIZE)
         else:
             (<object>held)._give_right(size - NODE_SIZE)
-        slot_set(held, SIZE, -1)
+        field_set(held, SIZE, -1)
     lane.changed(request, request.count - 2)
     return add_reply_integer(lane, length(held))
 
@@ -177,12 +177,12 @@ cdef int push_many(Lane lane, Request *request, bint left) except -1:
     if count > AT_ONCE or not measure(request, &entries, &added) or added > PACKED_MOST - 5 * (AT_ONCE + 1):
         return LEFT
     made = new_list()
-    slot_set(<PyObject *>made, PACKED, pack_words(&request.word[2], count, False, left))
-    slot_set(<PyObject *>made, FRONT, NO_ELEMENTS)
-    slot_set(<PyObject *>made, BACK, NO_ELEMENTS)
-    slot_set(<PyObject *>made, INNER, count)
-    slot_set(<PyObject *>made, WHOLE, fits(lane, HEAD + added, count))
-    slot_set(<PyObject *>made, SIZE, HEAD + entries)
+    field_set(<PyObject *>made, PACKED, pack_words(&request.word[2], count, False, left))
+    field_set(<PyObject *>made, FRONT, NO_ELEMENTS)
+    field_set(<PyObject *>made, BACK, NO_ELEMENTS)
+    field_set(<PyObject *>made, INNER, count)
+    field_set(<PyObject *>made, WHOLE, fits(lane, HEAD + added, count))
+    field_set(<PyObject *>made, SIZE, HEAD + entries)
     add_collection(lane, request, made)
     lane.changed(request, count)
     return add_reply_integer(lane, count)
@@ -201,17 +201,17 @@ cdef bytes take_end(Lane lane, PyObject *held, bint left):
     cdef PyObject *end
     cdef long entry
     wake(held)
-    end = slot_get(held, FRONT if left else BACK)
+    end = field_get(held, FRONT if left else BACK)
     if PyList_GET_SIZE(end):
         element = (<list>end).pop()
-    elif not slot_int(held, INNER) and length(held) <= FEW:
-        element = (<list>slot_get(held, BACK if left else FRONT)).pop(0)
+    elif not field_int(held, INNER) and length(held) <= FEW:
+        element = (<list>field_get(held, BACK if left else FRONT)).pop(0)
     else:
         element = (<object>held)._pop_left() if left else (<object>held)._pop_right()
-    if slot_get(held, NODES) == Py_None:
+    if field_get(held, NODES) == Py_None:
         entry = entry_size(PyBytes_AS_STRING(<PyObject *>element), PyBytes_GET_SIZE(<PyObject *>element))
-        if slot_get(held, WHOLE) == Py_True and slot_int(held, SIZE) >= 0 and entry > 0:
-            slot_add(held, SIZE, -entry)
+        if field_get(held, WHOLE) == Py_True and field_int(held, SIZE) >= 0 and entry > 0:
+            field_add(held, SIZE, -entry)
         else:
             (<object>held)._shrink((element,), lane.list_fill)
     return element
@@ -219,14 +219,14 @@ cdef bytes take_end(Lane lane, PyObject *held, bint left):
 
 cdef inline bint is_live_listpack(PyObject *held) noexcept:
     """Whether all elements are in the two ends, and their size is known."""
-    return slot_get(held, WHOLE) == Py_True and slot_get(held, PACKED) == Py_None
+    return field_get(held, WHOLE) == Py_True and field_get(held, PACKED) == Py_None
 
 
 cdef int add_end(Lane lane, PyObject *held, bytes element, bint left) except -1:
     cdef long entry = entry_size(element, len(element))
-    if entry > 0 and is_live_listpack(held) and fits(lane, slot_int(held, SIZE) + len(element), length(held) + 1):
-        slot_add(held, SIZE, entry)
-        (<list>slot_get(held, FRONT if left else BACK)).append(element)
+    if entry > 0 and is_live_listpack(held) and fits(lane, field_int(held, SIZE) + len(element), length(held) + 1):
+        field_add(held, SIZE, entry)
+        (<list>field_get(held, FRONT if left else BACK)).append(element)
     elif left:
         (<object>held).push_left((element,), lane.list_fill)
     else:
@@ -280,7 +280,7 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
             return LEFT
         source = <object>request.value
         if other.value == request.value and not (
-            is_live_listpack(request.value) and fits(lane, slot_int(request.value, SIZE) + 20, length(request.value))
+            is_live_listpack(request.value) and fits(lane, field_int(request.value, SIZE) + 20, length(request.value))
         ):  # its encoding may change: an integer is measured by its up to 20 digits
             element = source.rotate(lane.list_fill, from_left=from_left, to_left=to_left)
         else:
@@ -358,19 +358,19 @@ cdef bint add_reply_node(Lane lane, PyObject *node, long first, long count) exce
 
 cdef bint add_reply_range(Lane lane, PyObject *held, long start, long end) except -1:
     """Write the elements from ``start`` to before ``end``."""
-    cdef PyObject *front = slot_get(held, FRONT)
-    cdef PyObject *back = slot_get(held, BACK)
+    cdef PyObject *front = field_get(held, FRONT)
+    cdef PyObject *back = field_get(held, BACK)
     cdef PyObject *item
-    cdef long size = PyList_GET_SIZE(front), inner = slot_int(held, INNER), at = start, first, last, count
-    if slot_get(held, PACKED) != Py_None:
-        return add_reply_node(lane, slot_get(held, PACKED), start, end - start)
+    cdef long size = PyList_GET_SIZE(front), inner = field_int(held, INNER), at = start, first, last, count
+    if field_get(held, PACKED) != Py_None:
+        return add_reply_node(lane, field_get(held, PACKED), start, end - start)
     while at < end and at < size:
         item = PyList_GET_ITEM(front, size - 1 - at)
         add_reply_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
         at += 1
     if at < end and at < size + inner:
         first = size
-        for node, many in zip(<object>slot_get(held, NODES), <object>slot_get(held, COUNTS)):
+        for node, many in zip(<object>field_get(held, NODES), <object>field_get(held, COUNTS)):
             count = many
             if at < first + count:
                 last = min(end, first + count)
@@ -446,7 +446,7 @@ cdef int ltrim(Lane lane, Request *request) except -1:
     if request.value == NULL:
         return add_reply(lane, b"+OK\r\n", 5)
     if not is_list(request.value) or (
-        slot_get(request.value, NODES) == Py_None and slot_get(request.value, WHOLE) != Py_True
+        field_get(request.value, NODES) == Py_None and field_get(request.value, WHOLE) != Py_True
     ):
         return LEFT
     size = length(request.value)
@@ -458,12 +458,12 @@ cdef int ltrim(Lane lane, Request *request) except -1:
 
 cdef inline list end_holding(PyObject *held, long long *index):
     """The end of a live listpack that has this index, which becomes the position there."""
-    cdef list front = <list>slot_get(held, FRONT)
+    cdef list front = <list>field_get(held, FRONT)
     if index[0] < len(front):
         index[0] = len(front) - 1 - index[0]
         return front
     index[0] -= len(front)
-    return <list>slot_get(held, BACK)
+    return <list>field_get(held, BACK)
 
 
 cdef int lset(Lane lane, Request *request) except -1:
@@ -475,7 +475,7 @@ cdef int lset(Lane lane, Request *request) except -1:
         return LEFT
     if index < 0:
         index += length(held)
-    if not 0 <= index < length(held) or not fits(lane, slot_int(held, SIZE) + new.size, length(held) + 1):
+    if not 0 <= index < length(held) or not fits(lane, field_int(held, SIZE) + new.size, length(held) + 1):
         return LEFT
     end = end_holding(held, &index)
     cdef bytes old = end[index]
@@ -483,7 +483,7 @@ cdef int lset(Lane lane, Request *request) except -1:
     if added < 0 or removed < 0:
         return LEFT
     end[index] = new.text[: new.size]
-    slot_add(held, SIZE, added - removed)
+    field_add(held, SIZE, added - removed)
     lane.changed(request, 1)
     return add_reply(lane, b"+OK\r\n", 5)
 
@@ -502,7 +502,7 @@ cdef int lrem(Lane lane, Request *request) except -1:
         return LEFT
     if held == NULL:
         return add_reply_integer(lane, 0)
-    if not is_list(held) or slot_get(held, WHOLE) != Py_True:
+    if not is_list(held) or field_get(held, WHOLE) != Py_True:
         return LEFT
     wake(held)
     while passed < length(held) and (not count or removed < max(count, -count)):
@@ -516,7 +516,7 @@ cdef int lrem(Lane lane, Request *request) except -1:
     if not removed:
         used(lane, request)
         return add_reply_integer(lane, 0)
-    slot_add(held, SIZE, -entry * removed)
+    field_add(held, SIZE, -entry * removed)
     lane.changed(request, removed)
     if not length(held):
         lane.remove(request)

@@ -4,22 +4,22 @@ from cpython.object cimport PyObject
 
 from ...state.replication.propagation import Propagation
 from ...state.session import NAME_BYTES, Session
-from .borrowed cimport Py_None, PyDict_GET_SIZE, PyList_GET_SIZE, slot_get, slot_offset, slot_set
+from .borrowed cimport Py_None, PyDict_GET_SIZE, PyList_GET_SIZE, field_get, field_offset, field_set
 from .core cimport Lane
 from .output cimport LEFT, add_reply, add_reply_bulk, add_reply_integer
 from .requests cimport Request
 from .sessions cimport add_names_bytes
 
-cdef Py_ssize_t LISTENERS = slot_offset(Propagation, b"listeners")
-cdef Py_ssize_t CHANNELS = slot_offset(Session, b"channels"), PATTERNS = slot_offset(Session, b"patterns")
-cdef Py_ssize_t SHARD_CHANNELS = slot_offset(Session, b"shard_channels"), USER = slot_offset(Session, b"user")
-cdef Py_ssize_t SUBSCRIBED_BYTES = slot_offset(Session, b"subscribed_bytes"), TRACKING = slot_offset(Session, b"tracking")
-cdef Py_ssize_t RESTRICTED = slot_offset(Session, b"restricted"), PLAIN = slot_offset(Session, b"plain")
+cdef Py_ssize_t LISTENERS = field_offset(Propagation, b"listeners")
+cdef Py_ssize_t CHANNELS = field_offset(Session, b"channels"), PATTERNS = field_offset(Session, b"patterns")
+cdef Py_ssize_t SHARD_CHANNELS = field_offset(Session, b"shard_channels"), USER = field_offset(Session, b"user")
+cdef Py_ssize_t SUBSCRIBED_BYTES = field_offset(Session, b"subscribed_bytes"), TRACKING = field_offset(Session, b"tracking")
+cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted"), PLAIN = field_offset(Session, b"plain")
 cdef long NAME = NAME_BYTES
 
 
 cdef int publish(Lane lane, Request *request) except -1:
-    if lane.clustered or PyList_GET_SIZE(slot_get(<PyObject *>lane.propagation, LISTENERS)):
+    if lane.clustered or PyList_GET_SIZE(field_get(<PyObject *>lane.propagation, LISTENERS)):
         return LEFT
     return add_reply_integer(lane, lane.publish(request.word[1].text[: request.word[1].size], request.word[2]))
 
@@ -28,7 +28,7 @@ cdef int subscribe(Lane lane, Request *request) except -1:
     if request.count != 2 or lane.clustered:
         return LEFT
     cdef bytes name = request.word[1].text[: request.word[1].size]
-    cdef dict own = <dict>slot_get(lane.session, CHANNELS), subscribers = lane.messages.channels.exact
+    cdef dict own = <dict>field_get(lane.session, CHANNELS), subscribers = lane.messages.channels.exact
     if name not in own:
         own[name] = None
         (<dict>subscribers.setdefault(name, {}))[<object>lane.session] = None
@@ -40,7 +40,7 @@ cdef int unsubscribe(Lane lane, Request *request) except -1:
     if request.count != 2 or lane.clustered:
         return LEFT
     cdef bytes name = request.word[1].text[: request.word[1].size]
-    cdef dict own = <dict>slot_get(lane.session, CHANNELS), subscribers = lane.messages.channels.exact, sessions
+    cdef dict own = <dict>field_get(lane.session, CHANNELS), subscribers = lane.messages.channels.exact, sessions
     if name in own:
         del own[name]
         sessions = subscribers[name]
@@ -54,12 +54,12 @@ cdef int unsubscribe(Lane lane, Request *request) except -1:
 cdef int confirm(Lane lane, Request *request, const char *verb, size_t size) except -1:
     """Reply with the number of subscriptions, after the part of ``Session.refresh`` that depends on it."""
     cdef PyObject *session = lane.session
-    cdef Py_ssize_t count = PyDict_GET_SIZE(slot_get(session, CHANNELS)) + PyDict_GET_SIZE(slot_get(session, PATTERNS))
-    cdef bint restricted = not lane.resp3 and (count or PyDict_GET_SIZE(slot_get(session, SHARD_CHANNELS)))
-    if not restricted and slot_get(session, USER) != Py_None:
-        restricted = not (<object>slot_get(session, USER)).unrestricted
-    slot_set(session, RESTRICTED, restricted)
-    slot_set(session, PLAIN, not restricted and slot_get(session, TRACKING) == Py_None)
+    cdef Py_ssize_t count = PyDict_GET_SIZE(field_get(session, CHANNELS)) + PyDict_GET_SIZE(field_get(session, PATTERNS))
+    cdef bint restricted = not lane.resp3 and (count or PyDict_GET_SIZE(field_get(session, SHARD_CHANNELS)))
+    if not restricted and field_get(session, USER) != Py_None:
+        restricted = not (<object>field_get(session, USER)).unrestricted
+    field_set(session, RESTRICTED, restricted)
+    field_set(session, PLAIN, not restricted and field_get(session, TRACKING) == Py_None)
     add_reply(lane, b">3\r\n" if lane.resp3 else b"*3\r\n", 4)
     add_reply_bulk(lane, verb, size)
     add_reply_bulk(lane, request.word[1].text, request.word[1].size)

@@ -22,7 +22,7 @@ from ...state.call import Call
 from ...state.replication.propagation import EVERYBODY
 from ...state.scripting.running import Running, RunningFunction
 from ...state.session import Session
-from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, slot_get, slot_offset, slot_set
+from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, field_get, field_offset, field_set
 from .core cimport Known, Lane
 from .inside cimport ANY_SLOT, Inside
 from .lua cimport *
@@ -57,16 +57,16 @@ cdef int CROSSES_SLOTS = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_K
 cdef object NOT_SIMPLE = object(), ALL_SINKS = EVERYBODY
 cdef object SCRIPT_RUN = Running, FUNCTION_RUN = RunningFunction
 
-cdef Py_ssize_t INDEX = slot_offset(Database, b"index")
-cdef Py_ssize_t DB = slot_offset(Call, b"db"), EFFECTS = slot_offset(Call, b"effects")
-cdef Py_ssize_t SCRIPT_RESP3 = slot_offset(Call, b"script_resp3"), SESSION = slot_offset(Call, b"session")
-cdef Py_ssize_t SCRIPT_DEBUG = slot_offset(Session, b"script_debug"), KEPT = slot_offset(Script, b"kept")
-cdef Py_ssize_t RESTRICTED = slot_offset(Session, b"restricted")
-cdef Py_ssize_t[14] RUNNING_FIELDS = [slot_offset(Running, name.encode()) for name in Running.__slots__]
+cdef Py_ssize_t INDEX = field_offset(Database, b"index")
+cdef Py_ssize_t DB = field_offset(Call, b"db"), EFFECTS = field_offset(Call, b"effects")
+cdef Py_ssize_t SCRIPT_RESP3 = field_offset(Call, b"script_resp3"), SESSION = field_offset(Call, b"session")
+cdef Py_ssize_t SCRIPT_DEBUG = field_offset(Session, b"script_debug"), KEPT = field_offset(Script, b"kept")
+cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted")
+cdef Py_ssize_t[14] RUNNING_FIELDS = [field_offset(Running, name.encode()) for name in Running.__slots__]
 
 
 cdef inline object field(object owner, Py_ssize_t offset):
-    return <object>slot_get(<PyObject *>owner, offset)
+    return <object>field_get(<PyObject *>owner, offset)
 
 
 # ---- below a protected call
@@ -177,7 +177,7 @@ cdef class Launcher:
         self.scripts, self.config, self.readiness = engine.scripts, engine.config, engine.readiness
         self.calls, self.stopwatch = self.scripts._calls, engine.time.stopwatch
         kind = Function if source == BY_NAME else Script
-        self.name_at, self.flags_at, self.handle_at = [slot_offset(kind, name) for name in (b"name", b"flags", b"handle")]
+        self.name_at, self.flags_at, self.handle_at = [field_offset(kind, name) for name in (b"name", b"flags", b"handle")]
         self.store, self.mark_used = self.scripts.store, self.scripts.cache._evaluated.move_to_end
         self.cached = self.scripts.cache._by_sha if source == BY_SHA else self.scripts.cache._by_body
 
@@ -205,14 +205,14 @@ cdef class Launcher:
         if self.source == BY_NAME:
             name = (<bytes>name).decode()
         selected = field(field(ctx, DB), INDEX)
-        slot_set(<PyObject *>ctx, EFFECTS, [])
-        slot_set(<PyObject *>ctx, SCRIPT_RESP3, False)
+        field_set(<PyObject *>ctx, EFFECTS, [])
+        field_set(<PyObject *>ctx, SCRIPT_RESP3, False)
         self.begin(name, words, session, declared, &launch)
         try:
             reply = self.execute(&launch, name, session)
         finally:
             self.calls.running = None
-            slot_set(<PyObject *>ctx, SCRIPT_RESP3, None)
+            field_set(<PyObject *>ctx, SCRIPT_RESP3, None)
             self.inside.end()
             if not self.lane.calm:
                 self.scripts.overtime.end()
@@ -279,7 +279,7 @@ cdef class Launcher:
             None if slot == ANY_SLOT else slot, False, False, None, False,
         )
         for i in range(len(fields)):
-            slot_set(<PyObject *>run, RUNNING_FIELDS[i], fields[i])
+            field_set(<PyObject *>run, RUNNING_FIELDS[i], fields[i])
         self.calls.running, self.calls.interpreter = run, self.sandbox
         self.api.resp3 = False
         self.inside.begin(run, direct, read_only)

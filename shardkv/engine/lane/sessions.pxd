@@ -2,14 +2,14 @@
 
 from cpython.object cimport PyObject
 
-from .borrowed cimport slot_add, slot_int
+from .borrowed cimport field_add, field_int
 from .core cimport Lane
 
 
 cdef inline int add_names_bytes(Lane lane, PyObject *session, Py_ssize_t field, long long more) except -1:
     """Add to the memory of watched keys or of subscriptions. The total of all clients follows in steps of 4 KB."""
-    cdef long long before = slot_int(session, field)
-    slot_add(session, field, more)
+    cdef long long before = field_int(session, field)
+    field_add(session, field, more)
     if (before - 1) >> 12 != (before + more - 1) >> 12 and max(before, before + more) > 4096:
         lane.engine.clients.limits.weigh(<object>session)
     return 0

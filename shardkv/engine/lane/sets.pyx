@@ -7,7 +7,7 @@ from ...values.intset import intset_of
 from ...values.sets import SetValue
 from .borrowed cimport (
     Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_CheckExact,
-    PyDict_GET_SIZE, slot_get, slot_offset, slot_set, type_of,
+    PyDict_GET_SIZE, field_get, field_offset, field_set, type_of,
 )
 from .buckets cimport as_text, is_buckets, put_element, take_element
 from .core cimport Lane
@@ -18,8 +18,8 @@ from .packing cimport AT_ONCE, add_collection, distinct, pack_words
 from .elements cimport Found, MISSING, THERE, UNKNOWN, add_reply_elements, add_reply_random, count_of, find_element
 
 cdef PyObject *SET = <PyObject *>SetValue
-cdef Py_ssize_t DATA = slot_offset(SetValue, b"_data")
-cdef Py_ssize_t TABLE = slot_offset(SetValue, b"_table")
+cdef Py_ssize_t DATA = field_offset(SetValue, b"_data")
+cdef Py_ssize_t TABLE = field_offset(SetValue, b"_table")
 
 cdef enum:
     MANY = 4096  #: maximum members per reply; larger ones are left to Python
@@ -29,7 +29,7 @@ cdef enum:
 
 cdef inline Found has(Request *request, Word *member) except *:
     """Whether a set has a member. Some integer cases are left to Python."""
-    return find_element(slot_get(request.value, DATA), member, NULL, False)
+    return find_element(field_get(request.value, DATA), member, NULL, False)
 
 
 cdef int sismember(Lane lane, Request *request) except -1:
@@ -72,7 +72,7 @@ cdef int scard(Lane lane, Request *request) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return add_reply_integer(lane, count_of(slot_get(request.value, DATA)))
+    return add_reply_integer(lane, count_of(field_get(request.value, DATA)))
 
 
 cdef int smembers(Lane lane, Request *request) except -1:
@@ -83,7 +83,7 @@ cdef int smembers(Lane lane, Request *request) except -1:
         return add_reply_number(lane, c"~" if lane.resp3 else c"*", 0) if miss(lane) else LEFT
     if type_of(request.value) != SET:
         return LEFT
-    data = slot_get(request.value, DATA)
+    data = field_get(request.value, DATA)
     count = count_of(data)
     if count > MANY:
         return LEFT
@@ -120,8 +120,8 @@ cdef int make(Lane lane, Request *request) except -1:
         else:
             data = pack_words(&request.word[2], count, False, False)
     made = SetValue.__new__(SetValue)
-    slot_set(<PyObject *>made, DATA, data)
-    slot_set(<PyObject *>made, TABLE, table)
+    field_set(<PyObject *>made, DATA, data)
+    field_set(<PyObject *>made, TABLE, table)
     add_collection(lane, request, made)
     lane.changed(request, count)
     return add_reply_integer(lane, count)
@@ -140,13 +140,13 @@ cdef int sadd(Lane lane, Request *request) except -1:
         return make(lane, request)
     if type_of(held) != SET or request.count - 2 > lane.set_most or request.count > 64:
         return LEFT
-    data = slot_get(held, DATA)
+    data = field_get(held, DATA)
     if PyBytes_CheckExact(data):
         (<object>held)._live()
-        data = slot_get(held, DATA)
+        data = field_get(held, DATA)
     if not (
         (PyDict_CheckExact(data) and PyDict_GET_SIZE(data) < LIVE)
-        or (is_buckets(data) and slot_get(held, TABLE) == Py_True)
+        or (is_buckets(data) and field_get(held, TABLE) == Py_True)
     ):
         if request.count > 3:
             return LEFT
@@ -159,10 +159,10 @@ cdef int sadd(Lane lane, Request *request) except -1:
         for i in range(2, request.count):
             if put_element(data, &request.word[i], NULL):
                 added += 1
-                if slot_get(held, TABLE) != Py_True and (
+                if field_get(held, TABLE) != Py_True and (
                     request.word[i].size > lane.set_longest or PyDict_GET_SIZE(data) > lane.set_most
                 ):
-                    slot_set(held, TABLE, True)
+                    field_set(held, TABLE, True)
     if added:
         lane.changed(request, added)
     else:
@@ -185,7 +185,7 @@ cdef int srem(Lane lane, Request *request) except -1:
             continue
         if found == UNKNOWN and request.word[i].text[: request.word[i].size] not in <object>request.value:
             continue
-        data = slot_get(request.value, DATA)
+        data = field_get(request.value, DATA)
         removed += 1
         emptied = count_of(data) == 1
         if emptied:
@@ -222,8 +222,8 @@ cdef int smove(Lane lane, Request *request) except -1:
 
 
 cdef int move(Lane lane, Request *request, Request *target) except -1:
-    cdef PyObject *source = slot_get(request.value, DATA)
-    cdef PyObject *data = slot_get(target.value, DATA)
+    cdef PyObject *source = field_get(request.value, DATA)
+    cdef PyObject *data = field_get(target.value, DATA)
     cdef Found found = has(request, &request.word[3])
     if found == UNKNOWN:
         return LEFT
@@ -250,12 +250,12 @@ cdef int spop(Lane lane, Request *request) except -1:
         return add_reply_nil(lane)
     if type_of(request.value) != SET:
         return LEFT
-    data = slot_get(request.value, DATA)
+    data = field_get(request.value, DATA)
     rng = lane.engine.rng
     member = (<object>data).pop_random(rng) if is_buckets(data) else (<object>request.value).pop(rng)
     used(lane, request)
     lane.add_dirty(1)
-    if not count_of(slot_get(request.value, DATA)):
+    if not count_of(field_get(request.value, DATA)):
         lane.remove(request)
     rewritten[0] = word(b"SREM", 4)
     rewritten[1] = request.word[1]
@@ -267,7 +267,7 @@ cdef int spop(Lane lane, Request *request) except -1:
 cdef int srandmember(Lane lane, Request *request) except -1:
     if request.value == NULL or type_of(request.value) != SET or request.count > 3:
         return LEFT
-    if not add_reply_random(lane, slot_get(request.value, DATA), &request.word[2] if request.count == 3 else NULL):
+    if not add_reply_random(lane, field_get(request.value, DATA), &request.word[2] if request.count == 3 else NULL):
         return LEFT
     lane.hits += 1
     used(lane, request)

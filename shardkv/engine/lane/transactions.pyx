@@ -7,23 +7,23 @@ from ...state.session import NAME_BYTES, Session
 from ...resp.replies import Encoded
 from ...commands import TABLE
 from ...keyspace.database import Database
-from .borrowed cimport Py_None, Py_True, PyByteArray_AS_STRING, slot_get, slot_int, slot_offset, slot_set
+from .borrowed cimport Py_None, Py_True, PyByteArray_AS_STRING, field_get, field_int, field_offset, field_set
 from .core cimport Known, Lane
 from .inside cimport Inside
 from .output cimport LEFT, add_reply
 from .requests cimport Request, Turn
 from .sessions cimport add_names_bytes
 
-cdef Py_ssize_t DB = slot_offset(Session, b"db")
-cdef Py_ssize_t SERVED = slot_offset(Database, b"served")
-cdef Py_ssize_t QUEUE = slot_offset(Session, b"queue")
-cdef Py_ssize_t PLAIN = slot_offset(Session, b"plain")
-cdef Py_ssize_t ON_LANE = slot_offset(Session, b"on_lane")
-cdef Py_ssize_t RESTRICTED = slot_offset(Session, b"restricted"), TRACKING = slot_offset(Session, b"tracking")
-cdef Py_ssize_t QUEUE_BYTES = slot_offset(Session, b"queue_bytes")
-cdef Py_ssize_t WATCHING = slot_offset(Session, b"watching"), WATCHED_BYTES = slot_offset(Session, b"watched_bytes")
-cdef Py_ssize_t INDEX = slot_offset(Database, b"index"), EXPIRING = slot_offset(Database, b"expiring")
-cdef Py_ssize_t LAST_COMMAND = slot_offset(Session, b"last_command")
+cdef Py_ssize_t DB = field_offset(Session, b"db")
+cdef Py_ssize_t SERVED = field_offset(Database, b"served")
+cdef Py_ssize_t QUEUE = field_offset(Session, b"queue")
+cdef Py_ssize_t PLAIN = field_offset(Session, b"plain")
+cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane")
+cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted"), TRACKING = field_offset(Session, b"tracking")
+cdef Py_ssize_t QUEUE_BYTES = field_offset(Session, b"queue_bytes")
+cdef Py_ssize_t WATCHING = field_offset(Session, b"watching"), WATCHED_BYTES = field_offset(Session, b"watched_bytes")
+cdef Py_ssize_t INDEX = field_offset(Database, b"index"), EXPIRING = field_offset(Database, b"expiring")
+cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command")
 
 cdef object EXEC = TABLE["exec"], ENCODED = Encoded
 cdef long NAME = NAME_BYTES
@@ -31,11 +31,11 @@ cdef long NAME = NAME_BYTES
 
 cdef int watch(Lane lane, Request *request) except -1:
     """``Watches.add`` for one key, which has not expired."""
-    cdef dict watching = <dict>slot_get(lane.session, WATCHING)
+    cdef dict watching = <dict>field_get(lane.session, WATCHING)
     if request.count != 2 or lane.routing or not lane.engine.observers.observed.declared:
         return LEFT
     key = <object>request.key
-    place = (<object>slot_get(lane.db, INDEX), key)
+    place = (<object>field_get(lane.db, INDEX), key)
     if place not in watching:
         watching[place] = False
         (<dict>(<dict>lane.watches._by_key).setdefault(place, {}))[<object>lane.session] = None
@@ -46,7 +46,7 @@ cdef int watch(Lane lane, Request *request) except -1:
 
 cdef int remove_watches(Lane lane, PyObject *session) except -1:
     """``Watches.remove``."""
-    cdef dict watching = <dict>slot_get(session, WATCHING), by_key = lane.watches._by_key, sessions
+    cdef dict watching = <dict>field_get(session, WATCHING), by_key = lane.watches._by_key, sessions
     for place in watching:
         sessions = by_key[place]
         del sessions[<object>session]
@@ -56,16 +56,16 @@ cdef int remove_watches(Lane lane, PyObject *session) except -1:
         if left := lane.observed.pop(key) - 1:
             lane.observed[key] = left
     watching.clear()
-    return add_names_bytes(lane, session, WATCHED_BYTES, -slot_int(session, WATCHED_BYTES))
+    return add_names_bytes(lane, session, WATCHED_BYTES, -field_int(session, WATCHED_BYTES))
 
 
 cdef int multi(Lane lane, Request *request) except -1:
     """Start queueing."""
-    if slot_get(lane.session, QUEUE) != Py_None:
+    if field_get(lane.session, QUEUE) != Py_None:
         return LEFT
-    slot_set(lane.session, QUEUE, [])
-    slot_set(lane.session, PLAIN, False)
-    slot_set(lane.session, ON_LANE, False)
+    field_set(lane.session, QUEUE, [])
+    field_set(lane.session, PLAIN, False)
+    field_set(lane.session, ON_LANE, False)
     lane.stale = True
     return add_reply(lane, b"+OK\r\n", 5)
 
@@ -80,21 +80,21 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
     readiness = lane.engine.readiness  # ``lane.calm`` stays set while maxmemory is exceeded; locks concern only EXEC
     if not (readiness.calm or (readiness.opens_lane and lane.slot_counts is None)):
         return lane.perform(turn, words)
-    lane.served = PyByteArray_AS_STRING(slot_get(slot_get(turn.session, DB), SERVED))
+    lane.served = PyByteArray_AS_STRING(field_get(field_get(turn.session, DB), SERVED))
     if not known.fewest <= request.count <= known.most or not lane.permits(turn.session, known, request):
         return lane.perform(turn, words)
     if known.queueable and (
         lane.served_here(request, known, words)
         or lane.engine.commands.routes.queues_anywhere(<object>turn.session, known.command)
     ):
-        (<list>slot_get(turn.session, QUEUE)).append((known.command, words))
+        (<list>field_get(turn.session, QUEUE)).append((known.command, words))
         for i in range(request.count):
             lane.queued += request.word[i].size
-        slot_set(turn.session, LAST_COMMAND, known.name)
+        field_set(turn.session, LAST_COMMAND, known.name)
         return add_reply(lane, b"+QUEUED\r\n", 9)
     if known.command is EXEC and not lane.routing:
         lane.queued = 0  # it is not kept
-        lane.ended = <object>slot_get(turn.session, QUEUE)
+        lane.ended = <object>field_get(turn.session, QUEUE)
         try:
             return lane.invoke(turn, known, words)
         finally:
@@ -119,14 +119,14 @@ cdef class Executor:
         cdef PyObject *session = <PyObject *>client
         if queue is None:
             return self.plain(ctx, words)
-        if <dict>slot_get(session, WATCHING):
+        if <dict>field_get(session, WATCHING):
             if self.may_have_expired(session) and self.transactions.is_watch_broken(client):
                 return self.plain(ctx, words)
             remove_watches(self.lane, session)
-        slot_set(session, QUEUE, None)
-        slot_set(session, QUEUE_BYTES, 0)
-        slot_set(session, ON_LANE, True)
-        slot_set(session, PLAIN, slot_get(session, RESTRICTED) != Py_True and slot_get(session, TRACKING) == Py_None)
+        field_set(session, QUEUE, None)
+        field_set(session, QUEUE_BYTES, 0)
+        field_set(session, ON_LANE, True)
+        field_set(session, PLAIN, field_get(session, RESTRICTED) != Py_True and field_get(session, TRACKING) == Py_None)
         cdef list replies = self.inside.execute(client, queue, self.transactions.run_queued)
         cdef bytes joined = b"".join(replies)
         if len(joined) >= self.lane.large_reply:
@@ -135,11 +135,11 @@ cdef class Executor:
 
     cdef bint may_have_expired(self, PyObject *session) except -1:
         """Whether a watched key may have an expiry time."""
-        cdef PyObject *db = slot_get(session, DB)
-        if slot_int(db, EXPIRING):
+        cdef PyObject *db = field_get(session, DB)
+        if field_int(db, EXPIRING):
             return True
-        for place in <dict>slot_get(session, WATCHING):
-            if (<tuple>place)[0] != <object>slot_get(db, INDEX):
+        for place in <dict>field_get(session, WATCHING):
+            if (<tuple>place)[0] != <object>field_get(db, INDEX):
                 return True
         return False
 

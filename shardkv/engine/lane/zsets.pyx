@@ -15,7 +15,7 @@ from ...values import random_picks, zsets
 from ...values.zsets import ZSetValue
 from .borrowed cimport (
     Py_None, Py_True, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_GetItemWithError,
-    PyFloat_AS_DOUBLE, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, slot_get, slot_offset, slot_set, type_of,
+    PyFloat_AS_DOUBLE, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, field_get, field_offset, field_set, type_of,
 )
 from .buckets cimport take_element
 from .core cimport Lane
@@ -30,11 +30,11 @@ cdef extern from "Python.h":
 
 cdef PyObject *ZSET = <PyObject *>ZSetValue
 cdef PyObject *ORDER = <PyObject *>Order
-cdef Py_ssize_t SCORES = slot_offset(ZSetValue, b"_scores")
-cdef Py_ssize_t ORDERED = slot_offset(ZSetValue, b"_order")
-cdef Py_ssize_t LISTPACK = slot_offset(ZSetValue, b"_listpack")
-cdef Py_ssize_t PACKED = slot_offset(ZSetValue, b"_packed")
-cdef Py_ssize_t COUNT = slot_offset(ZSetValue, b"_count")
+cdef Py_ssize_t SCORES = field_offset(ZSetValue, b"_scores")
+cdef Py_ssize_t ORDERED = field_offset(ZSetValue, b"_order")
+cdef Py_ssize_t LISTPACK = field_offset(ZSetValue, b"_listpack")
+cdef Py_ssize_t PACKED = field_offset(ZSetValue, b"_packed")
+cdef Py_ssize_t COUNT = field_offset(ZSetValue, b"_count")
 cdef object NO_SCORES = zsets._NO_SCORES, NO_ORDER = zsets._NO_ORDER
 cdef long SPARSE = random_picks._SPARSE
 cdef double WEST = LONGITUDES[0], EAST = LONGITUDES[1], SOUTH = LATITUDES[0], NORTH = LATITUDES[1]
@@ -49,11 +49,11 @@ cdef object new_sorted_set():
     """``ZSetValue()``."""
     made = ZSetValue.__new__(ZSetValue)
     cdef PyObject *held = <PyObject *>made
-    slot_set(held, SCORES, {})
-    slot_set(held, ORDERED, [])
-    slot_set(held, PACKED, None)
-    slot_set(held, COUNT, 0)
-    slot_set(held, LISTPACK, True)
+    field_set(held, SCORES, {})
+    field_set(held, ORDERED, [])
+    field_set(held, PACKED, None)
+    field_set(held, COUNT, 0)
+    field_set(held, LISTPACK, True)
     return made
 
 
@@ -61,14 +61,14 @@ cdef inline bint wake(PyObject *held) except -1:
     """Unpack the scores and the order. False if the value is not a sorted set or has an unsupported order type."""
     if type_of(held) != ZSET:
         return False
-    if slot_get(held, PACKED) != Py_None:
+    if field_get(held, PACKED) != Py_None:
         (<object>held)._wake()
-    return PyList_CheckExact(slot_get(held, ORDERED)) or type_of(slot_get(held, ORDERED)) == ORDER
+    return PyList_CheckExact(field_get(held, ORDERED)) or type_of(field_get(held, ORDERED)) == ORDER
 
 
 cdef double score_of(PyObject *held, bytes member) except? -1:
     """A member's score; NaN if it has none."""
-    cdef PyObject *scores = slot_get(held, SCORES)
+    cdef PyObject *scores = field_get(held, SCORES)
     if PyDict_CheckExact(scores):
         score = PyDict_GetItemWithError(scores, <PyObject *>member)
         return NAN if score == NULL else PyFloat_AS_DOUBLE(score)
@@ -174,7 +174,7 @@ cdef int add_reply_places(Lane lane, Request *request, Py_ssize_t start, Py_ssiz
     if end - start > MANY:
         return LEFT
     add_reply_number(lane, c"*", (end - start) * (2 if scored and not lane.resp3 else 1))
-    add_reply_entries(lane, slot_get(request.value, ORDERED), start, end, backwards, scored, scored and lane.resp3)
+    add_reply_entries(lane, field_get(request.value, ORDERED), start, end, backwards, scored, scored and lane.resp3)
     lane.hits += 1
     used(lane, request)
     return DONE
@@ -228,7 +228,7 @@ cdef int rank(Lane lane, Request *request, bint backwards) except -1:
     used(lane, request)
     if isnan(score):
         return add_reply_nil(lane)
-    order = slot_get(request.value, ORDERED)
+    order = field_get(request.value, ORDERED)
     found = rank_of(order, score, request.word[2].text, request.word[2].size)
     return add_reply_integer(lane, size_of(order) - 1 - found if backwards else found)
 
@@ -277,7 +277,7 @@ cdef bint score_span(Request *request, Word *low, Word *high, Py_ssize_t *start,
         return True
     if not wake(request.value):
         return False
-    cdef PyObject *order = slot_get(request.value, ORDERED)
+    cdef PyObject *order = field_get(request.value, ORDERED)
     start[0] = rank_of(order, least, b"", 0)
     end[0] = max(start[0], size_of(order) if beyond == INFINITY else rank_of(order, beyond, b"", 0))
     return True
@@ -293,7 +293,7 @@ cdef bint rank_span(Request *request, bint backwards, Py_ssize_t *start, Py_ssiz
         return True
     if not wake(request.value):
         return False
-    cdef Py_ssize_t size = size_of(slot_get(request.value, ORDERED))
+    cdef Py_ssize_t size = size_of(field_get(request.value, ORDERED))
     if first < 0:
         first = max(0, first + size)
     last = min(last + size if last < 0 else last, size - 1)
@@ -397,11 +397,11 @@ cdef int zrevrangebyscore(Lane lane, Request *request) except -1:
 
 cdef int put(Lane lane, PyObject *held, bytes member, double old, double score) except -1:
     """Set a member's score. ``old`` is its current score, or NaN for a new member."""
-    cdef PyObject *order = slot_get(held, ORDERED)
-    cdef PyObject *scores = slot_get(held, SCORES)
-    if slot_get(held, LISTPACK) == Py_True:
+    cdef PyObject *order = field_get(held, ORDERED)
+    cdef PyObject *scores = field_get(held, SCORES)
+    if field_get(held, LISTPACK) == Py_True:
         if isnan(old) and (size_of(order) >= lane.zset_most or len(member) > lane.zset_longest):
-            slot_set(held, LISTPACK, False)
+            field_set(held, LISTPACK, False)
         else:
             score += 0.0  # a listpack holds -0 as the integer 0
     if not isnan(old):
@@ -415,7 +415,7 @@ cdef int put(Lane lane, PyObject *held, bytes member, double old, double score) 
 
 cdef inline bint is_roomy(PyObject *held) noexcept:
     """Whether one more member does not change the form of the order."""
-    cdef PyObject *order = slot_get(held, ORDERED)
+    cdef PyObject *order = field_get(held, ORDERED)
     return not PyList_CheckExact(order) or PyList_GET_SIZE(order) < PLAIN
 
 
@@ -476,10 +476,10 @@ cdef int zadd_many(Lane lane, Request *request) except -1:
             at -= 1
         scores[at], members[at] = score, member
     made = new_sorted_set()
-    slot_set(<PyObject *>made, PACKED, pack_scores(members, scores, count))
-    slot_set(<PyObject *>made, COUNT, count)
-    slot_set(<PyObject *>made, SCORES, NO_SCORES)
-    slot_set(<PyObject *>made, ORDERED, NO_ORDER)
+    field_set(<PyObject *>made, PACKED, pack_scores(members, scores, count))
+    field_set(<PyObject *>made, COUNT, count)
+    field_set(<PyObject *>made, SCORES, NO_SCORES)
+    field_set(<PyObject *>made, ORDERED, NO_ORDER)
     add_collection(lane, request, made)
     lane.changed(request, count)
     return add_reply_integer(lane, count)
@@ -581,7 +581,7 @@ cdef int record_removal(Lane lane, Request *request, Py_ssize_t count) except -1
     if not count:
         return used(lane, request)
     lane.changed(request, count)
-    return 0 if size_of(slot_get(request.value, ORDERED)) else lane.remove(request)
+    return 0 if size_of(field_get(request.value, ORDERED)) else lane.remove(request)
 
 
 cdef int zrem(Lane lane, Request *request) except -1:
@@ -595,21 +595,21 @@ cdef int zrem(Lane lane, Request *request) except -1:
         member = word_at(request, i)
         old = score_of(request.value, member)
         if not isnan(old):
-            leave_order(slot_get(request.value, ORDERED), old, member)
-            take_element(slot_get(request.value, SCORES), text_of(member))
+            leave_order(field_get(request.value, ORDERED), old, member)
+            take_element(field_get(request.value, SCORES), text_of(member))
             removed += 1
     record_removal(lane, request, removed)
     return add_reply_integer(lane, removed)
 
 
 cdef int remove_at(PyObject *held, Py_ssize_t rank) except -1:
-    cdef PyObject *order = slot_get(held, ORDERED)
+    cdef PyObject *order = field_get(held, ORDERED)
     cdef int at, place
     if PyList_CheckExact(order):
-        del (<dict>slot_get(held, SCORES))[(<list>order).pop(rank)[1]]
+        del (<dict>field_get(held, SCORES))[(<list>order).pop(rank)[1]]
         return 0
     place = (<Order>order).place_of(rank, &at)
-    take_element(slot_get(held, SCORES), key_of((<Order>order).blocks[at].member[place]))
+    take_element(field_get(held, SCORES), key_of((<Order>order).blocks[at].member[place]))
     return (<Order>order).delete(at, place)
 
 
@@ -643,7 +643,7 @@ cdef int zpopmin(Lane lane, Request *request) except -1:
     if not wake(request.value):
         return LEFT
     add_reply_number(lane, c"*", 2)
-    add_reply_entries(lane, slot_get(request.value, ORDERED), 0, 1, False, True, False)
+    add_reply_entries(lane, field_get(request.value, ORDERED), 0, 1, False, True, False)
     remove_at(request.value, 0)
     record_removal(lane, request, 1)
     return DONE
@@ -659,7 +659,7 @@ cdef int zrandmember(Lane lane, Request *request) except -1:
         return LEFT
     if request.value == NULL or not wake(request.value):
         return LEFT
-    cdef PyObject *order = slot_get(request.value, ORDERED)
+    cdef PyObject *order = field_get(request.value, ORDERED)
     if count * SPARSE > size_of(order):
         return LEFT
     random = lane.engine.rng.random

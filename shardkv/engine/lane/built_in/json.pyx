@@ -6,7 +6,7 @@ from cpython.ref cimport Py_XDECREF
 from libc.math cimport isfinite
 from libc.string cimport memcpy
 
-from ..borrowed cimport slot_get, slot_offset, slot_set
+from ..borrowed cimport field_get, field_offset, field_set
 from ..core cimport Lane
 from ..keyspace cimport KEYS_MAX, miss, used
 from ..output cimport (
@@ -20,7 +20,7 @@ from ....types.json.kernels cimport SIZE, Text, append_in_page, find, member_end
 cdef enum:
     LONGEST_PATH = 256  #: so short that it cannot lead near the limit of nesting
 
-cdef Py_ssize_t ROOT = slot_offset(Document, b"root")
+cdef Py_ssize_t ROOT = field_offset(Document, b"root")
 cdef Py_ssize_t PAGE = nodes.PAGE, AT_ONCE = nodes.AT_ONCE
 cdef Py_ssize_t MAX_VALUE_DEPTH = nodes.MAX_VALUE_DEPTH
 cdef long long MAX_SIZE = nodes.MAX_SIZE
@@ -89,7 +89,7 @@ cdef inline object root_of(Request *request):
     """The root of the document at the key; None for no key or another type."""
     if request.value == NULL or type(<object>request.value) is not Document:
         return None
-    return <object>slot_get(request.value, ROOT)
+    return <object>field_get(request.value, ROOT)
 
 
 cdef inline Py_ssize_t size_of(object node) except -1:
@@ -124,7 +124,7 @@ cdef bint stored(Lane lane, Request *request, object root) except -1:
     """Makes a new root the current one, if there is one."""
     if root is None or size_of(root) > MAX_SIZE:
         return False
-    slot_set(request.value, ROOT, root)
+    field_set(request.value, ROOT, root)
     lane.changed(request, 1)
     return True
 

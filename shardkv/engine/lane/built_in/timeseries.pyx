@@ -5,7 +5,7 @@ from cpython.object cimport PyObject
 from libc.math cimport isfinite
 
 from ..borrowed cimport (
-    Py_XDECREF, PyDict_Next, slot_get, slot_int, slot_offset, type_of,
+    Py_XDECREF, PyDict_Next, field_get, field_int, field_offset, type_of,
 )
 from ..core cimport Lane
 from ..doubles cimport parse_double
@@ -22,10 +22,10 @@ from ....types.timeseries.timeline import Timeline
 
 cdef object SERIES = Series
 cdef frozenset POLICY_WORDS = frozenset([name.encode() for name in POLICIES[1:]])
-cdef Py_ssize_t TIMELINE = slot_offset(Series, b"timeline")
-cdef Py_ssize_t RULES = slot_offset(Series, b"rules")
-cdef Py_ssize_t IGNORE_TIME = slot_offset(Series, b"ignore_time")
-cdef Py_ssize_t TAIL = slot_offset(Timeline, b"tail")
+cdef Py_ssize_t TIMELINE = field_offset(Series, b"timeline")
+cdef Py_ssize_t RULES = field_offset(Series, b"rules")
+cdef Py_ssize_t IGNORE_TIME = field_offset(Series, b"ignore_time")
+cdef Py_ssize_t TAIL = field_offset(Timeline, b"tail")
 
 
 cdef struct Addition:
@@ -39,7 +39,7 @@ cdef inline bint is_series(PyObject *value) noexcept:
 
 
 cdef inline PyObject *tail_of(PyObject *series) noexcept:
-    return slot_get(slot_get(series, TIMELINE), TAIL)
+    return field_get(field_get(series, TIMELINE), TAIL)
 
 
 cdef inline bint is_star(Word *text) noexcept:
@@ -67,9 +67,9 @@ cdef bint plan(Lane lane, Addition *addition, Word *sample) noexcept:
         addition.time = lane.now
     elif not integer(sample, &addition.time):
         return False
-    if addition.time <= 0 or addition.time - (<Chunk>tail).planned <= slot_int(series, IGNORE_TIME):
+    if addition.time <= 0 or addition.time - (<Chunk>tail).planned <= field_int(series, IGNORE_TIME):
         return False
-    while PyDict_Next(slot_get(series, RULES), &position, NULL, &rule):
+    while PyDict_Next(field_get(series, RULES), &position, NULL, &rule):
         if not (<Aggregator>rule).start <= addition.time <= (<Aggregator>rule).end:
             return False
     (<Chunk>tail).planned = addition.time
@@ -89,10 +89,10 @@ cdef int append(Lane lane, Addition *addition) except -1:
     cdef PyObject *rule
     cdef Py_ssize_t position = 0
     if not (<Chunk>tail_of(series)).append(addition.time, addition.value):
-        (<object>slot_get(series, TIMELINE)).append(addition.time, addition.value)
+        (<object>field_get(series, TIMELINE)).append(addition.time, addition.value)
         if lane.accounting != NULL:
             lane.settle(&addition.target)
-    while PyDict_Next(slot_get(series, RULES), &position, NULL, &rule):
+    while PyDict_Next(field_get(series, RULES), &position, NULL, &rule):
         (<Aggregator>rule).add(addition.time, addition.value)
     used(lane, &addition.target)
     return add_reply_integer(lane, addition.time)

@@ -68,17 +68,17 @@ cdef int book_calls(Lane lane) except -1:
     for i in range(lane.counted):
         known = <Known>lane.unbooked[i]
         stats = <PyObject *>known.stats
-        slot_add(stats, CALLS.calls, known.calls)
-        slot_set(stats, CALLS.microseconds, <double>(<object>slot_get(stats, CALLS.microseconds)) + known.microseconds)
-        slot_add(<PyObject *>lane.stats, STATS.commands, known.calls)
+        field_add(stats, CALLS.calls, known.calls)
+        field_set(stats, CALLS.microseconds, <double>(<object>field_get(stats, CALLS.microseconds)) + known.microseconds)
+        field_add(<PyObject *>lane.stats, STATS.commands, known.calls)
         known.calls = 0
         known.microseconds = 0
     lane.counted = 0
     if lane.hits:
-        slot_add(<PyObject *>lane.stats, STATS.hits, lane.hits)
+        field_add(<PyObject *>lane.stats, STATS.hits, lane.hits)
         lane.hits = 0
     if lane.misses:
-        slot_add(<PyObject *>lane.stats, STATS.misses, lane.misses)
+        field_add(<PyObject *>lane.stats, STATS.misses, lane.misses)
         lane.misses = 0
     return 0
 

@@ -3,11 +3,11 @@
 cdef int sync_session(Lane lane, Turn *turn) except -1:
     """Update the session's counters and last command."""
     if turn.answered:
-        slot_add(turn.session, SESSION.commands, turn.answered)
+        field_add(turn.session, SESSION.commands, turn.answered)
         turn.answered = 0
-        slot_set(turn.session, SESSION.last_command, lane.last.name)
+        field_set(turn.session, SESSION.last_command, lane.last.name)
     if lane.queued:
-        slot_add(turn.session, SESSION.queue_bytes, lane.queued)
+        field_add(turn.session, SESSION.queue_bytes, lane.queued)
         lane.queued = 0
         lane.engine.clients.limits.bound_input(<object>turn.session)
     return 0
@@ -17,14 +17,14 @@ cdef int hand_over(Lane lane, Turn *turn) except -1:
     """Update counters and propagate pending writes before Python continues, so that WAIT covers them and no later
     write overtakes them."""
     sync_session(lane, turn)
-    slot_set(turn.session, SESSION.last_seen, lane.engine_now)
+    field_set(turn.session, SESSION.last_seen, lane.engine_now)
     if lane.counted:
         book_calls(lane)
     if lane.log_size:
         lane.flush_log()
     if turn.wrote:
         turn.wrote = False
-        slot_set(turn.session, SESSION.written, lane.engine.replication.history.offset)
+        field_set(turn.session, SESSION.written, lane.engine.replication.history.offset)
     return 0
 
 
@@ -32,7 +32,7 @@ cdef int spill(Lane lane, Turn *turn) except -1:
     """Move a client's replies to its session, where later ones will follow."""
     turn.spilled = True
     if lane.size > turn.first:
-        (<list>slot_get(turn.session, SESSION.out)).append(
+        (<list>field_get(turn.session, SESSION.out)).append(
             PyBytes_FromStringAndSize(lane.out + turn.first, lane.size - turn.first)
         )
         lane.size = turn.first
@@ -71,7 +71,7 @@ cdef object give_way(Lane lane):
         turn = &turns[i]
         if i < lane.current and turn.last > turn.first:
             # They precede what later turns have added to the session, such as the reply to a blocking command.
-            (<object>slot_get(turn.session, SESSION.out)).insert(0, lane.out[turn.first:turn.last])
+            (<object>field_get(turn.session, SESSION.out)).insert(0, lane.out[turn.first:turn.last])
             turn.last = turn.first
             lane.host.answered(<object>turn.owner)
         if i < lane.current and turn.rest != NULL:  # the rest of this request may be read meanwhile
@@ -85,8 +85,8 @@ cdef object give_way(Lane lane):
 cdef int finish_turn(Lane lane, Turn *turn) except -1:
     """A client's turn has ended."""
     sync_session(lane, turn)
-    slot_set(turn.session, SESSION.last_seen, lane.engine_now)
-    if turn.spilled or slot_get(turn.session, SESSION.ends) == Py_True:
+    field_set(turn.session, SESSION.last_seen, lane.engine_now)
+    if turn.spilled or field_get(turn.session, SESSION.ends) == Py_True:
         spill(lane, turn)
         if not turn.over and turn.owner != Py_None:
             lane.host.answered(<object>turn.owner)

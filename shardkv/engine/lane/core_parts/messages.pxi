@@ -1,7 +1,7 @@
 # Sends messages to subscribers, as ``Messages.publish`` and ``notice`` do; part of core.pyx.
 
-cdef Py_ssize_t BY_NAME = slot_offset(Channels, b"exact"), BY_PATTERN = slot_offset(Channels, b"by_pattern")
-cdef Py_ssize_t MATCHERS = slot_offset(Channels, b"_matchers")
+cdef Py_ssize_t BY_NAME = field_offset(Channels, b"exact"), BY_PATTERN = field_offset(Channels, b"by_pattern")
+cdef Py_ssize_t MATCHERS = field_offset(Channels, b"_matchers")
 
 
 cdef inline Word word_of(bytes text) noexcept:
@@ -9,7 +9,7 @@ cdef inline Word word_of(bytes text) noexcept:
 
 
 cdef inline PyObject *channels_field(Lane lane, Py_ssize_t field) noexcept:
-    return slot_get(slot_get(<PyObject *>lane.messages, MESSAGES.channels), field)
+    return field_get(field_get(<PyObject *>lane.messages, MESSAGES.channels), field)
 
 
 cdef long publish(Lane lane, bytes channel, Word payload) except -1:
@@ -33,15 +33,15 @@ cdef long spread(Lane lane, PyObject *sessions, Word *items, int count) except -
     cdef list out
     as_array = as_push = None
     while PyDict_Next(sessions, &place, &session, NULL):
-        if slot_get(session, SESSION.resp3) == Py_True:
+        if field_get(session, SESSION.resp3) == Py_True:
             data = as_push = as_push or encode_message(c">", items, count)
         else:
             data = as_array = as_array or encode_message(c"*", items, count)
         if session == lane.session:  # its own message follows the reply
-            slot_set(<PyObject *>lane.context, CONTEXT.client, <object>session)
+            field_set(<PyObject *>lane.context, CONTEXT.client, <object>session)
             lane.messages.push(<object>session, data)
-        elif slot_get(session, SESSION.ends) != Py_True:
-            out = <list>slot_get(session, SESSION.out)
+        elif field_get(session, SESSION.ends) != Py_True:
+            out = <list>field_get(session, SESSION.out)
             if not out:  # otherwise it is due to be sent already
                 lane.engine.world.wake(<object>session)
             out.append(data)
@@ -83,7 +83,7 @@ cdef bytes event_channel(Lane lane, const char *kind, Word name):
 
 cdef int notice(Lane lane, bytes key, str event) except -1:
     """Publish a keyspace event, if its class is enabled."""
-    wanted = <object>slot_get(<PyObject *>lane.messages, MESSAGES.wanted)
+    wanted = <object>field_get(<PyObject *>lane.messages, MESSAGES.wanted)
     if not PyDict_GET_SIZE(channels_field(lane, BY_NAME)) and not PyDict_GET_SIZE(channels_field(lane, MATCHERS)):
         return 0
     if wanted is None or event not in <frozenset>wanted.events:

@@ -1,21 +1,21 @@
 # Reports what paths read and change to watches, blocked clients and client-side caches; part of core.pyx.
 
-cdef Py_ssize_t READERS = slot_offset(InvalidationTable, b"_readers"), ITEMS = slot_offset(InvalidationTable, b"items")
-cdef Py_ssize_t PREFIXES = slot_offset(InvalidationTable, b"_prefixes")
-cdef Py_ssize_t BROADCAST = slot_offset(Tracking, b"broadcast"), OPTIN = slot_offset(Tracking, b"optin")
+cdef Py_ssize_t READERS = field_offset(InvalidationTable, b"_readers"), ITEMS = field_offset(InvalidationTable, b"items")
+cdef Py_ssize_t PREFIXES = field_offset(InvalidationTable, b"_prefixes")
+cdef Py_ssize_t BROADCAST = field_offset(Tracking, b"broadcast"), OPTIN = field_offset(Tracking, b"optin")
 
 
 cdef int remember_read(Lane lane, Known known, Request *request) except -1:
     """``Messages.remember_read``. A client of the lane has no CLIENT CACHING in effect."""
-    cdef PyObject *tracking = slot_get(lane.session, SESSION.tracking)
-    cdef PyObject *table = slot_get(<PyObject *>lane.messages, MESSAGES.tracking)
-    if slot_get(tracking, BROADCAST) == Py_True or slot_get(tracking, OPTIN) == Py_True:
+    cdef PyObject *tracking = field_get(lane.session, SESSION.tracking)
+    cdef PyObject *table = field_get(<PyObject *>lane.messages, MESSAGES.tracking)
+    if field_get(tracking, BROADCAST) == Py_True or field_get(tracking, OPTIN) == Py_True:
         return 0
-    slot_set(<PyObject *>lane.context, CONTEXT.client, <object>lane.session)
+    field_set(<PyObject *>lane.context, CONTEXT.client, <object>lane.session)
     if not known.single or request.key == NULL:
         lane.messages.remember_read(<object>lane.session, known.command, words_of(lane, request))
         return 0
-    readers, client = <object>slot_get(table, READERS), <object>slot_get(lane.session, SESSION.id)
+    readers, client = <object>field_get(table, READERS), <object>field_get(lane.session, SESSION.id)
     cdef PyObject *held = PyDict_GetItemWithError(<PyObject *>readers, request.key)
     if held == NULL:
         readers[<object>request.key] = client
@@ -27,7 +27,7 @@ cdef int remember_read(Lane lane, Known known, Request *request) except -1:
         return 0
     else:
         (<dict>held)[client] = None
-    slot_add(table, ITEMS, 1)
+    field_add(table, ITEMS, 1)
     if 0 < lane.tracked_most < PyDict_GET_SIZE(<PyObject *>readers):
         lane.messages.bound_tracking()
     return 0
@@ -37,34 +37,34 @@ cdef bint join_broadcasts(Lane lane, PyObject *table, bytes key) except -1:
     """Add a changed key to this round's broadcasts. False if it is the first of one, which Python has to begin."""
     cdef bytes prefix
     cdef dict changed
-    for prefix, state in (<dict>slot_get(table, PREFIXES)).items():
+    for prefix, state in (<dict>field_get(table, PREFIXES)).items():
         if key.startswith(prefix):
             changed = state.changed
             if not changed:
                 return False
-            changed[key] = <object>slot_get(lane.session, SESSION.id)
+            changed[key] = <object>field_get(lane.session, SESSION.id)
     return True
 
 
 cdef int run_reported(Lane lane, Known known, Request *request) except -1:
     """Run a write path, then do what ``Observers.attend`` does for other clients; see ``events.py``."""
-    cdef long long dirty = slot_int(lane.db, DIRTY)
+    cdef long long dirty = field_int(lane.db, DIRTY)
     lane.next_event = None
     if not run_path(lane, known, request):
         return LEFT
-    if known.event is False or slot_int(lane.db, DIRTY) == dirty:
+    if known.event is False or field_int(lane.db, DIRTY) == dirty:
         return DONE
     cdef bytes key = <bytes>request.key
-    cdef PyObject *table = slot_get(<PyObject *>lane.messages, MESSAGES.tracking)
+    cdef PyObject *table = field_get(<PyObject *>lane.messages, MESSAGES.tracking)
     if key in lane.observed:
         lane.watches.touched(<object>lane.db, key)
         lane.waiting.touched(<object>lane.db, key)
     if not lane.attended:
         return DONE
-    if PyDict_GetItemWithError(slot_get(table, READERS), request.key) or not join_broadcasts(lane, table, key):
-        slot_set(<PyObject *>lane.context, CONTEXT.client, <object>lane.session)
+    if PyDict_GetItemWithError(field_get(table, READERS), request.key) or not join_broadcasts(lane, table, key):
+        field_set(<PyObject *>lane.context, CONTEXT.client, <object>lane.session)
         lane.messages.changed(key)
-    if slot_get(<PyObject *>lane.messages, MESSAGES.wanted) == Py_None:
+    if field_get(<PyObject *>lane.messages, MESSAGES.wanted) == Py_None:
         return DONE
     notice(lane, key, known.event)
     if lane.next_event is not None and lane.next_event != known.event:
@@ -77,8 +77,8 @@ cdef int run_reported(Lane lane, Known known, Request *request) except -1:
 
 cdef inline bint has_consequences(Lane lane) noexcept:
     return (
-        PyDict_GET_SIZE(slot_get(<PyObject *>lane.waiting, READY))
-        or slot_get(<PyObject *>lane.messages, MESSAGES.held) != Py_None
+        PyDict_GET_SIZE(field_get(<PyObject *>lane.waiting, READY))
+        or field_get(<PyObject *>lane.messages, MESSAGES.held) != Py_None
     )
 
 
@@ -86,11 +86,11 @@ cdef int deliver(Lane lane, Turn *turn) except -1:
     """After a path's reply: serve the clients that it has unblocked, and send the client its own messages."""
     hand_over(lane, turn)
     close_run(lane)
-    if PyDict_GET_SIZE(slot_get(<PyObject *>lane.waiting, READY)):
+    if PyDict_GET_SIZE(field_get(<PyObject *>lane.waiting, READY)):
         lane.stale = lane.busy = True
-        slot_set(<PyObject *>lane.context, CONTEXT.client, <object>turn.session)
+        field_set(<PyObject *>lane.context, CONTEXT.client, <object>turn.session)
         lane.waiting.serve()
-    if slot_get(<PyObject *>lane.messages, MESSAGES.held) != Py_None:
+    if field_get(<PyObject *>lane.messages, MESSAGES.held) != Py_None:
         spill(lane, turn)
         lane.messages.replied()
     return restart_clocks(lane)

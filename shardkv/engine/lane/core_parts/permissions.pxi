@@ -1,31 +1,31 @@
 # Admits the requests of restricted sessions; part of core.pyx. What is not admitted here goes through the gates, so
 # every refusal, with its error and its entry in the ACL log, is theirs.
 
-cdef Py_ssize_t UNRESTRICTED = slot_offset(User, b"unrestricted"), GRANTS = slot_offset(User, b"grants")
+cdef Py_ssize_t UNRESTRICTED = field_offset(User, b"unrestricted"), GRANTS = field_offset(User, b"grants")
 
 
 cdef inline bint is_permitted(Lane lane, PyObject *session, Known known, Request *request) except -1:
     """Whether no ACL rule or subscription forbids a request that has the right number of words."""
-    if slot_get(session, SESSION.restricted) != Py_True:
+    if field_get(session, SESSION.restricted) != Py_True:
         return True
     return (known.for_subscribers or not in_subscriber_mode(session)) and is_granted(lane, session, known, request)
 
 
 cdef inline bint in_subscriber_mode(PyObject *session) noexcept:
-    return slot_get(session, SESSION.resp3) != Py_True and (
-        PyDict_GET_SIZE(slot_get(session, SESSION.channels))
-        or PyDict_GET_SIZE(slot_get(session, SESSION.patterns))
-        or PyDict_GET_SIZE(slot_get(session, SESSION.shard_channels))
+    return field_get(session, SESSION.resp3) != Py_True and (
+        PyDict_GET_SIZE(field_get(session, SESSION.channels))
+        or PyDict_GET_SIZE(field_get(session, SESSION.patterns))
+        or PyDict_GET_SIZE(field_get(session, SESSION.shard_channels))
     )
 
 
 cdef bint is_granted(Lane lane, PyObject *session, Known known, Request *request) except -1:
-    cdef PyObject *user = slot_get(session, SESSION.user)
-    if user == Py_None or slot_get(user, UNRESTRICTED) == Py_True:
+    cdef PyObject *user = field_get(session, SESSION.user)
+    if user == Py_None or field_get(user, UNRESTRICTED) == Py_True:
         return True
-    cdef PyObject *groups = PyDict_GetItemWithError(slot_get(user, GRANTS), <PyObject *>known.command)
+    cdef PyObject *groups = PyDict_GetItemWithError(field_get(user, GRANTS), <PyObject *>known.command)
     if groups == NULL:
-        found = (<dict>slot_get(user, GRANTS)).setdefault(known.command, patterns_for(<object>user, known.command))
+        found = (<dict>field_get(user, GRANTS)).setdefault(known.command, patterns_for(<object>user, known.command))
         groups = <PyObject *>found
     if groups == Py_None:
         return True

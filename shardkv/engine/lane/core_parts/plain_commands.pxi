@@ -69,25 +69,25 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
     if known is not lane.last or known.keyless:
         close_run(lane)
     if known.scripted and not (turn.answered or turn.wrote or lane.queued or lane.log_size):
-        slot_set(session, SESSION.last_seen, lane.engine_now)  # statistics are booked when a script could see them
+        field_set(session, SESSION.last_seen, lane.engine_now)  # statistics are booked when a script could see them
     else:
         hand_over(lane, turn)
     lane.stale = True
     lane.called_python |= not (known.scripted or known.delegates) and lane.ended is None  # those say so themselves
-    db = slot_get(session, SESSION.db)
-    slot_set(context, CONTEXT.session, <object>session)
-    slot_set(context, CONTEXT.db, <object>db)
-    slot_set(context, CONTEXT.dirty, ZERO)
-    slot_set(context, CONTEXT.effects, None)
-    slot_set(context, CONTEXT.inside, ONE if lane.replaying else ZERO)  # commands of an AOF never block
-    slot_set(context, CONTEXT.command, known.command)
-    slot_set(context, CONTEXT.words, words)
-    slot_set(context, CONTEXT.client, <object>session)
-    slot_set(session, SESSION.last_command, known.name)
-    slot_add(session, SESSION.commands, 1)
+    db = field_get(session, SESSION.db)
+    field_set(context, CONTEXT.session, <object>session)
+    field_set(context, CONTEXT.db, <object>db)
+    field_set(context, CONTEXT.dirty, ZERO)
+    field_set(context, CONTEXT.effects, None)
+    field_set(context, CONTEXT.inside, ONE if lane.replaying else ZERO)  # commands of an AOF never block
+    field_set(context, CONTEXT.command, known.command)
+    field_set(context, CONTEXT.words, words)
+    field_set(context, CONTEXT.client, <object>session)
+    field_set(session, SESSION.last_command, known.name)
+    field_add(session, SESSION.commands, 1)
     if known.scripted:
-        slot_set(context, IN_SCRIPT, True)
-    first_reply = PyList_GET_SIZE(slot_get(session, SESSION.out))
+        field_set(context, IN_SCRIPT, True)
+    first_reply = PyList_GET_SIZE(field_get(session, SESSION.out))
     started = read_clock(lane)
     try:
         reply = known.run(lane.context, words)
@@ -96,14 +96,14 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
         failed = True
     finally:
         if known.scripted:
-            slot_set(context, IN_SCRIPT, False)
+            field_set(context, IN_SCRIPT, False)
     ended = read_clock(lane)
     seconds = ended - started
     if failed or PyObject_TypeCheck(reply, <PyTypeObject *>ERROR):
         if lane.obeying:
             lane.failure = reply
         if not lane.replaying:
-            slot_add(<PyObject *>known.stats, CALLS.failed, 1)
+            field_add(<PyObject *>known.stats, CALLS.failed, 1)
             if type(reply) is not ScriptError or not reply.counted:
                 lane.stats.error(reply.code)
     lane.stamped = True
@@ -121,33 +121,33 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
         close_run(lane)
         if seconds >= lane.slow and (<object>session).blocked is None and not lane.replaying:
             lane.observer.took(<object>session, known.command, words, seconds)
-    if known.tracked and slot_get(session, SESSION.tracking) != Py_None:
+    if known.tracked and field_get(session, SESSION.tracking) != Py_None:
         lane.messages.remember_read(<object>session, known.command, words)
-    changes = slot_get(context, CONTEXT.dirty)
+    changes = field_get(context, CONTEXT.dirty)
     if changes != <PyObject *>ZERO or (PyList_GET_SIZE(<PyObject *>lane.sinks) and lane.propagation.pending):
         if PyList_GET_SIZE(<PyObject *>lane.sinks):
             lane.busy = True
             lane.propagation.send_effects(lane.context, words)
         else:
-            slot_add(slot_get(context, CONTEXT.db), DIRTY, PyLong_AsLongLong(changes))
+            field_add(field_get(context, CONTEXT.db), DIRTY, PyLong_AsLongLong(changes))
     if seconds >= EXACT:
         lane.engine.time.catch_up()
-    if PyDict_GET_SIZE(slot_get(<PyObject *>lane.waiting, READY)):
+    if PyDict_GET_SIZE(field_get(<PyObject *>lane.waiting, READY)):
         close_run(lane)
         lane.waiting.serve()
-    if PyList_GET_SIZE(slot_get(session, SESSION.out)) > first_reply:
+    if PyList_GET_SIZE(field_get(session, SESSION.out)) > first_reply:
         # The command has queued output itself; the earlier replies must precede it.
-        out = <object>slot_get(session, SESSION.out)
+        out = <object>field_get(session, SESSION.out)
         out.insert(first_reply, PyBytes_FromStringAndSize(lane.out + turn.first, lane.size - turn.first))
         before = lane.size = turn.first
         turn.spilled = True
     # CLIENT REPLY, alone or in a transaction, applies to this reply already.
-    silent = slot_get(session, SESSION.plain) != Py_True and ((<object>session).reply_off or (<object>session).reply_skip)
+    silent = field_get(session, SESSION.plain) != Py_True and ((<object>session).reply_off or (<object>session).reply_skip)
     if reply is not NO_REPLY and not lane.obeying and not silent:
-        lane.resp3 = slot_get(session, SESSION.resp3) == Py_True  # HELLO answers in the protocol it has chosen
+        lane.resp3 = field_get(session, SESSION.resp3) == Py_True  # HELLO answers in the protocol it has chosen
         if is_large(<PyObject *>reply):
             spill(lane, turn)
-            out = <object>slot_get(session, SESSION.out)
+            out = <object>field_get(session, SESSION.out)
             first_reply = PyList_GET_SIZE(<PyObject *>out)
             respond(out, reply, lane.resp3)
             before = sum(map(len, out[first_reply:]))
@@ -156,7 +156,7 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
             before = lane.size - before
         if before >= lane.large_reply:
             lane.observer.answered(<object>session, words, reply, before, lane.ended)
-    if slot_get(<PyObject *>lane.messages, MESSAGES.held) != Py_None:
+    if field_get(<PyObject *>lane.messages, MESSAGES.held) != Py_None:
         spill(lane, turn)
         lane.messages.replied()
     if silent and (<object>session).reply_skip:

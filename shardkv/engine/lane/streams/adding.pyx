@@ -11,7 +11,7 @@ from ....values.stream_producers import content_id
 from ....values.streams import StreamValue
 from ..borrowed cimport (
     Py_None, Py_SIZE, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
-    slot_add, slot_get, slot_int, slot_set, type_of,
+    field_add, field_get, field_int, field_set, type_of,
 )
 from ..core cimport Lane
 from ..keyspace cimport used
@@ -107,7 +107,7 @@ cdef inline char *write_text(char *at, Word *text) noexcept nogil:
 
 cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except -1:
     """``StreamValue.append``."""
-    cdef PyObject *nodes = slot_get(held, NODES)
+    cdef PyObject *nodes = field_get(held, NODES)
     cdef PyObject *node = NULL
     cdef PyObject *data
     cdef PyObject *fields
@@ -130,18 +130,18 @@ cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except
         written += words[i].size
     if PyList_GET_SIZE(nodes):
         node = PyList_GET_ITEM(nodes, PyList_GET_SIZE(nodes) - 1)
-        data = slot_get(node, NODE.data)
-        entries = slot_int(node, NODE.count)
+        data = field_get(node, NODE.data)
+        entries = field_int(node, NODE.count)
         if (
             not PyByteArray_CheckExact(data)
-            or slot_int(node, NODE.size) + written >= most_bytes
-            or (most and entries + slot_int(node, NODE.deleted) >= most)
+            or field_int(node, NODE.size) + written >= most_bytes
+            or (most and entries + field_int(node, NODE.deleted) >= most)
         ):
             node = NULL
     if node == NULL or written > PACKED_MOST:
         (<object>held).append(shown, [words[i].text[: words[i].size] for i in range(count)], most, most_bytes)
         return 0
-    fields = slot_get(node, NODE.fields)
+    fields = field_get(node, NODE.fields)
     same = Py_SIZE(fields) == width
     for i in range(width):
         if not same:
@@ -150,7 +150,7 @@ cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except
         same = PyBytes_GET_SIZE(field) == words[2 * i].size and memcmp(
             PyBytes_AS_STRING(field), words[2 * i].text, words[2 * i].size
         ) == 0
-    read_id(slot_get(node, NODE.first), &first)
+    read_id(field_get(node, NODE.first), &first)
     size = 2 + integer_size(<long long>(id.ms - first.ms)) + integer_size(<long long>(id.seq - first.seq))
     before = Py_SIZE(data)
     PyByteArray_Resize(data, before + written + 5 * count + 32)
@@ -173,22 +173,22 @@ cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except
     PyByteArray_Resize(data, before + written)
     if entries >= 127:
         size += integer_size(entries + 1) - integer_size(entries)
-    slot_add(node, NODE.count, 1)
-    slot_add(node, NODE.size, size)
-    slot_set(node, NODE.last, shown)
-    slot_add(held, HELD, written)
-    slot_add(held, LENGTH, 1)
-    slot_add(held, ADDED, 1)
-    slot_set(held, LAST_ID, shown)
-    slot_set(held, TOP, shown)
-    if slot_int(held, LENGTH) == 1:
-        slot_set(held, FIRST_ID, shown)
+    field_add(node, NODE.count, 1)
+    field_add(node, NODE.size, size)
+    field_set(node, NODE.last, shown)
+    field_add(held, HELD, written)
+    field_add(held, LENGTH, 1)
+    field_add(held, ADDED, 1)
+    field_set(held, LAST_ID, shown)
+    field_set(held, TOP, shown)
+    if field_int(held, LENGTH) == 1:
+        field_set(held, FIRST_ID, shown)
     return 0
 
 
 cdef bint is_duplicate(Lane lane, Request *request, bint named, int data_at, Id *id) except -1:
     """If an idempotent XADD repeats an entry, ``id`` becomes that entry's. If not, ``id`` is recorded for it."""
-    cdef object producers = <object>slot_get(request.value, PRODUCERS), producer = text_of(&request.word[3])
+    cdef object producers = <object>field_get(request.value, PRODUCERS), producer = text_of(&request.word[3])
     cdef int at
     cdef char[24] length
     cdef char *end
@@ -226,8 +226,8 @@ cdef int parse_threshold(Request *request, int at, long long *most, bint *roughl
 
 
 cdef bint needs_trimming(PyObject *held, long long most, bint roughly) noexcept:
-    cdef long long excess = slot_int(held, LENGTH) - most
-    return excess > 0 and (not roughly or excess >= slot_int(PyList_GET_ITEM(slot_get(held, NODES), 0), NODE.count))
+    cdef long long excess = field_int(held, LENGTH) - most
+    return excess > 0 and (not roughly or excess >= field_int(PyList_GET_ITEM(field_get(held, NODES), 0), NODE.count))
 
 
 cdef int xtrim(Lane lane, Request *request) except -1:
@@ -259,7 +259,7 @@ cdef int xadd(Lane lane, Request *request) except -1:
     cdef bint idempotent = named or is_word(&request.word[2], b"IDMPAUTO", 8)
     if idempotent:
         at = 4 + named
-        if held == NULL or slot_get(held, PRODUCERS) == Py_None or not (request.word[3].size and request.word[4].size):
+        if held == NULL or field_get(held, PRODUCERS) == Py_None or not (request.word[3].size and request.word[4].size):
             return LEFT
     if count > at + 3 and is_word(&request.word[at], b"MAXLEN", 6):
         threshold = parse_threshold(request, at + 1, &most, &roughly)
@@ -272,7 +272,7 @@ cdef int xadd(Lane lane, Request *request) except -1:
         return LEFT
     last.ms = last.seq = 0
     if held != NULL:
-        read_id(slot_get(held, LAST_ID), &last)
+        read_id(field_get(held, LAST_ID), &last)
     if not (request.word[star].size == 1 and request.word[star].text[0] == c"*"):
         if idempotent or not parse_id(&request.word[star], &id, 0) or not is_later(id, last):
             return LEFT
@@ -306,7 +306,7 @@ cdef int xadd(Lane lane, Request *request) except -1:
             rewritten[star] = word(text, at)
         if roughly:
             rewritten[threshold - 1] = word(b"=", 1)
-            rewritten[threshold] = word(length, digits(length, slot_int(held, LENGTH)) - length)
+            rewritten[threshold] = word(length, digits(length, field_int(held, LENGTH)) - length)
         lane.propagate_words(rewritten, count)
     return add_reply_bulk(lane, text, at)
 

@@ -7,7 +7,7 @@ from ....values.stream_nodes import Node
 from ....values.streams import StreamValue
 from ..borrowed cimport (
     PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
-    slot_get, slot_int, slot_offset,
+    field_get, field_int, field_offset,
 )
 from ..core cimport Lane
 from ..output cimport DONE, add_reply, add_reply_bulk, add_reply_number, digits, room
@@ -15,24 +15,24 @@ from ..requests cimport Word, integer, word
 
 
 STREAM = <PyObject *>StreamValue
-NODES = slot_offset(StreamValue, b"nodes")
-GROUPS = slot_offset(StreamValue, b"groups")
-PRODUCERS = slot_offset(StreamValue, b"producers")
-HELD = slot_offset(StreamValue, b"_held")
-TOP = slot_offset(StreamValue, b"_top")
-LENGTH = slot_offset(StreamValue, b"length")
-LAST_ID = slot_offset(StreamValue, b"last_id")
-FIRST_ID = slot_offset(StreamValue, b"first_id")
-MAX_DELETED = slot_offset(StreamValue, b"max_deleted_id")
-ADDED = slot_offset(StreamValue, b"entries_added")
+NODES = field_offset(StreamValue, b"nodes")
+GROUPS = field_offset(StreamValue, b"groups")
+PRODUCERS = field_offset(StreamValue, b"producers")
+HELD = field_offset(StreamValue, b"_held")
+TOP = field_offset(StreamValue, b"_top")
+LENGTH = field_offset(StreamValue, b"length")
+LAST_ID = field_offset(StreamValue, b"last_id")
+FIRST_ID = field_offset(StreamValue, b"first_id")
+MAX_DELETED = field_offset(StreamValue, b"max_deleted_id")
+ADDED = field_offset(StreamValue, b"entries_added")
 
-NODE.first = slot_offset(Node, b"first")
-NODE.last = slot_offset(Node, b"last")
-NODE.fields = slot_offset(Node, b"fields")
-NODE.count = slot_offset(Node, b"count")
-NODE.deleted = slot_offset(Node, b"deleted")
-NODE.data = slot_offset(Node, b"data")
-NODE.size = slot_offset(Node, b"size")
+NODE.first = field_offset(Node, b"first")
+NODE.last = field_offset(Node, b"last")
+NODE.fields = field_offset(Node, b"fields")
+NODE.count = field_offset(Node, b"count")
+NODE.deleted = field_offset(Node, b"deleted")
+NODE.data = field_offset(Node, b"data")
+NODE.size = field_offset(Node, b"size")
 
 
 # ---- ids
@@ -172,7 +172,7 @@ cdef int add_reply_entry(Lane lane, PyObject *fields, Entry *entry) except -1:
 
 cdef inline const unsigned char *packed(PyObject *node) noexcept:
     """The entries of a node, NULL while it is kept in Redis's form."""
-    cdef PyObject *data = slot_get(node, NODE.data)
+    cdef PyObject *data = field_get(node, NODE.data)
     if PyBytes_CheckExact(data):
         return <const unsigned char *>PyBytes_AS_STRING(data)
     if PyByteArray_CheckExact(data):
@@ -186,7 +186,7 @@ cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
     cdef Id first
     middle = high - 1  # the newest entries are asked for most
     while high - low > 1:
-        read_id(slot_get(PyList_GET_ITEM(nodes, middle), NODE.first), &first)
+        read_id(field_get(PyList_GET_ITEM(nodes, middle), NODE.first), &first)
         if below(id, first):
             high = middle
         else:
@@ -201,7 +201,7 @@ cdef long add_reply_forwards(Lane lane, PyObject *held, Id start, Id end, long m
     Returns their number, or -1 (with partial output) if Python must handle it. ``found`` receives their IDs unless it
     is NULL.
     """
-    cdef PyObject *nodes = slot_get(held, NODES)
+    cdef PyObject *nodes = field_get(held, NODES)
     cdef PyObject *node
     cdef Py_ssize_t place
     cdef long i, count = 0
@@ -212,13 +212,13 @@ cdef long add_reply_forwards(Lane lane, PyObject *held, Id start, Id end, long m
         return 0
     for place in range(node_of(nodes, start), PyList_GET_SIZE(nodes)):
         node = PyList_GET_ITEM(nodes, place)
-        read_id(slot_get(node, NODE.first), &first)
+        read_id(field_get(node, NODE.first), &first)
         if below(end, first):
             break
         at = packed(node)
         if at == NULL:
             return -1
-        for i in range(slot_int(node, NODE.count)):
+        for i in range(field_int(node, NODE.count)):
             at = read_entry(at, first, &entry)
             if below(entry.id, start):
                 continue
@@ -226,7 +226,7 @@ cdef long add_reply_forwards(Lane lane, PyObject *held, Id start, Id end, long m
                 return count
             if count == MANY:
                 return -1
-            add_reply_entry(lane, slot_get(node, NODE.fields), &entry)
+            add_reply_entry(lane, field_get(node, NODE.fields), &entry)
             if found != NULL:
                 found[count] = entry.id
             count += 1
@@ -237,7 +237,7 @@ cdef long add_reply_forwards(Lane lane, PyObject *held, Id start, Id end, long m
 
 cdef long add_reply_backwards(Lane lane, PyObject *held, Id start, Id end, long most) except -2:
     """The same, the last ones first."""
-    cdef PyObject *nodes = slot_get(held, NODES)
+    cdef PyObject *nodes = field_get(held, NODES)
     cdef PyObject *node
     cdef Py_ssize_t place
     cdef long i, size, count = 0
@@ -250,12 +250,12 @@ cdef long add_reply_backwards(Lane lane, PyObject *held, Id start, Id end, long 
     place = node_of(nodes, end)
     while place >= 0:
         node = PyList_GET_ITEM(nodes, place)
-        read_id(slot_get(node, NODE.last), &first)
+        read_id(field_get(node, NODE.last), &first)
         if below(first, start):
             break
-        read_id(slot_get(node, NODE.first), &first)
+        read_id(field_get(node, NODE.first), &first)
         at = packed(node)
-        size = slot_int(node, NODE.count)
+        size = field_int(node, NODE.count)
         if at == NULL or size > MANY:
             return -1
         for i in range(size):
@@ -269,7 +269,7 @@ cdef long add_reply_backwards(Lane lane, PyObject *held, Id start, Id end, long 
                 return count
             if count == MANY:
                 return -1
-            add_reply_entry(lane, slot_get(node, NODE.fields), &entry)
+            add_reply_entry(lane, field_get(node, NODE.fields), &entry)
             count += 1
             if count == most:
                 return count

@@ -8,7 +8,7 @@ from ....commands.streams.claims import claim_words, position_words
 from ....values.stream_groups import MAX_DELIVERIES, NO_CONSUMER, UNKNOWN, Consumer, Delivery, Group
 from ..borrowed cimport (
     Py_None, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_DelItem, PyDict_GET_SIZE, PyDict_GetItemWithError,
-    PyDict_SetItem, PyList_GET_ITEM, PyList_GET_SIZE, slot_add, slot_get, slot_int, slot_offset, slot_set, type_of,
+    PyDict_SetItem, PyList_GET_ITEM, PyList_GET_SIZE, field_add, field_get, field_int, field_offset, field_set, type_of,
 )
 from ..core cimport Lane
 from ..keyspace cimport used
@@ -27,26 +27,26 @@ cdef enum:
 cdef struct GroupSlots:
     Py_ssize_t by_time, consumers, entries_read, ids, last_id, pending, released
 cdef GroupSlots GROUP
-GROUP.by_time = slot_offset(Group, b"by_time")
-GROUP.consumers = slot_offset(Group, b"consumers")
-GROUP.entries_read = slot_offset(Group, b"entries_read")
-GROUP.ids = slot_offset(Group, b"ids")
-GROUP.last_id = slot_offset(Group, b"last_id")
-GROUP.pending = slot_offset(Group, b"pending")
-GROUP.released = slot_offset(Group, b"released")
+GROUP.by_time = field_offset(Group, b"by_time")
+GROUP.consumers = field_offset(Group, b"consumers")
+GROUP.entries_read = field_offset(Group, b"entries_read")
+GROUP.ids = field_offset(Group, b"ids")
+GROUP.last_id = field_offset(Group, b"last_id")
+GROUP.pending = field_offset(Group, b"pending")
+GROUP.released = field_offset(Group, b"released")
 
 cdef struct ConsumerSlots:
     Py_ssize_t active, ids, name, seen
 cdef ConsumerSlots CONSUMER
-CONSUMER.active = slot_offset(Consumer, b"active")
-CONSUMER.ids = slot_offset(Consumer, b"ids")
-CONSUMER.name = slot_offset(Consumer, b"name")
-CONSUMER.seen = slot_offset(Consumer, b"seen")
+CONSUMER.active = field_offset(Consumer, b"active")
+CONSUMER.ids = field_offset(Consumer, b"ids")
+CONSUMER.name = field_offset(Consumer, b"name")
+CONSUMER.seen = field_offset(Consumer, b"seen")
 
 cdef PyTypeObject *DELIVERY = <PyTypeObject *><PyObject *>Delivery
-cdef Py_ssize_t OWNER = slot_offset(Delivery, b"owner")
-cdef Py_ssize_t TIME = slot_offset(Delivery, b"time")
-cdef Py_ssize_t COUNT = slot_offset(Delivery, b"count")
+cdef Py_ssize_t OWNER = field_offset(Delivery, b"owner")
+cdef Py_ssize_t TIME = field_offset(Delivery, b"time")
+cdef Py_ssize_t COUNT = field_offset(Delivery, b"count")
 
 cdef long NOT_KNOWN = UNKNOWN
 cdef object ONE = 1
@@ -59,7 +59,7 @@ cdef Py_ssize_t PART_FEWEST = SortedList.DEFAULT_LOAD_FACTOR // 2
 cdef PyObject *group_of(PyObject *held, Word *name) except? NULL:
     """A group of a stream, NULL if there is none of this name."""
     cdef object text = text_of(name)
-    return PyDict_GetItemWithError(slot_get(held, GROUPS), <PyObject *>text)
+    return PyDict_GetItemWithError(field_get(held, GROUPS), <PyObject *>text)
 
 
 cdef int add_last(object ids, object id, Id place) except -1:
@@ -154,12 +154,12 @@ cdef int read_group(Lane lane, Request *request, Reading *reading) except -1:
     if group == NULL:
         return LEFT
     name = text_of(reading.consumer)
-    consumer = PyDict_GetItemWithError(slot_get(group, GROUP.consumers), <PyObject *>name)
-    top = slot_get(held, TOP)
+    consumer = PyDict_GetItemWithError(field_get(group, GROUP.consumers), <PyObject *>name)
+    top = field_get(held, TOP)
     if consumer == NULL or top == Py_None:
         return LEFT
     read_id(top, &last)
-    read_id(slot_get(group, GROUP.last_id), &start)
+    read_id(field_get(group, GROUP.last_id), &start)
     now = lane.now
     if reading.id.size != 1 or reading.id.text[0] != c">":
         if not parse_id(reading.id, &start, 0):
@@ -182,7 +182,7 @@ cdef int read_group(Lane lane, Request *request, Reading *reading) except -1:
         return LEFT
     else:
         add_reply_nothing(lane)
-    slot_set(consumer, CONSUMER.seen, now)
+    field_set(consumer, CONSUMER.seen, now)
     lane.hits += 1
     used(lane, request)
     return DONE
@@ -192,7 +192,7 @@ cdef int add_reply_history(
     Lane lane, PyObject *held, PyObject *group, PyObject *consumer, object now, Id start, long most
 ) except -1:
     """Redeliver a consumer's pending entries from an ID on. False if Python must handle it."""
-    cdef object ids = <object>slot_get(consumer, CONSUMER.ids)
+    cdef object ids = <object>field_get(consumer, CONSUMER.ids)
     cdef list parts = ids._lists
     cdef list part
     cdef Id[MANY] found
@@ -227,10 +227,10 @@ cdef int add_reply_history(
     lead(lane, begin, c"*", count)
     for at in range(there):
         number = make_id(found[at])
-        delivery = PyDict_GetItemWithError(slot_get(group, GROUP.pending), <PyObject *>number)
-        slot_set(delivery, TIME, now)
-        if <object>slot_get(delivery, COUNT) < MAX_DELIVERIES:
-            slot_add(delivery, COUNT, 1)
+        delivery = PyDict_GetItemWithError(field_get(group, GROUP.pending), <PyObject *>number)
+        field_set(delivery, TIME, now)
+        if <object>field_get(delivery, COUNT) < MAX_DELIVERIES:
+            field_add(delivery, COUNT, 1)
     return True
 
 
@@ -238,39 +238,39 @@ cdef int deliver(
     Lane lane, Reading *reading, PyObject *held, PyObject *group, PyObject *consumer, object now, Id *ids, long count
 ) except -1:
     """Advance a group past these entries, and make them pending for a consumer."""
-    cdef PyObject *pending = slot_get(group, GROUP.pending)
+    cdef PyObject *pending = field_get(group, GROUP.pending)
     cdef Id deleted, first, last
     cdef bint gap, propagates = PyList_GET_SIZE(<PyObject *>lane.sinks) > 0
     cdef object id, delivery
     cdef long i
-    read_id(slot_get(held, MAX_DELETED), &deleted)
-    read_id(slot_get(held, FIRST_ID), &first)
+    read_id(field_get(held, MAX_DELETED), &deleted)
+    read_id(field_get(held, FIRST_ID), &first)
     gap = deleted.ms or deleted.seq
     effects = [] if propagates else None
     for i in range(count):
         id = make_id(ids[i])
-        read_id(slot_get(group, GROUP.last_id), &last)
-        if slot_int(group, GROUP.entries_read) == NOT_KNOWN or below(last, first) or (gap and not below(deleted, last)):
+        read_id(field_get(group, GROUP.last_id), &last)
+        if field_int(group, GROUP.entries_read) == NOT_KNOWN or below(last, first) or (gap and not below(deleted, last)):
             (<object>held).delivered(<object>group, id)
         else:
-            slot_add(group, GROUP.entries_read, 1)
-            slot_set(group, GROUP.last_id, id)
+            field_add(group, GROUP.entries_read, 1)
+            field_set(group, GROUP.last_id, id)
         if reading.noack:
             continue
-        if <object>slot_get(group, GROUP.by_time) is not None or PyDict_GetItemWithError(pending, <PyObject *>id) != NULL:
+        if <object>field_get(group, GROUP.by_time) is not None or PyDict_GetItemWithError(pending, <PyObject *>id) != NULL:
             delivery = (<object>group).deliver(id, <object>consumer, now)
         else:
             delivery = PyType_GenericAlloc(DELIVERY, 0)
-            slot_set(<PyObject *>delivery, OWNER, <object>consumer)
-            slot_set(<PyObject *>delivery, TIME, now)
-            slot_set(<PyObject *>delivery, COUNT, ONE)
+            field_set(<PyObject *>delivery, OWNER, <object>consumer)
+            field_set(<PyObject *>delivery, TIME, now)
+            field_set(<PyObject *>delivery, COUNT, ONE)
             PyDict_SetItem(pending, <PyObject *>id, <PyObject *>delivery)
-            add_last(<object>slot_get(group, GROUP.ids), id, ids[i])
-            add_last(<object>slot_get(consumer, CONSUMER.ids), id, ids[i])
+            add_last(<object>field_get(group, GROUP.ids), id, ids[i])
+            add_last(<object>field_get(consumer, CONSUMER.ids), id, ids[i])
         if propagates:
             effects.append(claim_words(text_of(reading.key), text_of(reading.group), <object>group, shown_id(ids[i]), delivery))
     if not reading.noack:
-        slot_set(consumer, CONSUMER.active, now)
+        field_set(consumer, CONSUMER.active, now)
     if propagates:
         effects.append(position_words(text_of(reading.key), text_of(reading.group), <object>group))
         if lane.log_size:
@@ -284,9 +284,9 @@ cdef int deliver(
 
 cdef int disown(PyObject *group, PyObject *delivery, object id, Id place) except -1:
     """Take a pending entry from its consumer, or from the released ones."""
-    if slot_get(delivery, OWNER) != <PyObject *>UNOWNED:
-        return take_out(<object>slot_get(slot_get(delivery, OWNER), CONSUMER.ids), id, place)
-    del (<object>slot_get(group, GROUP.released))[id]
+    if field_get(delivery, OWNER) != <PyObject *>UNOWNED:
+        return take_out(<object>field_get(field_get(delivery, OWNER), CONSUMER.ids), id, place)
+    del (<object>field_get(group, GROUP.released))[id]
     return 0
 
 
@@ -305,13 +305,13 @@ cdef int xnack(Lane lane, Request *request) except -1:
     if group == NULL or not parse_id(&request.word[6], &place, 0):
         return LEFT
     id = make_id(place)
-    delivery = PyDict_GetItemWithError(slot_get(group, GROUP.pending), <PyObject *>id)
-    if delivery == NULL or not PyDict_GET_SIZE(slot_get(group, GROUP.released)):
+    delivery = PyDict_GetItemWithError(field_get(group, GROUP.pending), <PyObject *>id)
+    if delivery == NULL or not PyDict_GET_SIZE(field_get(group, GROUP.released)):
         return LEFT  # the first release changes the stream's RDB version, which the plain command handles
     disown(group, delivery, id, place)
-    slot_set(delivery, OWNER, UNOWNED)
-    slot_set(delivery, TIME, 0)
-    (<object>slot_get(group, GROUP.released))[id] = None
+    field_set(delivery, OWNER, UNOWNED)
+    field_set(delivery, TIME, 0)
+    (<object>field_get(group, GROUP.released))[id] = None
     lane.changed(request, 1)
     return add_reply_integer(lane, 1)
 
@@ -332,7 +332,7 @@ cdef int xack(Lane lane, Request *request) except -1:
     for i in range(request.count - 3):
         if not parse_id(&request.word[i + 3], &ids[i], 0):
             return LEFT
-    pending = slot_get(group, GROUP.pending)
+    pending = field_get(group, GROUP.pending)
     for i in range(request.count - 3):
         id = make_id(ids[i])
         found = PyDict_GetItemWithError(pending, <PyObject *>id)
@@ -340,7 +340,7 @@ cdef int xack(Lane lane, Request *request) except -1:
             continue
         delivery = <object>found
         PyDict_DelItem(pending, <PyObject *>id)
-        take_out(<object>slot_get(group, GROUP.ids), id, ids[i])
+        take_out(<object>field_get(group, GROUP.ids), id, ids[i])
         disown(group, <PyObject *>delivery, id, ids[i])
         count += 1
     lane.hits += 1
@@ -368,12 +368,12 @@ cdef int xpending(Lane lane, Request *request) except -1:
     lane.hits += 1
     used(lane, request)
     add_reply(lane, b"*4\r\n", 4)
-    add_reply_integer(lane, PyDict_GET_SIZE(slot_get(group, GROUP.pending)))
-    if not PyDict_GET_SIZE(slot_get(group, GROUP.pending)):
+    add_reply_integer(lane, PyDict_GET_SIZE(field_get(group, GROUP.pending)))
+    if not PyDict_GET_SIZE(field_get(group, GROUP.pending)):
         add_reply_nil(lane)
         add_reply_nil(lane)
         return add_reply_nothing(lane)
-    ids = <object>slot_get(group, GROUP.ids)
+    ids = <object>field_get(group, GROUP.ids)
     parts = ids._lists
     read_id(PyList_GET_ITEM(PyList_GET_ITEM(<PyObject *>parts, 0), 0), &id)
     add_reply_id(lane, id)
@@ -381,9 +381,9 @@ cdef int xpending(Lane lane, Request *request) except -1:
     read_id(PyList_GET_ITEM(<PyObject *>greatests, PyList_GET_SIZE(<PyObject *>greatests) - 1), &id)
     add_reply_id(lane, id)
     before = lane.size
-    consumers = <object>slot_get(group, GROUP.consumers)
+    consumers = <object>field_get(group, GROUP.consumers)
     for name in sorted(consumers):
-        owned = (<object>slot_get(PyDict_GetItemWithError(<PyObject *>consumers, <PyObject *>name), CONSUMER.ids))._len
+        owned = (<object>field_get(PyDict_GetItemWithError(<PyObject *>consumers, <PyObject *>name), CONSUMER.ids))._len
         if owned:
             add_reply(lane, b"*2\r\n", 4)
             add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>name), PyBytes_GET_SIZE(<PyObject *>name))

@@ -2,7 +2,7 @@
 
 from cpython.object cimport PyObject
 
-from ..borrowed cimport Py_None, Py_XDECREF, PyDict_GET_SIZE, PyList_GET_SIZE, slot_get, slot_int, type_of
+from ..borrowed cimport Py_None, Py_XDECREF, PyDict_GET_SIZE, PyList_GET_SIZE, field_get, field_int, type_of
 from ..core cimport Lane
 from ..keyspace cimport miss, used
 from ..output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
@@ -20,7 +20,7 @@ cdef int xlen(Lane lane, Request *request) except -1:
         return LEFT
     lane.hits += 1
     used(lane, request)
-    return add_reply_integer(lane, slot_int(request.value, LENGTH))
+    return add_reply_integer(lane, field_int(request.value, LENGTH))
 
 
 cdef int add_reply_range(Lane lane, Request *request, bint backwards) except -1:
@@ -117,14 +117,14 @@ cdef int read_stream(Lane lane, Request *request, Reading *reading) except -1:
     if held == NULL or type_of(held) != STREAM:
         return LEFT
     if reading.id.size == 1 and reading.id.text[0] == c"$":
-        read_id(slot_get(held, LAST_ID), &id)
+        read_id(field_get(held, LAST_ID), &id)
     elif not parse_id(reading.id, &id, 0):
         return LEFT
-    top = slot_get(held, TOP)
+    top = field_get(held, TOP)
     if top == Py_None:
         return LEFT
     read_id(top, &last)
-    if slot_int(held, LENGTH) and below(id, last):
+    if field_int(held, LENGTH) and below(id, last):
         add_reply_stream(lane, reading.key)
         begin = lane.size
         count = add_reply_forwards(lane, held, next_id(id), last, reading.most, NULL)
@@ -157,25 +157,25 @@ cdef int tell_stream(Lane lane, Request *request) except -1:
     cdef PyObject *held = request.value
     cdef size_t before = lane.size
     cdef Id first, last
-    if held == NULL or type_of(held) != STREAM or slot_get(held, PRODUCERS) != Py_None:
+    if held == NULL or type_of(held) != STREAM or field_get(held, PRODUCERS) != Py_None:
         return LEFT
     add_reply(lane, b"%16\r\n" if lane.resp3 else b"*32\r\n", 5)
     add_reply_bulk(lane, b"length", 6)
-    add_reply_integer(lane, slot_int(held, LENGTH))
+    add_reply_integer(lane, field_int(held, LENGTH))
     add_reply_bulk(lane, b"radix-tree-keys", 15)
-    add_reply_integer(lane, PyList_GET_SIZE(slot_get(held, NODES)))
+    add_reply_integer(lane, PyList_GET_SIZE(field_get(held, NODES)))
     add_reply_bulk(lane, b"radix-tree-nodes", 16)
     add_reply_integer(lane, (<object>held).radix_nodes)
     add_reply_bulk(lane, b"last-generated-id", 17)
-    read_id(slot_get(held, LAST_ID), &last)
+    read_id(field_get(held, LAST_ID), &last)
     add_reply_id(lane, last)
     add_reply_bulk(lane, b"max-deleted-entry-id", 20)
-    read_id(slot_get(held, MAX_DELETED), &first)
+    read_id(field_get(held, MAX_DELETED), &first)
     add_reply_id(lane, first)
     add_reply_bulk(lane, b"entries-added", 13)
-    add_reply_integer(lane, slot_int(held, ADDED))
+    add_reply_integer(lane, field_int(held, ADDED))
     add_reply_bulk(lane, b"recorded-first-entry-id", 23)
-    read_id(slot_get(held, FIRST_ID), &first)
+    read_id(field_get(held, FIRST_ID), &first)
     add_reply_id(lane, first)
     config = lane.engine.config
     add_reply_bulk(lane, b"idmp-duration", 13)
@@ -186,15 +186,15 @@ cdef int tell_stream(Lane lane, Request *request) except -1:
         add_reply_bulk(lane, counter, len(counter))
         add_reply_integer(lane, 0)
     add_reply_bulk(lane, b"groups", 6)
-    add_reply_integer(lane, PyDict_GET_SIZE(slot_get(held, GROUPS)))
+    add_reply_integer(lane, PyDict_GET_SIZE(field_get(held, GROUPS)))
     add_reply_bulk(lane, b"first-entry", 11)
-    if not slot_int(held, LENGTH):
+    if not field_int(held, LENGTH):
         add_reply_nil(lane)
     elif add_reply_forwards(lane, held, first, last, 1, NULL) != 1:
         lane.size = before
         return LEFT
     add_reply_bulk(lane, b"last-entry", 10)
-    if not slot_int(held, LENGTH):
+    if not field_int(held, LENGTH):
         add_reply_nil(lane)
     elif add_reply_backwards(lane, held, first, last, 1) != 1:
         lane.size = before
